@@ -129,6 +129,9 @@ public interface IMember
 
     Task DefragmentAsync(CancellationToken cancellation);
 
+    /// <summary>Raises the NOSPACE alarm for this member, unless it is raised already or being raised. Does not wait.</summary>
+    void RaiseNoSpace();
+
     /// <summary>The state of the consensus core. On the leader it includes the progress of each member.</summary>
     Task<Quorate.Raft.RaftStatus> StatusAsync(CancellationToken cancellation);
 

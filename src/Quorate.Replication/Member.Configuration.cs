@@ -216,7 +216,7 @@ public sealed partial class Member
     internal async Task<T> OnLoopAsync<T>(Func<RaftNode, T> function, CancellationToken cancellation)
     {
         var result = new TaskCompletionSource<T>(ContinuationOptions);
-        _loop.Call(node => result.TrySetResult(function(node)));
+        _inbox.Call(node => result.TrySetResult(function(node)));
         using CancellationTokenRegistration canceled = cancellation.Register(() => result.TrySetCanceled(cancellation));
         using CancellationTokenRegistration ended = _ending.Token.Register(() =>
             result.TrySetException(EtcdErrors.ServerStopped));
@@ -338,7 +338,7 @@ public sealed partial class Member
         long started = _time.GetTimestamp();
         _log.Info("leadership transfer starting", _log.Local, ("current-leader-member-id", LeaderId.ToString("x")),
             ("transferee-member-id", target.ToString("x")));
-        _loop.Post(new LoopEvent(LoopEventKind.Transfer, target));
+        _inbox.Post(new LoopEvent(LoopEventKind.Transfer, target));
         ulong before = Id;
         while (LeaderId != target)
         {

@@ -6,9 +6,6 @@ namespace Quorate.Server.Replication;
 /// <summary>Handles the transport's calls, and keeps its list of peers up to date.</summary>
 public sealed partial class Member
 {
-    /// <summary>How long a member still answers its peers after it has applied its own removal.</summary>
-    private static readonly TimeSpan s_lingerAfterRemoval = TimeSpan.FromSeconds(1);
-
     public string SnapshotDirectory => Options.SnapshotDirectory;
 
     public void Receive(Message message)
@@ -24,21 +21,12 @@ public sealed partial class Member
 
     public bool IsMember(ulong id) => _cluster.View.Members.ContainsKey(id);
 
-    public void ReportUnreachable(ulong id) => _loop.Post(new LoopEvent(LoopEventKind.Unreachable, id));
+    public void ReportUnreachable(ulong id) => _inbox.Post(new LoopEvent(LoopEventKind.Unreachable, id));
 
     public void ReportSnapshot(ulong id, bool failed) =>
-        _loop.Post(new LoopEvent(failed ? LoopEventKind.SnapshotFailed : LoopEventKind.SnapshotSent, id));
+        _inbox.Post(new LoopEvent(failed ? LoopEventKind.SnapshotFailed : LoopEventKind.SnapshotSent, id));
 
     public void ReportRemoved() => _ = EndRemovedAsync(TimeSpan.Zero);
-
-    /// <summary>Called on the applier thread.</summary>
-    private void HandleMembershipChange(ConfChange change)
-    {
-        if (change.Type == ConfChangeType.RemoveNode && change.NodeId == Id)
-        {
-            _ = EndRemovedAsync(s_lingerAfterRemoval);
-        }
-    }
 
     private async Task EndRemovedAsync(TimeSpan linger)
     {

@@ -21,6 +21,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
     private readonly MemberLog _log;
     private readonly MemberState _state = new();
     private readonly ProposalTable _table = new();
+    private readonly Inbox _inbox = new();
     private readonly Completions _completions;
     private readonly AppliedWaiters _waiters;
     private readonly RequestIds _ids;
@@ -85,8 +86,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
         _state.Committed = node.LogEntries.Committed;
         _writer = new WalWriter(start.Log, start.Snapshots, transport, _time, log)
         {
-            Loop = () =>
-            _loop!,
+            Inbox = _inbox,
             Metrics = options.Metrics
         };
         _committer = new Committer(Backend, start.Snapshots, options, log);
@@ -94,25 +94,18 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
             _completions, _state,
             start.Snapshots, log, start)
         {
-            Loop = () => _loop!,
+            Inbox = _inbox,
             Committer = _committer,
-            MembershipChanged = HandleMembershipChange,
         };
         _committer.Committed = _applier.Wake;
         var reads = new ReadIndexBatcher(node, _ids, _waiters, _time) { Log = log };
-        _loop = new MemberLoop(node, options, _state, transport, _table, reads, _waiters, _completions, Leases, log)
+        _loop = new MemberLoop(this, _inbox, node, options, _state, transport, _table, reads, _waiters, _completions, Leases, log)
         {
             Writer = _writer,
             Applier = _applier,
             IsNewCluster = !start.IsRestart && !options.JoinsExisting,
-            CheckChange = change => CheckProposedChange(node, change),
-            LeaderChanged = leader => LeaderChanged?.Invoke(leader),
         };
         _tickTasks = new TickTasks(this, options, _log);
-        requests.VersionSet = _tickTasks.UpdateStorageVersion;
-        _applier.QuotaExceeded = _tickTasks.RaiseNoSpace;
-        _loop.Ticked = _tickTasks.Tick;
-        _loop.LeadershipBegan = _tickTasks.BeginLeading;
         _cluster.Changed += UpdatePeers;
         _workers = [_loop, _writer, _applier, _committer];
         foreach (Worker worker in _workers)

@@ -105,7 +105,7 @@ internal sealed partial class Applier
             _options.Metrics.SnapshotEncoding.Observe(_snapshots.Save(snapshot));
             _options.Metrics.SnapshotSync.Observe(_time.GetElapsedTime(start));
             _options.Metrics.SnapshotSave.Observe(_time.GetElapsedTime(start));
-            Loop().Writer.Record(snapshot.Metadata);
+            Inbox.Post(new LoopEvent(LoopEventKind.SnapshotSaved, 0, snapshot.Metadata));
             _log.Info("saved snapshot to disk", ("snapshot-index", snapshot.Metadata.Index));
         });
     }
@@ -157,6 +157,6 @@ internal sealed partial class Applier
                 ("incoming-leader-snapshot-index", metadata.Index), ("incoming-leader-snapshot-term", metadata.Term));
         }
 
-        Loop().Post(new LoopEvent(LoopEventKind.Applied, metadata.Index));
+        Inbox.Post(new LoopEvent(LoopEventKind.Applied, metadata.Index));
     }
 }

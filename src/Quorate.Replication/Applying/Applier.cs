@@ -82,18 +82,11 @@ internal sealed partial class Applier : Worker
         _state.AppliedTerm = start.AppliedTerm;
         _waiters.SetApplied(_applied);
         _lastFreeze = _lastCompactStep = _time.GetTimestamp();
-        _requests.VersionLowered = () => _mustSnapshot = true;
     }
 
-    public required Func<MemberLoop> Loop { get; init; }
+    public required Inbox Inbox { get; init; }
 
     public required Committer Committer { get; init; }
-
-    /// <summary>Called on the applier thread when an applied write exceeds the quota.</summary>
-    public Action? QuotaExceeded { get; set; }
-
-    /// <summary>Called on the applier thread when a membership change has taken effect.</summary>
-    public Action<ConfChange>? MembershipChanged { get; set; }
 
     public void Enqueue(IReadOnlyList<Entry> entries)
     {
@@ -215,8 +208,7 @@ internal sealed partial class Applier : Worker
 
         _waiters.SetApplied(_applied);
         _completions.Release(_finished);
-        MemberLoop loop = Loop();
-        loop.Post(new LoopEvent(LoopEventKind.Applied, _applied), wake: mattersToCore || loop.NeedsApplied);
+        Inbox.Post(new LoopEvent(LoopEventKind.Applied, _applied), wake: mattersToCore || Inbox.AwaitsApplied);
         SnapshotIfDue();
     }
 
@@ -229,7 +221,7 @@ internal sealed partial class Applier : Worker
         switch (entry.Type)
         {
             case EntryType.Normal when entry.Data.Length == 0:
-                Loop().Post(new LoopEvent(LoopEventKind.LeaderEntryApplied, entry.Term), wake: false);
+                Inbox.Post(new LoopEvent(LoopEventKind.LeaderEntryApplied, entry.Term), wake: false);
                 mattersToCore = true;
                 break;
             case EntryType.Normal when hasEffects:
@@ -294,6 +286,13 @@ internal sealed partial class Applier : Worker
             error = exceeded;
         }
 
+        if (request.ClusterVersionSet is not null)
+        {
+            // After a downgrade, the log must soon contain only what older versions can read.
+            _mustSnapshot |= _cluster.View.Version < version;
+            Inbox.Post(new LoopEvent(LoopEventKind.VersionApplied));
+        }
+
         if (_cluster.View.IsAtLeast(6) && (isV2 || (version is not null && version < s_firstVersionWithoutV2)))
         {
             ForgetOldEntries(entry.Index);
@@ -320,7 +319,7 @@ internal sealed partial class Applier : Worker
     private void ForgetOldEntries(ulong through)
     {
         _mustSnapshot = true;
-        _captures.Add(_ => Loop().Call(node => node.LogEntries.Compact(Math.Min(through, node.LogEntries.Applied))));
+        _captures.Add(_ => Inbox.Call(node => node.LogEntries.Compact(Math.Min(through, node.LogEntries.Applied))));
     }
 
     /// <summary>The write stays applied: only its caller gets an error, and the alarm is raised (spec 03 §5.2).</summary>
@@ -337,7 +336,7 @@ internal sealed partial class Applier : Worker
             return null;
         }
 
-        QuotaExceeded?.Invoke();
+        Inbox.Post(new LoopEvent(LoopEventKind.QuotaExceeded));
         return EtcdErrors.NoSpace;
     }
 
@@ -400,13 +399,16 @@ internal sealed partial class Applier : Worker
             proposal = null;
         }
 
-        Loop().Post(new LoopEvent(LoopEventKind.ConfigurationApplied, 0, new ConfigurationApplied(general, proposal)),
+        Inbox.Post(new LoopEvent(LoopEventKind.ConfigurationApplied, 0, new ConfigurationApplied(general, proposal)),
             wake: false);
         if (hasEffects && error is null)
         {
             _log.Info("applied a configuration change through raft", _log.Local, ("raft-conf-change", $"ConfChange{change.Type}"),
                 ("raft-conf-change-node-id", change.NodeId.ToString("x")));
-            MembershipChanged?.Invoke(change);
+            if (change.Type == ConfChangeType.RemoveNode)
+            {
+                Inbox.Post(new LoopEvent(LoopEventKind.RemovalApplied, change.NodeId), wake: false);
+            }
         }
     }
 

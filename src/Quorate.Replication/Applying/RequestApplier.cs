@@ -21,14 +21,6 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
     public required Version OwnVersion { get; init; }
 
     /// <summary>
-    /// Called when the cluster version was lowered. The log must soon contain only what older versions can read.
-    /// </summary>
-    public Action? VersionLowered { get; set; }
-
-    /// <summary>Called when the cluster version was set.</summary>
-    public Action? VersionSet { get; set; }
-
-    /// <summary>
     /// Applies a request and returns its response, with the revision in its header. Throws <see cref="EtcdException"/> or <see
     /// cref="AuthException"/> if the request is refused.
     /// </summary>
@@ -165,11 +157,6 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
         }
 
         log.Info("enabled capabilities for version", ("cluster-version", version.ToString(2)));
-        VersionSet?.Invoke();
-        if (before is not null && version < before)
-        {
-            VersionLowered?.Invoke();
-        }
     }
 
     private IMessage? ApplyAuth(InternalRaftRequest request, bool isLocal)

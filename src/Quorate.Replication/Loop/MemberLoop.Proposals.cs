@@ -137,7 +137,7 @@ internal sealed partial class MemberLoop
     /// </summary>
     private bool EndIfRefused(PendingProposal change)
     {
-        if (CheckChange(RaftWire.DecodeConfChange(change.Data).ToV2()) is not { } refusal)
+        if (_owner.CheckChange(RaftWire.DecodeConfChange(change.Data).ToV2()) is not { } refusal)
         {
             return false;
         }

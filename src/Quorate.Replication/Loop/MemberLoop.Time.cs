@@ -31,11 +31,11 @@ internal sealed partial class MemberLoop
         Reads.Retry(now: false);
         Expire();
         Writer.WakeIfWaiting();
-        Ticked?.Invoke();
+        _owner.HandleTick();
     }
 
     /// <summary>Advances the election timer when the member starts (spec 04 §9.2).</summary>
-    public void AdvanceElection(int ticks) => Call(node =>
+    public void AdvanceElection(int ticks) => _inbox.Call(node =>
     {
         for (int tick = 0; tick < ticks && node.Leader == 0; tick++)
         {
@@ -94,7 +94,7 @@ internal sealed partial class MemberLoop
 
             _state.Leader = now;
             Reads.LeaderChanged(_finished);
-            LeaderChanged?.Invoke(now);
+            _owner.HandleLeaderChange(now);
         }
 
         UpdateCanReadLocally();
@@ -121,7 +121,7 @@ internal sealed partial class MemberLoop
         _leaderEntryApplied = true;
         _lessor.Promote(_options.ElectionTimeout);
         UpdateCanReadLocally();
-        LeadershipBegan?.Invoke();
+        _owner.BeginLeading();
     }
 
     /// <summary>

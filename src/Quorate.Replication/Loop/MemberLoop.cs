@@ -19,7 +19,8 @@ internal sealed partial class MemberLoop : Worker
     private readonly ConcurrentQueue<PendingProposal> _proposals = new();
     private readonly ConcurrentQueue<PendingProposal> _configurationProposals = new();
     private readonly ConcurrentQueue<Message> _messages = new();
-    private readonly ConcurrentQueue<LoopEvent> _events = new();
+    private readonly Inbox _inbox;
+    private readonly ILoopOwner _owner;
     private readonly List<Entry> _batch = [];
     private readonly List<PendingCall> _finished = [];
     private readonly List<PendingProposal> _configurationsApplied = [];
@@ -31,13 +32,16 @@ internal sealed partial class MemberLoop : Worker
     private readonly Completions _completions;
     private readonly MemberLog _log;
     private readonly TimeProvider _time;
-    private bool _needsApplied;
     private bool _isStopped;
 
-    public MemberLoop(RaftNode node, MemberOptions options, MemberState state, IPeerTransport transport, ProposalTable table,
-        ReadIndexBatcher reads, AppliedWaiters waiters, Completions completions, Lessor lessor, MemberLog log)
+    public MemberLoop(ILoopOwner owner, Inbox inbox, RaftNode node, MemberOptions options, MemberState state,
+        IPeerTransport transport, ProposalTable table, ReadIndexBatcher reads, AppliedWaiters waiters, Completions completions,
+        Lessor lessor, MemberLog log)
         : base("member")
     {
+        _owner = owner;
+        _inbox = inbox;
+        inbox.Reader = this;
         _node = node;
         _options = options;
         _state = state;
@@ -52,7 +56,7 @@ internal sealed partial class MemberLoop : Worker
         _lastTick = _time.GetTimestamp();
         node.SnapshotSource = DescribeSnapshot;
         node.MaySendSnapshot = MaySendSnapshot;
-        node.ConfChangeRefusal = change => CheckChange!(change)?.Message;
+        node.ConfChangeRefusal = change => owner.CheckChange(change)?.Message;
     }
 
     public ReadIndexBatcher Reads { get; }
@@ -64,28 +68,8 @@ internal sealed partial class MemberLoop : Worker
 
     public required Applier Applier { get; init; }
 
-    /// <summary>
-    /// Checks a membership change against the current members; returns null if it is allowed. The loop calls it when it proposes
-    /// the change.
-    /// </summary>
-    public required Func<ConfChangeV2, EtcdException?> CheckChange { get; init; }
-
     /// <summary>Whether this is the first start of one of a cluster's initial members, and no leader is known yet.</summary>
     public bool IsNewCluster { get; set; }
-
-    /// <summary>Called on the loop at every tick.</summary>
-    public Action? Ticked { get; set; }
-
-    /// <summary>Called on the loop when the leader changes, with the new leader's id or 0 for none.</summary>
-    public Action<ulong>? LeaderChanged { get; set; }
-
-    /// <summary>Called on the loop when this member leads and has applied the first entry of its term.</summary>
-    public Action? LeadershipBegan { get; set; }
-
-    /// <summary>
-    /// Whether committed entries wait until the applier has finished earlier ones, so that it has to wake this loop.
-    /// </summary>
-    public bool NeedsApplied => Volatile.Read(ref _needsApplied);
 
     public int ProposalsWaiting => _proposals.Count;
 
@@ -108,18 +92,6 @@ internal sealed partial class MemberLoop : Worker
         return true;
     }
 
-    public void Post(LoopEvent loopEvent, bool wake = true)
-    {
-        _events.Enqueue(loopEvent);
-        if (wake)
-        {
-            Wake();
-        }
-    }
-
-    /// <summary>Runs an action on the loop, where it may use the core.</summary>
-    public void Call(Action<RaftNode> action) => Post(new LoopEvent(LoopEventKind.Call, 0, action));
-
     protected override bool IsShort => true;
 
     protected override TimeSpan DueIn => Left(_options.HeartbeatInterval - _time.GetElapsedTime(_lastTick));
@@ -139,17 +111,16 @@ internal sealed partial class MemberLoop : Worker
             ProposeConfiguration();
             Reads.Start();
             HandleReady();
-            Volatile.Write(ref _needsApplied, _node.LogEntries.Applying < Math.Min(_node.LogEntries.Committed,
-                _node.LogEntries.Durable));
+            _inbox.AwaitsApplied = _node.LogEntries.Applying < Math.Min(_node.LogEntries.Committed, _node.LogEntries.Durable);
         }
-        while (!_events.IsEmpty || !_messages.IsEmpty);
+        while (!_inbox.IsEmpty || !_messages.IsEmpty);
 
         _completions.Release(_finished);
     }
 
     private void HandleEvents()
     {
-        while (_events.TryDequeue(out LoopEvent next))
+        while (_inbox.TryDequeue(out LoopEvent next))
         {
             switch (next.Kind)
             {
@@ -164,6 +135,18 @@ internal sealed partial class MemberLoop : Worker
                     break;
                 case LoopEventKind.LeaderEntryApplied:
                     HandleLeaderEntry(next.Number);
+                    break;
+                case LoopEventKind.RemovalApplied when next.Number == _node.Id:
+                    _owner.HandleRemoval();
+                    break;
+                case LoopEventKind.VersionApplied:
+                    _owner.HandleClusterVersion();
+                    break;
+                case LoopEventKind.QuotaExceeded:
+                    _owner.RaiseNoSpace();
+                    break;
+                case LoopEventKind.SnapshotSaved:
+                    Writer.Record((SnapshotMetadata)next.Payload!);
                     break;
                 case LoopEventKind.Unreachable:
                     _node.ReportUnreachable(next.Number);

@@ -26,7 +26,7 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
     /// </summary>
     private ulong _newestSnapshot;
 
-    public required Func<MemberLoop> Loop { get; init; }
+    public required Inbox Inbox { get; init; }
 
     /// <summary>Called on the writer's thread after each sync, with its duration.</summary>
     public Action<TimeSpan>? Synced { get; set; }
@@ -170,11 +170,10 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
             return;
         }
 
-        MemberLoop loop = Loop();
         foreach (Append append in _appends)
         {
             _messages.AddRange(append.MessagesAfter);
-            loop.Post(new LoopEvent(LoopEventKind.Appended, 0, append), wake: false);
+            Inbox.Post(new LoopEvent(LoopEventKind.Appended, 0, append), wake: false);
         }
 
         _appends.Clear();
@@ -184,7 +183,7 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
             _messages.Clear();
         }
 
-        loop.Wake();
+        Inbox.Wake();
     }
 
     private void Save(SnapshotMetadata snapshot)

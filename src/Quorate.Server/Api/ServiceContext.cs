@@ -238,26 +238,8 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
         long quota = member.Quota;
         if (cost > 0 && quota > 0 && member.Backend.Size + cost >= quota)
         {
-            _ = RaiseNoSpaceAsync();
+            member.RaiseNoSpace();
             throw EtcdErrors.NoSpace;
-        }
-    }
-
-    private async Task RaiseNoSpaceAsync()
-    {
-        var alarm = new AlarmRequest
-        {
-            Action = AlarmRequest.Types.AlarmAction.Activate,
-            MemberID = member.Id,
-            Alarm = AlarmType.Nospace
-        };
-        try
-        {
-            await member.ProposeAsync(new InternalRaftRequest { Alarm = alarm }, CancellationToken.None).ConfigureAwait(false);
-        }
-        catch (EtcdException)
-        {
-            // The next request that exceeds the quota raises it again.
         }
     }
 

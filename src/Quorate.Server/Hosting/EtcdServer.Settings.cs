@@ -7,6 +7,7 @@ using Quorate.Server.Browser;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Operations.Compaction;
+using Quorate.Server.Peers;
 using Quorate.Server.Replication;
 using Quorate.Server.Security;
 using Quorate.Transport.Tls;
@@ -186,8 +187,8 @@ public sealed partial class EtcdServer
         (options.Text("tls-min-version") == "TLS1.3" ? SslProtocols.None : SslProtocols.Tls12)
         | (options.Text("tls-max-version") == "TLS1.2" ? SslProtocols.None : SslProtocols.Tls13);
 
-    /// <summary>Creates the HTTP handler for connections to other members.</summary>
-    private static SocketsHttpHandler PeerHandler(TlsFiles tls, EtcdOptions options, EtcdLog log)
+    /// <summary>Creates the transport for connections to other members.</summary>
+    private static PeerTransport CreateTransport(TlsFiles tls, EtcdOptions options, EtcdLog log)
     {
         var refusals = new RefusedServers(log);
         var handler = new SocketsHttpHandler
@@ -210,7 +211,11 @@ public sealed partial class EtcdServer
                 ? await client.ConnectAsync(connection, context.DnsEndPoint.Host, cancellation).ConfigureAwait(false)
                 : connection;
         };
-        return handler;
+        return new PeerTransport(handler, TimeProvider.System)
+        {
+            ReadTimeout = AtLeast(s_leastPeerTimeout, options, "raft-read-timeout"),
+            Sockets = { Tls = client },
+        };
     }
 
     private static TimeSpan AtLeast(TimeSpan least, EtcdOptions options, string name) => options.Duration(name) is var given

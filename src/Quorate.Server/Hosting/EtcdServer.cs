@@ -101,9 +101,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
         }
 
         options = await DiscoverAsync(options, isInitialized, log, cancellation).ConfigureAwait(false);
-        var transport = new PeerTransport(PeerHandler(peerTls, options, log),
-            TimeProvider.System)
-        { ReadTimeout = AtLeast(s_leastPeerTimeout, options, "raft-read-timeout") };
+        PeerTransport transport = CreateTransport(peerTls, options, log);
         var listeners = new HttpListeners(sockets);
         await using PeerSide peers = PeerSide.Begin(listeners, options, peerTls, transport, log,
             isNewCluster: !isInitialized && options.Text("initial-cluster-state") == "new");

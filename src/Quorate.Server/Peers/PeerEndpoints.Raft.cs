@@ -8,7 +8,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Quorate.Raft;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;
-using Quorate.Storage.Files;
+using Quorate.Storage.Wal;
 
 namespace Quorate.Server.Peers;
 
@@ -235,27 +235,11 @@ public sealed partial class PeerEndpoints
 
     private async Task SaveDatabaseAsync(HttpContext context, ulong index)
     {
-        string directory = handler.SnapshotDirectory;
-        string temporary = Path.Combine(directory, $"tmp{RandomNumberGenerator.GetInt32(int.MaxValue)}");
-        string final = Path.Combine(directory, $"{index:x16}.snap.db");
-        try
-        {
-            using (IFile file = LocalFileSystem.Instance.Open(temporary, OpenMode.CreateNew))
-            {
-                await DatabaseReceiver.StoreAsync(context.Request.Body, file, context.RequestAborted,
-                    transport.Metrics.ReceivedDatabaseSync.ObserveSince);
-            }
-
-            if (!File.Exists(final))
-            {
-                File.Move(temporary, final);
-                LocalFileSystem.Instance.SyncDirectory(directory);
-            }
-        }
-        finally
-        {
-            File.Delete(temporary);
-        }
+        using var database = new IncomingDatabase(member.Options.Files, handler.SnapshotDirectory,
+            $"tmp{RandomNumberGenerator.GetInt32(int.MaxValue)}");
+        await DatabaseReceiver.StoreAsync(context.Request.Body, database.File, context.RequestAborted,
+            transport.Metrics.ReceivedDatabaseSync.ObserveSince);
+        database.Complete(index);
     }
 
     /// <summary>

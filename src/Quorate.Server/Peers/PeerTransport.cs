@@ -1,11 +1,6 @@
 using System.Collections.Concurrent;
-using System.Globalization;
 using System.Net;
-using System.Text;
-using System.Text.Json;
-using Grpc.Core;
 using Quorate.Mvcc;
-using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;
@@ -19,12 +14,10 @@ namespace Quorate.Server.Peers;
 /// </summary>
 public sealed partial class PeerTransport : IPeerTransport
 {
-    /// <summary>Time limits for requests to the leader that wait for a commit, and for the hash of a whole store.</summary>
-    private static readonly TimeSpan s_answerLimit = TimeSpan.FromSeconds(15), s_hashLimit = TimeSpan.FromMinutes(5);
-
     private readonly ConcurrentDictionary<ulong, Peer> _peers = new();
     private readonly CancellationTokenSource _stopped = new();
     private readonly Lock _adding = new();
+    private readonly PeerQueries _queries;
     private IPeerHandler? _handler;
     private PeerIdentity? _identity;
 
@@ -41,6 +34,7 @@ public sealed partial class PeerTransport : IPeerTransport
             Timeout = Timeout.InfiniteTimeSpan,
         };
         Time = time;
+        _queries = new PeerQueries(Client, Sockets);
     }
 
     /// <summary>The ids, version and URLs of this member; available after <see cref="Start"/>.</summary>
@@ -120,191 +114,23 @@ public sealed partial class PeerTransport : IPeerTransport
 
     public DateTimeOffset? ActiveSince(ulong id) => _peers.TryGetValue(id, out Peer? peer) ? peer.ActiveSince : null;
 
-    public async Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> peerUrls, TimeSpan timeout,
-        CancellationToken cancellation)
-    {
-        foreach (string url in peerUrls)
-        {
-            try
-            {
-                using HttpResponseMessage response = await GetAsync($"{Sockets.ToHttp(url)}/members", timeout, cancellation)
-                    .ConfigureAwait(false);
-                byte[] body = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
-                if (response.IsSuccessStatusCode && response.Headers.TryGetValues(PeerHeaders.ClusterId,
-                    out IEnumerable<string>? ids)
-                    && ulong.TryParse(ids.First(), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture,
-                    out ulong cluster))
-                {
-                    using JsonDocument document = JsonDocument.Parse(body);
-                    return new RemoteCluster(cluster, [.. document.RootElement.EnumerateArray()
-                        .Select(member => ClusterMember.FromJson(member, out _))],
-                        response.Headers.TryGetValues(PeerHeaders.AppliedIndex, out IEnumerable<string>? applied)
-                            && ulong.TryParse(applied.First(), NumberStyles.None, CultureInfo.InvariantCulture, out ulong index)
-                            ? index : null);
-                }
-            }
-            catch (Exception error) when (IsFailure(error) || error is JsonException or InvalidOperationException)
-            {
-                cancellation.ThrowIfCancellationRequested();
-            }
-        }
+    public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> peerUrls, TimeSpan timeout,
+        CancellationToken cancellation) => _queries.GetClusterAsync(peerUrls, timeout, cancellation);
 
-        return null;
-    }
+    public Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation) =>
+        _queries.GetVersionAsync(member, cancellation);
 
-    public async Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation)
-    {
-        foreach (string url in member.PeerUrls)
-        {
-            try
-            {
-                using HttpResponseMessage response =
-                    await GetAsync($"{Sockets.ToHttp(url)}/version", TimeSpan.FromSeconds(2), cancellation).ConfigureAwait(false);
-                byte[] body = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
-                using JsonDocument document = JsonDocument.Parse(body);
-                return new PeerVersion(
-                    document.RootElement.GetProperty("etcdserver").GetString() ?? "",
-                    document.RootElement.GetProperty("etcdcluster").GetString() ?? "");
-            }
-            catch (Exception error) when (IsFailure(error) || error is JsonException or KeyNotFoundException
-                or InvalidOperationException)
-            {
-                cancellation.ThrowIfCancellationRequested();
-            }
-        }
+    public Task<bool?> GetDowngradeEnabledAsync(ClusterMember member, CancellationToken cancellation) =>
+        _queries.GetDowngradeEnabledAsync(member, cancellation);
 
-        return null;
-    }
+    public Task<byte[]?> PostLeaseAsync(ClusterMember leader, string path, byte[] body, CancellationToken cancellation) =>
+        _queries.PostLeaseAsync(leader, path, body, cancellation);
 
-    public async Task<bool?> GetDowngradeEnabledAsync(ClusterMember member, CancellationToken cancellation)
-    {
-        foreach (string url in member.PeerUrls)
-        {
-            try
-            {
-                using HttpResponseMessage response =
-                    await GetAsync($"{Sockets.ToHttp(url)}/downgrade/enabled", TimeSpan.FromSeconds(10), cancellation)
-                    .ConfigureAwait(false);
-                string body = await response.Content.ReadAsStringAsync(cancellation).ConfigureAwait(false);
-                if (response.IsSuccessStatusCode && bool.TryParse(body, out bool enabled))
-                {
-                    return enabled;
-                }
-            }
-            catch (Exception error) when (IsFailure(error))
-            {
-                cancellation.ThrowIfCancellationRequested();
-            }
-        }
+    public Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation) =>
+        _queries.PromoteAsync(leader, id, token, cancellation);
 
-        return null;
-    }
-
-    public async Task<byte[]?> PostLeaseAsync(ClusterMember leader, string path, byte[] body, CancellationToken cancellation)
-    {
-        Exception? failure = null;
-        foreach (string url in leader.PeerUrls)
-        {
-            try
-            {
-                using var request = new HttpRequestMessage(HttpMethod.Post, Sockets.ToHttp(url) + path);
-                request.Content = new ByteArrayContent(body);
-                request.Content.Headers.ContentType = new("application/protobuf");
-                using HttpResponseMessage response = await Client.SendAsync(request, cancellation).ConfigureAwait(false);
-                switch (response.StatusCode)
-                {
-                    case HttpStatusCode.OK:
-                        return await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
-                    case HttpStatusCode.NotFound:
-                        return null;
-                    case HttpStatusCode.RequestTimeout:
-                        throw EtcdErrors.TimedOutWaitingForApply;
-                }
-
-                failure = new HttpRequestException(await response.Content.ReadAsStringAsync(cancellation).ConfigureAwait(false));
-            }
-            catch (Exception error) when (IsFailure(error))
-            {
-                cancellation.ThrowIfCancellationRequested();
-                failure = error;
-            }
-        }
-
-        throw failure ?? new HttpRequestException("the leader has no peer URL");
-    }
-
-    public async Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)
-    {
-        foreach (string url in leader.PeerUrls)
-        {
-            try
-            {
-                using var request = new HttpRequestMessage(HttpMethod.Post,
-                    string.Create(CultureInfo.InvariantCulture, $"{Sockets.ToHttp(url)}/members/promote/{id}"));
-                if (token is not null)
-                {
-                    request.Headers.TryAddWithoutValidation("Authorization", token);
-                }
-
-                using HttpResponseMessage response = await SendAsync(request, s_answerLimit, cancellation).ConfigureAwait(false);
-                if (response.IsSuccessStatusCode)
-                {
-                    return;
-                }
-
-                string body = await response.Content.ReadAsStringAsync(cancellation).ConfigureAwait(false);
-                switch (response.StatusCode)
-                {
-                    case HttpStatusCode.NotFound:
-                        throw EtcdErrors.MemberNotFound;
-                    case HttpStatusCode.PreconditionFailed when body.Contains("in sync with leader", StringComparison.Ordinal):
-                        throw EtcdErrors.LearnerNotReady;
-                    case HttpStatusCode.PreconditionFailed:
-                        throw EtcdErrors.MemberNotLearner;
-                }
-            }
-            catch (Exception error) when (IsFailure(error))
-            {
-                cancellation.ThrowIfCancellationRequested();
-            }
-        }
-
-        throw EtcdErrors.TimedOut;
-    }
-
-    public async Task<KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation)
-    {
-        foreach (string url in member.PeerUrls)
-        {
-            try
-            {
-                using var request = new HttpRequestMessage(HttpMethod.Get, $"{Sockets.ToHttp(url)}/members/hashkv");
-                request.Headers.TryAddWithoutValidation(PeerHeaders.ClusterId, Identity.ClusterId.ToString("x"));
-                request.Content = new ByteArrayContent(Encoding.ASCII.GetBytes(
-                    string.Create(CultureInfo.InvariantCulture, $"{{\"revision\":{revision}}}")));
-                request.Content.Headers.ContentType = new("application/json");
-                using HttpResponseMessage response = await SendAsync(request, s_hashLimit, cancellation).ConfigureAwait(false);
-                if (!response.IsSuccessStatusCode)
-                {
-                    return null;
-                }
-
-                using JsonDocument document = JsonDocument.Parse(await response.Content.ReadAsByteArrayAsync(cancellation)
-                    .ConfigureAwait(false));
-                JsonElement root = document.RootElement;
-                long Number(JsonElement element, string name) => element.TryGetProperty(name, out JsonElement value)
-                    ? value.GetInt64() : 0;
-                long current = root.TryGetProperty("header", out JsonElement header) ? Number(header, "revision") : 0;
-                return new KeyHash((uint)Number(root, "hash"), revision, Number(root, "compact_revision"), current);
-            }
-            catch (Exception error) when (IsFailure(error) || error is JsonException or InvalidOperationException)
-            {
-                cancellation.ThrowIfCancellationRequested();
-            }
-        }
-
-        return null;
-    }
+    public Task<KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation) =>
+        _queries.GetHashAsync(member, Identity.ClusterId, revision, cancellation);
 
     public async Task StopAsync()
     {
@@ -369,20 +195,5 @@ public sealed partial class PeerTransport : IPeerTransport
         }
 
         Log.Info("added remote peer", Log.Local, ("remote-peer-id", id.ToString("x")), ("remote-peer-urls", urls));
-    }
-
-    private async Task<HttpResponseMessage> GetAsync(string url, TimeSpan timeout, CancellationToken cancellation)
-    {
-        using var request = new HttpRequestMessage(HttpMethod.Get, url);
-        return await SendAsync(request, timeout, cancellation).ConfigureAwait(false);
-    }
-
-    /// <summary>Returns the complete response. Throws an <see cref="OperationCanceledException"/> after the time limit.</summary>
-    private async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, TimeSpan timeout,
-        CancellationToken cancellation)
-    {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(timeout);
-        return await Client.SendAsync(request, limit.Token).ConfigureAwait(false);
     }
 }

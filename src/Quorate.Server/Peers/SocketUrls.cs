@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Peers;
 
@@ -13,6 +14,9 @@ namespace Quorate.Server.Peers;
 internal sealed class SocketUrls
 {
     private readonly ConcurrentDictionary<string, string> _paths = new();
+
+    /// <summary>Makes the TLS handshakes for unixs:// URLs. If null, the HTTP client makes them by its own settings.</summary>
+    public TlsClient? Tls { get; set; }
 
     /// <summary>Returns the URL to use with the HTTP client. URLs without a socket stay unchanged.</summary>
     public string ToHttp(string url)
@@ -26,7 +30,7 @@ internal sealed class SocketUrls
         string path = url[(scheme + 3)..];
         string host = $"{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(path)).AsSpan(0, 16))}.invalid";
         _paths[host] = path;
-        return $"http://{host}";
+        return $"{(url[..scheme] == "unixs" ? "https" : "http")}://{host}";
     }
 
     /// <summary>
@@ -35,12 +39,21 @@ internal sealed class SocketUrls
     public Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>> Before(
         Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>>? toHosts) => (context, cancellation) =>
         _paths.TryGetValue(context.DnsEndPoint.Host, out string? path)
-            ? ConnectAsync(new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified),
-            new UnixDomainSocketEndPoint(path),
-                cancellation)
+            ? ConnectAsync(path, context.InitialRequestMessage.RequestUri!.Scheme == Uri.UriSchemeHttps, cancellation)
             : toHosts?.Invoke(context, cancellation)
                 ?? ConnectAsync(new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }, context.DnsEndPoint,
                 cancellation);
+
+    private async ValueTask<Stream> ConnectAsync(string path, bool isSecure, CancellationToken cancellation)
+    {
+        Stream connection = await ConnectAsync(new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified),
+            new UnixDomainSocketEndPoint(path), cancellation).ConfigureAwait(false);
+
+        // The certificate must be for the last part of the path, without a port: "localhost" for unixs://localhost:2380.
+        return isSecure && Tls is not null
+            ? await Tls.ConnectAsync(connection, Path.GetFileName(path).Split(':')[0], cancellation).ConfigureAwait(false)
+            : connection;
+    }
 
     private static async ValueTask<Stream> ConnectAsync(Socket socket, EndPoint target, CancellationToken cancellation)
     {

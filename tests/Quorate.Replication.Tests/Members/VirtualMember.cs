@@ -190,15 +190,12 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// <summary>A snapshot arrives, as the peer endpoint takes it.</summary>
     public void Receive(Message message, byte[] database)
     {
-        IFileSystem files = Running.Options.Files;
-        string path = new SnapshotFiles(files, Running.SnapshotDirectory).DatabasePathOf(message.Snapshot!.Metadata.Index);
-        using (IFile file = files.Open(path, OpenMode.Create))
+        using (var incoming = new IncomingDatabase(Running.Options.Files, Running.SnapshotDirectory, "tmp"))
         {
-            file.Write(0, database);
-            file.Sync();
+            incoming.File.Write(0, database);
+            incoming.Complete(message.Snapshot!.Metadata.Index);
         }
 
-        files.SyncDirectory(Running.SnapshotDirectory);
         Running.Receive(RaftWire.DecodeMessage(RaftWire.Encode(message)));
         SnapshotCame?.Invoke(message.Snapshot.Metadata);
     }

@@ -31,7 +31,7 @@ public sealed class WalWriterTests
             log.Sync();
             var writer = new WalWriter(log, new SnapshotFiles(files, "/snap"), null!, TimeProvider.System, new MemberLog(null))
             {
-                Loop = () => throw new InvalidOperationException("nothing is acknowledged before it is durable"),
+                Inbox = new Inbox(),
                 Metrics = new MemberMetrics(),
             };
             writer.Enqueue(new Append
@@ -54,6 +54,7 @@ public sealed class WalWriterTests
                 }
             };
             Assert.Throws<SimulatedCrashException>(writer.Finish);
+            Assert.True(writer.Inbox.IsEmpty, "nothing is acknowledged before it is durable");
             disk.Operating = null;
             disk.Crash(CrashLoss.LastSector);
 

@@ -255,18 +255,13 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
     private void Store(Message message, IPeerHandler handler, byte[] database)
     {
-        IFileSystem files = machine.Files;
-        string path = new SnapshotFiles(files, handler.SnapshotDirectory).DatabasePathOf(message.Snapshot!.Metadata.Index);
-        string temporary = $"{handler.SnapshotDirectory}/tmp{machine.Number}";
-        using (IFile file = files.Open(temporary, OpenMode.Create))
+        using (var incoming = new IncomingDatabase(machine.Files, handler.SnapshotDirectory, $"tmp{machine.Number}"))
         {
-            file.SetLength(0);
-            file.Write(0, database);
-            file.Sync();
+            incoming.File.SetLength(0);
+            incoming.File.Write(0, database);
+            incoming.Complete(message.Snapshot!.Metadata.Index);
         }
 
-        files.Move(temporary, path);
-        files.SyncDirectory(handler.SnapshotDirectory);
         handler.Receive(message);
     }
 

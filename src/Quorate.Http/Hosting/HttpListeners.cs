@@ -13,7 +13,7 @@ using Quorate.Server.Security;
 
 namespace Quorate.Server.Hosting;
 
-/// <summary>Creates the HTTP servers for the member's sockets, one for each kind of listener.</summary>
+/// <summary>Creates the HTTP servers for a program's sockets, one for each kind of listener.</summary>
 internal sealed class HttpListeners(ListenerSockets sockets)
 {
     private readonly ConnectionLimit _limit = ConnectionLimit.OfProcess();

@@ -14,6 +14,18 @@ internal enum LoopEventKind
     /// <summary>The first entry of a new leader's term was applied. Number: the term.</summary>
     LeaderEntryApplied,
 
+    /// <summary>The removal of a member was applied. Number: its id.</summary>
+    RemovalApplied,
+
+    /// <summary>An entry with a cluster version was applied.</summary>
+    VersionApplied,
+
+    /// <summary>An applied write has exceeded the quota.</summary>
+    QuotaExceeded,
+
+    /// <summary>The file of this member's own snapshot is durable. Payload: its SnapshotMetadata.</summary>
+    SnapshotSaved,
+
     /// <summary>Number: the id of the member.</summary>
     Unreachable,
 

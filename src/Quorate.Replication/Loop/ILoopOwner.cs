@@ -1,0 +1,28 @@
+using Quorate.Protocol;
+using Quorate.Raft;
+
+namespace Quorate.Server.Replication;
+
+/// <summary>What the member loop asks of the member. The loop calls these methods itself, so none of them may block.</summary>
+internal interface ILoopOwner
+{
+    /// <summary>Checks a membership change that is about to be proposed; returns null if the current members allow it.</summary>
+    EtcdException? CheckChange(ConfChangeV2 change);
+
+    void HandleTick();
+
+    /// <param name="leader">The id of the new leader; 0 for none.</param>
+    void HandleLeaderChange(ulong leader);
+
+    /// <summary>Called when this member leads and has applied the first entry of its term.</summary>
+    void BeginLeading();
+
+    /// <summary>Called when this member has applied its own removal.</summary>
+    void HandleRemoval();
+
+    /// <summary>Called when this member has applied a cluster version.</summary>
+    void HandleClusterVersion();
+
+    /// <inheritdoc cref="IMember.RaiseNoSpace"/>
+    void RaiseNoSpace();
+}

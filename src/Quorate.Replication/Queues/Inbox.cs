@@ -1,0 +1,45 @@
+using System.Collections.Concurrent;
+using Quorate.Raft;
+
+namespace Quorate.Server.Replication;
+
+/// <summary>
+/// The events that wait for the member loop. The other loops report to it only through this queue, so none of them has to know
+/// it. Any thread may post; only the member loop dequeues.
+/// </summary>
+internal sealed class Inbox
+{
+    private readonly ConcurrentQueue<LoopEvent> _events = new();
+    private volatile bool _awaitsApplied;
+
+    /// <summary>The loop that dequeues the events. It is set before any loop starts.</summary>
+    public Worker? Reader { get; set; }
+
+    public bool IsEmpty => _events.IsEmpty;
+
+    /// <summary>
+    /// Whether committed entries wait until the applier has finished earlier ones, so that the applier has to wake the reader.
+    /// </summary>
+    public bool AwaitsApplied
+    {
+        get => _awaitsApplied;
+        set => _awaitsApplied = value;
+    }
+
+    /// <param name="wake">False if the event can wait for the reader's next step.</param>
+    public void Post(LoopEvent loopEvent, bool wake = true)
+    {
+        _events.Enqueue(loopEvent);
+        if (wake)
+        {
+            Wake();
+        }
+    }
+
+    /// <summary>Runs an action on the member loop, where it may use the consensus core.</summary>
+    public void Call(Action<RaftNode> action) => Post(new LoopEvent(LoopEventKind.Call, 0, action));
+
+    public void Wake() => Reader?.Wake();
+
+    public bool TryDequeue(out LoopEvent next) => _events.TryDequeue(out next);
+}

@@ -1,0 +1,152 @@
+using System.Globalization;
+using System.Net;
+using System.Text;
+using System.Text.Json;
+using Quorate.Mvcc;
+using Quorate.Protocol;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Peers;
+
+/// <summary>
+/// Requests to other members that are not raft messages (spec 04 §4). <see cref="IPeerTransport"/> describes each of them.
+/// </summary>
+internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
+{
+    private static readonly TimeSpan s_versionLimit = TimeSpan.FromSeconds(2), s_downgradeLimit = TimeSpan.FromSeconds(10);
+
+    /// <summary>Time limits for requests to the leader that wait for a commit, and for the hash of a whole store.</summary>
+    private static readonly TimeSpan s_commitLimit = TimeSpan.FromSeconds(15), s_hashLimit = TimeSpan.FromMinutes(30);
+
+    public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> urls, TimeSpan timeout, CancellationToken cancellation) =>
+        AskAsync<RemoteCluster?>(urls, new Query(HttpMethod.Get, "/members", timeout), (response, body) =>
+        {
+            response.EnsureSuccessStatusCode();
+            using JsonDocument document = JsonDocument.Parse(body);
+            return new RemoteCluster(
+                NumberOf(response, PeerHeaders.ClusterId, NumberStyles.AllowHexSpecifier) ?? throw new FormatException("no id"),
+                [.. document.RootElement.EnumerateArray().Select(member => ClusterMember.FromJson(member, out _))],
+                NumberOf(response, PeerHeaders.AppliedIndex, NumberStyles.None));
+        }, _ => null, cancellation);
+
+    public Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation) =>
+        AskAsync<PeerVersion?>(member.PeerUrls, new Query(HttpMethod.Get, "/version", s_versionLimit), (_, body) =>
+        {
+            using JsonDocument document = JsonDocument.Parse(body);
+            return new PeerVersion(
+                document.RootElement.GetProperty("etcdserver").GetString() ?? "",
+                document.RootElement.GetProperty("etcdcluster").GetString() ?? "");
+        }, _ => null, cancellation);
+
+    public Task<bool?> GetDowngradeEnabledAsync(ClusterMember member, CancellationToken cancellation) =>
+        AskAsync<bool?>(member.PeerUrls, new Query(HttpMethod.Get, "/downgrade/enabled", s_downgradeLimit), (response, body) =>
+        {
+            response.EnsureSuccessStatusCode();
+            return bool.Parse(Encoding.UTF8.GetString(body));
+        }, _ => null, cancellation);
+
+    public Task<byte[]?> PostLeaseAsync(ClusterMember leader, string path, byte[] request, CancellationToken cancellation)
+    {
+        var query = new Query(HttpMethod.Post, path, Timeout.InfiniteTimeSpan) { Body = ("application/protobuf", request) };
+        return AskAsync(leader.PeerUrls, query, (response, body) => response.StatusCode switch
+        {
+            HttpStatusCode.OK => body,
+            HttpStatusCode.NotFound => null,
+            HttpStatusCode.RequestTimeout => throw EtcdErrors.TimedOutWaitingForApply,
+            _ => throw new HttpRequestException(Encoding.UTF8.GetString(body)),
+        }, failure => throw failure, cancellation);
+    }
+
+    public Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)
+    {
+        var query = new Query(HttpMethod.Post, $"/members/promote/{id}", s_commitLimit) { Header = ("Authorization", token) };
+        return AskAsync(leader.PeerUrls, query, (response, body) => response.StatusCode switch
+        {
+            HttpStatusCode.NotFound => throw EtcdErrors.MemberNotFound,
+            HttpStatusCode.PreconditionFailed when body.AsSpan().IndexOf("in sync with leader"u8) >= 0 =>
+                throw EtcdErrors.LearnerNotReady,
+            HttpStatusCode.PreconditionFailed => throw EtcdErrors.MemberNotLearner,
+            _ => response.EnsureSuccessStatusCode().StatusCode,
+        }, _ => throw EtcdErrors.TimedOut, cancellation);
+    }
+
+    public Task<KeyHash?> GetHashAsync(ClusterMember member, ulong clusterId, long revision, CancellationToken cancellation)
+    {
+        string request = string.Create(CultureInfo.InvariantCulture, $"{{\"revision\":{revision}}}");
+        var query = new Query(HttpMethod.Get, "/members/hashkv", s_hashLimit)
+        {
+            Header = (PeerHeaders.ClusterId, clusterId.ToString("x")),
+            Body = ("application/json", Encoding.ASCII.GetBytes(request)),
+        };
+        return AskAsync<KeyHash?>(member.PeerUrls, query,
+            (response, body) => response.IsSuccessStatusCode ? ReadHash(body, revision) : null, _ => null, cancellation);
+    }
+
+    private static KeyHash ReadHash(byte[] body, long revision)
+    {
+        static long Number(JsonElement element, string name) =>
+            element.TryGetProperty(name, out JsonElement value) ? value.GetInt64() : 0;
+
+        using JsonDocument document = JsonDocument.Parse(body);
+        JsonElement root = document.RootElement;
+        long current = root.TryGetProperty("header", out JsonElement header) ? Number(header, "revision") : 0;
+        return new KeyHash((uint)Number(root, "hash"), revision, Number(root, "compact_revision"), current);
+    }
+
+    private static ulong? NumberOf(HttpResponseMessage response, string header, NumberStyles style) =>
+        response.Headers.TryGetValues(header, out IEnumerable<string>? values)
+        && ulong.TryParse(values.First(), style, CultureInfo.InvariantCulture, out ulong number) ? number : null;
+
+    /// <summary>Sends a query to one URL after another, until one gives a usable answer.</summary>
+    /// <param name="read">Converts a response and its body. If it finds them malformed, the next URL is tried.</param>
+    /// <param name="otherwise">Receives the last error if no URL is left.</param>
+    private async Task<T> AskAsync<T>(IReadOnlyList<string> urls, Query query, Func<HttpResponseMessage, byte[], T> read,
+        Func<Exception, T> otherwise, CancellationToken cancellation)
+    {
+        Exception? failure = null;
+        foreach (string url in urls)
+        {
+            try
+            {
+                using HttpRequestMessage request = query.ToRequest(sockets.ToHttp(url));
+                using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+                limit.CancelAfter(query.Limit);
+                using HttpResponseMessage response = await client.SendAsync(request, limit.Token).ConfigureAwait(false);
+                return read(response, await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
+            }
+            catch (Exception error) when (PeerTransport.IsFailure(error)
+                || error is JsonException or KeyNotFoundException or FormatException)
+            {
+                cancellation.ThrowIfCancellationRequested();
+                failure = error;
+            }
+        }
+
+        return otherwise(failure ?? new HttpRequestException("the member has no peer URL"));
+    }
+
+    /// <param name="Limit">The time limit for each URL.</param>
+    private sealed record Query(HttpMethod Method, string Path, TimeSpan Limit)
+    {
+        public (string Name, string? Value) Header { get; init; }
+
+        public (string Type, byte[]? Bytes) Body { get; init; }
+
+        public HttpRequestMessage ToRequest(string url)
+        {
+            var request = new HttpRequestMessage(Method, url + Path);
+            if (Header.Value is not null)
+            {
+                request.Headers.TryAddWithoutValidation(Header.Name, Header.Value);
+            }
+
+            if (Body.Bytes is not null)
+            {
+                request.Content = new ByteArrayContent(Body.Bytes) { Headers = { ContentType = new(Body.Type) } };
+            }
+
+            return request;
+        }
+    }
+}

@@ -1,0 +1,48 @@
+using Quorate.Storage.Files;
+
+namespace Quorate.Storage.Wal;
+
+/// <summary>
+/// The temporary file of a database that a leader is sending (spec 05 §7.1). It gets its final name only when it is complete and
+/// durable. Disposing it before that deletes it.
+/// </summary>
+public sealed class IncomingDatabase : IDisposable
+{
+    private readonly IFileSystem _files;
+    private readonly SnapshotFiles _snapshots;
+    private readonly string _path;
+
+    /// <summary>Opens the file of this name in a directory of snapshots, or creates it.</summary>
+    public IncomingDatabase(IFileSystem files, string directory, string name)
+    {
+        _files = files;
+        _snapshots = new SnapshotFiles(files, directory);
+        _path = $"{directory}/{name}";
+        File = files.Open(_path, OpenMode.Create);
+    }
+
+    public IFile File { get; }
+
+    /// <summary>Makes the database durable under the name that the snapshot at an index needs.</summary>
+    /// <exception cref="IOException">The disk has failed. The snapshot must not be used.</exception>
+    public void Complete(ulong index)
+    {
+        File.Sync();
+        if (!_files.FileExists(_snapshots.DatabasePathOf(index)))
+        {
+            _files.Move(_path, _snapshots.DatabasePathOf(index));
+        }
+
+        // Also if the file existed: an earlier attempt may have failed at this step.
+        _files.SyncDirectory(_snapshots.Directory);
+    }
+
+    public void Dispose()
+    {
+        File.Dispose();
+        if (_files.FileExists(_path))
+        {
+            _files.Delete(_path);
+        }
+    }
+}
