@@ -70,7 +70,7 @@ public static class Rows
         return watches.FanOut(watchers, key, duration);
     };
 
-    /// <summary>Puts go on as fast as they do, and each has one watcher who hears of it.</summary>
+    /// <summary>Puts continue as fast as they do, and each has one watcher who hears of it.</summary>
     private static Func<ServerUnderTest, TimeSpan, Figure[]> OwnKeys(int watchers) => (server, duration) =>
     {
         using var watches = new WatchLoad(server, watchers, number => Requests.Key("bench", number));

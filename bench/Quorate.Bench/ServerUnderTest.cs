@@ -26,7 +26,7 @@ public sealed class ServerUnderTest : IDisposable
         Start();
     }
 
-    /// <summary>One that runs already, and goes on afterwards.</summary>
+    /// <summary>One that runs already, and continues afterwards.</summary>
     public ServerUnderTest(int processId, string address)
     {
         Addresses = [address];

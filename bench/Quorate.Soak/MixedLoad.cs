@@ -78,7 +78,7 @@ internal sealed class MixedLoad(string address, int rate) : IAsyncDisposable
         while (!_ending.IsCancellationRequested)
         {
             long start = Stopwatch.GetTimestamp();
-            await TellAsync(() => CallAsync(keys, leases, random));
+            await RecordAsync(() => CallAsync(keys, leases, random));
             _latencies.Enqueue(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
             try
             {
@@ -127,7 +127,7 @@ internal sealed class MixedLoad(string address, int rate) : IAsyncDisposable
         const int Events = 5000;
         while (!_ending.IsCancellationRequested)
         {
-            await TellAsync(async () =>
+            await RecordAsync(async () =>
             {
                 using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream =
                     new Watch.WatchClient(_channel).Watch(cancellationToken: _ending.Token);
@@ -148,7 +148,7 @@ internal sealed class MixedLoad(string address, int rate) : IAsyncDisposable
             using var timer = new PeriodicTimer(interval);
             while (await timer.WaitForNextTickAsync(_ending.Token))
             {
-                await TellAsync(call);
+                await RecordAsync(call);
             }
         }
         catch (OperationCanceledException)
@@ -157,7 +157,7 @@ internal sealed class MixedLoad(string address, int rate) : IAsyncDisposable
         }
     }
 
-    private async Task TellAsync(Func<Task> call)
+    private async Task RecordAsync(Func<Task> call)
     {
         try
         {

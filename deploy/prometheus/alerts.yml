@@ -8,7 +8,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'etcd member {{ $labels.instance }} does not answer'
-          description: 'Look at its service and its log. The cluster goes on while more than half of its voters run.'
+          description: 'Look at its service and its log. The cluster continues while more than half of its voters run.'
 
       - alert: EtcdQuorumAtRisk
         expr: count by (job) (up{job="etcd"} == 1) <= floor(count by (job) (up{job="etcd"}) / 2) + 1 and count by (job) (up{job="etcd"}) > 2 and count by (job) (up{job="etcd"} == 0) > 0
@@ -78,7 +78,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The database of etcd member {{ $labels.instance }} has reached {{ $value | humanizePercentage }} of its quota'
-          description: 'When it is full, only reads and deletions go on. Compact the history, or raise --quota-backend-bytes on all members.'
+          description: 'When it is full, only reads and deletions continue. Compact the history, or raise --quota-backend-bytes on all members.'
 
       - alert: EtcdRequestsFail
         expr: >-

@@ -55,7 +55,7 @@ public sealed class FlagSet
 
     public string Text(string name) => _values.GetValueOrDefault(name, _flags[name].Default);
 
-    public bool Boolean(string name) => TryBoolean(Text(name), out bool value) && value;
+    public bool Boolean(string name) => GoValues.TryBoolean(Text(name), out bool value) && value;
 
     public long Integer(string name) => TryInteger(Text(name), out long value) ? value : 0;
 
@@ -156,7 +156,8 @@ public sealed class FlagSet
 
     private static string? Fault(Flag flag, string value) => flag.Kind switch
     {
-        Kind.Boolean => TryBoolean(value, out _) ? null : $"strconv.ParseBool: parsing {GoText.Quote(value)}: invalid syntax",
+        Kind.Boolean => GoValues.TryBoolean(value, out _) ? null
+            : $"strconv.ParseBool: parsing {GoText.Quote(value)}: invalid syntax",
         Kind.Integer => TryInteger(value, out _) ? null
             : $"strconv.ParseInt: parsing {GoText.Quote(value)}: {(value.TrimStart('+', '-').All(char.IsAsciiDigit) && value.Length > 18 ? "value out of range" : "invalid syntax")}",
         Kind.Unsigned => TryInteger(value, out _) && value[0] is not ('-' or '+') ? null
@@ -191,48 +192,11 @@ public sealed class FlagSet
         return $"time: invalid duration {quoted}";
     }
 
-    private static bool TryBoolean(string text, out bool value)
-    {
-        value = text is "1" or "t" or "T" or "TRUE" or "true" or "True";
-        return value || text is "0" or "f" or "F" or "FALSE" or "false" or "False";
-    }
-
-    /// <summary>
-    /// Parses an integer. As in Go, a prefix selects the base: 0x, 0b, and 0o or a leading zero for octal (spec 07 §1).
-    /// </summary>
     private static bool TryInteger(string text, out long value)
     {
-        value = 0;
-        bool isNegative = text.StartsWith('-');
-        string digits = (isNegative || text.StartsWith('+') ? text[1..] : text).ToLowerInvariant();
-        (int radix, int prefix) = digits switch
-        {
-            ['0', 'x', ..] => (16, 2),
-            ['0', 'b', ..] => (2, 2),
-            ['0', 'o', ..] => (8, 2),
-            ['0', _, ..] => (8, 1),
-            _ => (10, 0),
-        };
-        digits = digits[prefix..];
-        if (digits.Length == 0 || digits.EndsWith('_') || digits.Contains("__", StringComparison.Ordinal)
-            || (prefix == 0 && digits.StartsWith('_')))
-        {
-            return false;
-        }
-
-        UInt128 magnitude = 0;
-        foreach (char each in digits.Replace("_", "", StringComparison.Ordinal))
-        {
-            int digit = char.IsAsciiDigit(each) ? each - '0' : char.IsAsciiLetterLower(each) ? each - 'a' + 10 : radix;
-            magnitude = (magnitude * (uint)radix) + (uint)digit;
-            if (digit >= radix || magnitude > (UInt128)long.MaxValue + (isNegative ? 1u : 0u))
-            {
-                return false;
-            }
-        }
-
-        value = isNegative ? (long)-(Int128)magnitude : (long)magnitude;
-        return true;
+        bool isNumber = GoValues.TryInteger(text, out Int128 number);
+        value = (long)number;
+        return isNumber && value == number;
     }
 
     /// <summary>The definition of a flag.</summary>

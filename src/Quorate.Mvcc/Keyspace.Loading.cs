@@ -76,7 +76,7 @@ public sealed partial class Keyspace
     private StoreState Load(Dictionary<byte[], long> leaseByKey)
     {
         using var loader = new IndexLoader();
-        using StoredIndex? stored = _backend.TakeStoredIndex();
+        using StoredIndex? stored = _backend.DetachStoredIndex();
         Dictionary<byte[], long>.AlternateLookup<ReadOnlySpan<byte>> leases = leaseByKey.GetAlternateLookup<ReadOnlySpan<byte>>();
         long last = stored?.Revision ?? 1;
         BackendView view = _backend.AcquireView();

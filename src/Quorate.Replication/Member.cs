@@ -375,7 +375,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
     private void Fail(string what, Exception error)
     {
         Failure ??= error;
-        _log.Error($"the member cannot go on: {what}", _log.Local, ("error", error.Message));
+        _log.Error($"the member cannot continue: {what}", _log.Local, ("error", error.Message));
 
         // Not on the loop that failed, because EndAsync waits for the loops.
         _ = Options.HasThreads ? Task.Run(() => EndAsync(error.Message)) : EndAsync(error.Message);

@@ -9,7 +9,7 @@ namespace Quorate.Etcdutl;
 internal sealed class Survivors
 {
     /// <param name="reports">At least one.</param>
-    /// <exception cref="CommandException">They do not belong together.</exception>
+    /// <exception cref="CommandException">The directories are not those of distinct members of one cluster.</exception>
     public Survivors(IReadOnlyList<DirectoryReport> reports)
     {
         if (reports.Select(report => report.ClusterId).Distinct().Count() > 1)

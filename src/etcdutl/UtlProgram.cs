@@ -38,13 +38,13 @@ internal static class UtlProgram
         new("check", "<data-dir>", "Tells whether a version of etcd starts on a data directory, and sees the same members",
             "etcdutl check m1.etcd --target-version 3.6", DirectoryCheck.Flags, DirectoryCheck.Run),
         new("completion", "bash|zsh|fish|powershell", "Generates a completion script for a shell",
-            "source <(etcdutl completion bash)", _ => { }, context => Tell(CompletionScript.For(Table!, context.Arguments))),
+            "source <(etcdutl completion bash)", _ => { }, context => Print(CompletionScript.For(Table!, context.Arguments))),
         new("defrag", "", "Defragments the storage of the etcd", "etcdutl defrag --data-dir m1.etcd", Offline.DataDirectory,
             Offline.Defragment),
         new("hashkv", "<filename>", "Prints the KV history hash of a given file", "etcdutl hashkv backup.db",
             flags => flags.Add("rev", FlagSet.Kind.Integer, "0", "maximum revision to hash (0 indicates latest)"), HashKv.Run),
         new("help", "[command]", "Help about any command", "etcdutl help snapshot restore", HelpText.Flags, context =>
-            Tell(HelpText.For(Table!, context.Flags, context.Arguments))),
+            Print(HelpText.For(Table!, context.Flags, context.Arguments))),
         new("migrate", "", "Migrates schema of etcd data dir files to make them compatible with different etcd version",
             "etcdutl migrate --data-dir m1.etcd --target-version 3.6", Offline.MigrateFlags, Offline.Migrate),
         new("recover", "<data-dir>...",
@@ -57,7 +57,7 @@ internal static class UtlProgram
         new("snapshot status", "<filename>", "Gets backend snapshot status of a given file",
             "etcdutl --write-out=table snapshot status backup.db", _ => { }, SnapshotStatus.Run),
         new("version", "", "Prints the version of etcdutl", "etcdutl version", _ => { }, _ =>
-            Tell($"etcdutl version: {Version}\nAPI version: 3.7\n")),
+            Print($"etcdutl version: {Version}\nAPI version: 3.7\n")),
     ], GlobalFlags);
 
     public static int Run(string[] arguments)
@@ -100,7 +100,7 @@ internal static class UtlProgram
         }
 
         return command is null || flags.Boolean("help")
-            ? Tell(HelpText.Of(Table, command, group))
+            ? Print(HelpText.Of(Table, command, group))
             : command.Run(new UtlContext(flags, positional));
     }
 
@@ -118,7 +118,7 @@ internal static class UtlProgram
         }
     }
 
-    private static int Tell(string text)
+    private static int Print(string text)
     {
         Console.Out.Write(text);
         return ExitCodes.Success;

@@ -3,19 +3,11 @@ using System.Text.RegularExpressions;
 namespace Quorate.Protocol.Tests;
 
 /// <summary>
-/// The source can be read from the top: no new circles, no overlong files or lines, and every citation and link has a target.
+/// The source can be read from the top: no cycles between folders, no overlong files or lines, and every citation and link has a target.
 /// </summary>
 public sealed partial class LayoutTests
 {
     private const int MaxLine = 130, MaxLines = 500;
-
-    /// <summary>Pairs of folders in one project that know each other. The list only gets shorter.</summary>
-    private static readonly string[] s_knownCircles =
-    [
-        "Quorate.Client: Connections, Leasing", "Quorate.Diagnostics: Logging, Text", "Quorate.Http: Http2, Listening",
-        "Quorate.Http: Http2, Rpc", "Quorate.Replication: Applying, Loop", "Quorate.Replication: Applying, Membership",
-        "Quorate.Replication: Applying, Metrics", "Quorate.Replication: Applying, Starting", "Quorate.Server: Api, Browser",
-    ];
 
     private static readonly string s_root = FindRoot();
 
@@ -37,11 +29,11 @@ public sealed partial class LayoutTests
     }));
 
     [Fact]
-    public void Folders_of_a_project_do_not_know_each_other_both_ways()
+    public void Folders_of_a_project_form_no_cycle()
     {
         (string Project, string Folder, string Text)[] files = [.. s_files.Select(file => (file.Key.Split('/'), file.Value))
             .Where(file => file.Item1.Length > 2).Select(file => (file.Item1[0], file.Item1[1], NoCode().Replace(file.Value, "")))];
-        var circles = new List<string>();
+        var cycles = new List<string>();
         foreach (var project in files.GroupBy(file => file.Project))
         {
             ILookup<string, string> places = project.SelectMany(file => Declaration().Matches(file.Text)
@@ -49,11 +41,16 @@ public sealed partial class LayoutTests
             HashSet<(string From, string To)> uses = [.. project.SelectMany(file => Name().Matches(file.Text)
                 .Select(name => places[name.Value].ToArray()).Where(owners => owners.Length == 1 && owners[0] != file.Folder)
                 .Select(owners => (file.Folder, owners[0])))];
-            circles.AddRange(uses.Where(use => string.CompareOrdinal(use.From, use.To) < 0 && uses.Contains((use.To, use.From)))
-                .Select(use => $"{project.Key}: {use.From}, {use.To}"));
+
+            // A folder that uses no other one is in no cycle. Without it, the same may hold for its users.
+            while (uses.RemoveWhere(use => uses.All(other => other.From != use.To)) > 0)
+            {
+            }
+
+            cycles.AddRange(uses.Select(use => $"{project.Key}: {use.From} uses {use.To}"));
         }
 
-        Assert.Empty(circles.Except(s_knownCircles));
+        Assert.Empty(cycles);
     }
 
     [Fact]

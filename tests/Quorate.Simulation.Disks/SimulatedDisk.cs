@@ -125,7 +125,7 @@ public sealed class SimulatedDisk(int seed)
         return true;
     }
 
-    /// <summary>A write of before went to the wrong place: one sector of a file has what another one should have.</summary>
+    /// <summary>An earlier write went to the wrong place: one sector of a file has what another one should have.</summary>
     public void Misdirect(string path, long from, long to) => Root.Find(path)?.Misdirect(from, to);
 
     /// <summary>Bytes of a file up to the last one that was ever written; 0 for an unknown file.</summary>

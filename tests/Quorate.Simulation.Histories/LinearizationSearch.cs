@@ -138,7 +138,7 @@ internal sealed class LinearizationSearch
         }
     }
 
-    /// <summary>Which steps were taken, and where that led; from there everything goes on in the same way.</summary>
+    /// <summary>Which steps were taken, and where that led; from there everything continues in the same way.</summary>
     private sealed record Position(ulong[] Taken, KeyStep? State)
     {
         public bool Equals(Position? other) =>

@@ -9,7 +9,7 @@ using Quorate.Server.Operations;
 
 namespace Quorate.Server.Logging;
 
-/// <summary>Writes log lines in etcd's formats, JSON or console (spec 06 §12). Thread-safe.</summary>
+/// <summary>Writes log lines in etcd's formats, JSON or console. Thread-safe.</summary>
 public sealed class EtcdLog : IDisposable
 {
     private const string Caller = "quorate/server";

@@ -143,7 +143,7 @@ public sealed partial class Backend
         _checkpoint?.Begin(revision, view, leases);
 
     /// <summary>Returns the key index from the checkpoint, once. Null if the index must be built from all rows.</summary>
-    internal StoredIndex? TakeStoredIndex() => _checkpoint?.TakeStored();
+    internal StoredIndex? DetachStoredIndex() => _checkpoint?.DetachStored();
 
     /// <summary>Counts a row that the start had to read in addition to the checkpoint.</summary>
     internal void CountReadRow(int length) => _checkpoint?.AddRow(length);

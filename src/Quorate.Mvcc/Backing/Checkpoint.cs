@@ -80,7 +80,7 @@ internal sealed class Checkpoint(IFileSystem files, string path)
     }
 
     /// <summary>Returns the index that <see cref="TryOpen"/> has loaded, once. The caller must dispose it.</summary>
-    public StoredIndex? TakeStored()
+    public StoredIndex? DetachStored()
     {
         StoredIndex? stored = _stored;
         _stored = null;
@@ -108,7 +108,7 @@ internal sealed class Checkpoint(IFileSystem files, string path)
     public void Reset()
     {
         _id = 0;
-        TakeStored()?.Dispose();
+        DetachStored()?.Dispose();
         if (Volatile.Read(ref _draft) is { } draft)
         {
             draft.IsGivenUp = true;
@@ -245,7 +245,7 @@ internal sealed class Checkpoint(IFileSystem files, string path)
         Delete(PathOf(draft.Place));
     }
 
-    /// <summary>Deletes a file. If that fails, the file does no harm, because the database does not have its id.</summary>
+    /// <summary>Deletes an obsolete file. A failure is harmless: a start loads only the file that the database names.</summary>
     private void Delete(string target)
     {
         try

@@ -253,7 +253,7 @@ internal sealed partial class Applier : Worker
             return;
         }
 
-        PendingProposal? proposal = id == 0 ? null : _table.Take(id, entry.Data.Span);
+        PendingProposal? proposal = id == 0 ? null : _table.RemoveMatching(id, entry.Data.Span);
         InternalRaftRequest? request = proposal?.Request
             ?? (isV2 ? EntryPayload.Translate(entry.Data) : EntryPayload.Parse(entry.Data));
         if (request is null)
@@ -359,7 +359,7 @@ internal sealed partial class Applier : Worker
 
     private void ApplyConfiguration(ConfChange change, in Entry entry, bool hasEffects)
     {
-        PendingProposal? proposal = change.Id == 0 ? null : _table.Take(change.Id, entry.Data.Span);
+        PendingProposal? proposal = change.Id == 0 ? null : _table.RemoveMatching(change.Id, entry.Data.Span);
         EtcdException? error = null;
         if (hasEffects)
         {

@@ -54,7 +54,7 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
                 lastLogged = time.GetTimestamp();
                 IEnumerable<string> missed = voters.Where((_, index) => !know[index])
                     .Select(voter => $"{voter.HexId} ({string.Join(',', voter.PeerUrls)})");
-                log.Warn("this member was removed, and goes on until a majority of the remaining members knows that: "
+                log.Warn("this member was removed, and continues until a majority of the remaining members knows that: "
                     + "they may need its vote", log.Local, log.Cluster, ("waits-for", string.Join(' ', missed)),
                     ("remedy", "start these members; keep the data directory of this one until it has ended by itself"));
             }

@@ -29,7 +29,7 @@ internal sealed class ProposalTable
     /// Removes and returns the proposal that belongs to a log entry. The id alone does not identify it, because it contains only
     /// 16 bits of the member's id, which two members may share.
     /// </summary>
-    public PendingProposal? Take(ulong id, ReadOnlySpan<byte> data) =>
+    public PendingProposal? RemoveMatching(ulong id, ReadOnlySpan<byte> data) =>
         _proposals.TryGetValue(id, out PendingProposal? proposal) && data.SequenceEqual(proposal.Data.Span) && Remove(proposal)
             ? proposal
             : null;

@@ -3,13 +3,13 @@ using Quorate.Mvcc;
 namespace Quorate.Server.Browser;
 
 /// <summary>
-/// Which folders of keys are used most, by the stream summary of Metwally, Agrawal and El Abbadi (2005): a bounded number of
-/// counters, where a new prefix takes the place of the least used one. One in some calls is counted; safe for several threads,
-/// and none ever waits for another.
+/// Finds the most used key prefixes with the stream summary of Metwally, Agrawal and El Abbadi (2005): it keeps a bounded number
+/// of counters, and a new prefix replaces the least used one. It samples the calls, and skips a sample rather than wait for
+/// another thread.
 /// </summary>
 internal sealed class HotPrefixes(TimeProvider time)
 {
-    /// <summary>One call in so many is counted, for that many.</summary>
+    /// <summary>Every sixteenth call is counted, with a weight of sixteen.</summary>
     private const int Every = 16;
 
     private const int MaxPrefixes = 256, MaxLength = 128;

@@ -1,6 +1,6 @@
 namespace Quorate.Server.Hosting;
 
-/// <summary>Reads flags and environment variables by the rules of Go's programs (spec 06 §1.2, §2).</summary>
+/// <summary>Reads flags and environment variables by the rules of Go's programs.</summary>
 public sealed partial class EtcdOptions
 {
     /// <summary>

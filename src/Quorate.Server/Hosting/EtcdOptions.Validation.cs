@@ -3,7 +3,7 @@ using Quorate.Server.Logging;
 
 namespace Quorate.Server.Hosting;
 
-/// <summary>Checks that involve several settings, in etcd's order: the first failure is reported (spec 06 §7.2).</summary>
+/// <summary>Checks that involve several settings, in etcd's order: the first failure is reported.</summary>
 public sealed partial class EtcdOptions
 {
     /// <summary>Throws an <see cref="OptionsException"/> if the settings contradict each other.</summary>
@@ -31,7 +31,7 @@ public sealed partial class EtcdOptions
 
     internal const string AdvertisedIsMissing = "--advertise-client-urls is required when --listen-client-urls is set explicitly";
 
-    /// <summary>Checks rules 1 to 8 of the table in spec 06 §7.2, which must pass before the log can be opened.</summary>
+    /// <summary>Checks the rules that must pass before the log can be opened.</summary>
     internal void ValidateLogging()
     {
         Require(Text("discovery-fallback") != "proxy",

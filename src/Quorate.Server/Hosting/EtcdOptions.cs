@@ -42,7 +42,7 @@ public sealed partial class EtcdOptions
 
     /// <summary>
     /// The source address of connections to peers. With the feature gate SetMemberLocalAddr, it is the first address that is
-    /// announced to them; null lets the system choose (spec 06 §5).
+    /// announced to them; null lets the system choose.
     /// </summary>
     public IPAddress? LocalAddress => !Gates.IsEnabled("SetMemberLocalAddr") ? null : Urls("initial-advertise-peer-urls")
         .Select(url => IPAddress.TryParse(url.Host, out IPAddress? address) ? address : null)
@@ -53,7 +53,7 @@ public sealed partial class EtcdOptions
     public bool UsesDiscovery => Text("discovery-srv").Length > 0 || Text("discovery-srv-name").Length > 0
         || Text("discovery-endpoints").Length > 0;
 
-    /// <summary>The configured initial cluster; by default, this member alone with its announced URLs (spec 06 §8.3).</summary>
+    /// <summary>The configured initial cluster; by default, this member alone with its announced URLs.</summary>
     public string InitialCluster
     {
         get

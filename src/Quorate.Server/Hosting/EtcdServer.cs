@@ -15,7 +15,7 @@ namespace Quorate.Server.Hosting;
 
 /// <summary>
 /// A member with its listeners. The program etcd runs one, and other programs can embed one. It serves clients after it has
-/// published its name and URLs in the cluster (spec 06 §11.1).
+/// published its name and URLs in the cluster.
 /// </summary>
 public sealed partial class EtcdServer : IAsyncDisposable
 {
@@ -122,7 +122,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops the member: transfers its leadership, lets running calls end, and closes its files (spec 06 §11.3). Streams are
+    /// Stops the member: transfers its leadership, lets running calls end, and closes its files. Streams are
     /// ended; their clients can continue at another member.
     /// </summary>
     public async Task StopAsync()

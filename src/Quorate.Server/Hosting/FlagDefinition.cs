@@ -35,7 +35,7 @@ internal sealed record FlagDefinition(string Name, FlagKind Kind, string Default
 
     private const string OutOfRange = "value out of range";
 
-    /// <summary>Checks an unsigned number. One flag has 32 bits and different error messages.</summary>
+    /// <summary>Checks an unsigned number. --max-concurrent-streams has 32 bits and different error messages.</summary>
     private string? UnsignedFault(string value)
     {
         bool isNumber = TryInteger(value, out Int128 number)
@@ -48,54 +48,9 @@ internal sealed record FlagDefinition(string Name, FlagKind Kind, string Default
     private static string? UrlsFault(string value) =>
         value.Split(',').Select(url => EtcdUrl.Fault(EtcdUrl.Normalize(url))).FirstOrDefault(fault => fault is not null);
 
-    public static bool TryBoolean(string text, out bool value)
-    {
-        value = text is "1" or "t" or "T" or "TRUE" or "true" or "True";
-        return value || text is "0" or "f" or "F" or "FALSE" or "false" or "False";
-    }
+    /// <inheritdoc cref="GoValues.TryBoolean"/>
+    public static bool TryBoolean(string text, out bool value) => GoValues.TryBoolean(text, out value);
 
-    /// <summary>Parses an integer as Go does: with the prefixes 0x, 0o, 0b or 0, and with underscores between digits.</summary>
-    public static bool TryInteger(string text, out Int128 value)
-    {
-        value = 0;
-        bool isNegative = text.StartsWith('-');
-        string digits = (isNegative || text.StartsWith('+') ? text[1..] : text).ToLowerInvariant();
-        int radix = 10;
-        if (digits.StartsWith("0x", StringComparison.Ordinal) || digits.StartsWith("0b", StringComparison.Ordinal)
-            || digits.StartsWith("0o", StringComparison.Ordinal))
-        {
-            radix = digits[1] switch { 'x' => 16, 'b' => 2, _ => 8 };
-            digits = digits[2..];
-        }
-        else if (digits.Length > 1 && digits[0] == '0')
-        {
-            radix = 8;
-            digits = digits[1..];
-        }
-
-        digits = digits.Replace("_", "", StringComparison.Ordinal);
-        if (digits.Length is 0 or > 64)
-        {
-            return false;
-        }
-
-        foreach (char each in digits)
-        {
-            int digit = each is >= '0' and <= '9' ? each - '0' : each is >= 'a' and <= 'f' ? each - 'a' + 10 : 99;
-            if (digit >= radix)
-            {
-                return false;
-            }
-
-            value = (value * radix) + digit;
-            if (value > ulong.MaxValue)
-            {
-                // Too large for any flag: avoid an overflow, and only check the remaining digits.
-                value = Int128.MaxValue / 2 / radix;
-            }
-        }
-
-        value = isNegative ? -value : value;
-        return true;
-    }
+    /// <inheritdoc cref="GoValues.TryInteger"/>
+    public static bool TryInteger(string text, out Int128 value) => GoValues.TryInteger(text, out value);
 }

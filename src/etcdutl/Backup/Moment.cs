@@ -5,9 +5,9 @@ using Quorate.Etcdutl.Backup.Records;
 namespace Quorate.Etcdutl.Backup;
 
 /// <summary>A revision that can be restored.</summary>
-/// <param name="Revision">The last one whose changes count.</param>
-/// <param name="Time">When its last change was received; null if its snapshot is all that is known.</param>
-/// <param name="Note">What the user should know of it; null for nothing.</param>
+/// <param name="Revision">The restored store has all changes up to this revision.</param>
+/// <param name="Time">When the backup received that revision; null if it came as part of a base snapshot.</param>
+/// <param name="Note">A remark to print for the user; null if there is none.</param>
 internal sealed record Moment(BackupHistory History, long Revision, DateTimeOffset? Time, string? Note)
 {
     /// <summary>Finds a revision, or the last one.</summary>

@@ -31,7 +31,7 @@ internal sealed class SurroundingsRecorder
         }
     }
 
-    /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
+    /// <exception cref="EtcdException">The source member is unreachable, or refuses a request.</exception>
     public async Task WriteAsync(Source source, SegmentWriter writer, CancellationToken cancellation)
     {
         long[] leases = [.. _new];

@@ -7,7 +7,7 @@ using Quorate.Transport.Tls;
 namespace Quorate.EndToEnd.Tests.Certificates;
 
 /// <summary>
-/// A port that shows one certificate and notes whether a caller goes on behind the handshake. It understands nothing of what he
+/// A port that shows one certificate and notes whether a caller continues behind the handshake. It understands nothing of what he
 /// says then.
 /// </summary>
 public sealed class TlsProbe : IAsyncDisposable

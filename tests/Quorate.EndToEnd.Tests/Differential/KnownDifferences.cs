@@ -29,7 +29,7 @@ internal static partial class KnownDifferences
     private static bool IsCheck(string answer) => s_checksOfTxn.Any(check => answer.StartsWith(check, StringComparison.Ordinal));
 
     /// <summary>
-    /// The hash at a compaction tells of the compaction before it, once it is stored (03 §4.5). A compaction goes on after it is
+    /// The hash at a compaction tells of the compaction before it, once it is stored (03 §4.5). A compaction continues after it is
     /// answered, and whoever is not so far computes the same hash, which tells of this one.
     /// </summary>
     private static bool IsBesideCompaction(Step step, string ours, string theirs)

@@ -59,6 +59,6 @@ internal static class RandomLeases
         }
 
         await stream.RequestStream.CompleteAsync();
-        return told + (await stream.ResponseStream.MoveNext(CancellationToken.None) ? "goes on" : "ends");
+        return told + (await stream.ResponseStream.MoveNext(CancellationToken.None) ? "continues" : "ends");
     });
 }

@@ -55,7 +55,7 @@ public sealed class MixedLeadershipTests
         await using TestCluster cluster = await MixedClusters.StartAsync(version, hosts, [go, Programs.Etcd, Programs.Etcd]);
         await SameState.MakeAsync(cluster.Members[0]);
 
-        // Each client has a member on its own host: some go on talking to the one that is cut off.
+        // Each client has a member on its own host: some continue talking to the one that is cut off.
         await using var clients = new RecordedClients(() => cluster.Members);
         foreach ((int leader, int cut) in ((int, int)[])[(0, 0), (1, 1), (0, 1), (1, 0)])
         {

@@ -59,7 +59,7 @@ public sealed class TlsClusterTests : IDisposable
             StringComparison.Ordinal)),
             () => cluster.Members[1].Program!.Output);
 
-        // A member whose certificate was renewed goes on with it, and is known to the others.
+        // A member whose certificate was renewed continues with it, and is known to the others.
         _authority.Sign("m2", IPAddress.Parse(cluster.Members[1].Host.Address), "localhost").Dispose();
         await cluster.Members[0].KillAsync();
         cluster.Members[0].Restart();

@@ -42,7 +42,7 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     }
 
     /// <summary>
-    /// Takes a host's cable out at the switch, or puts it back. Programs on the host go on reaching each other.
+    /// Takes a host's cable out at the switch, or puts it back. Programs on the host continue reaching each other.
     /// </summary>
     public Task SetLinkAsync(Host host, bool up) =>
         IpAsync("-n", Switch, "link", "set", $"p{_namespaces.IndexOf(host.NetworkNamespace!)}", up ? "up" : "down");

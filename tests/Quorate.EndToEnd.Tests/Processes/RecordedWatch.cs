@@ -6,7 +6,7 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// A watch of everything that goes on through one member after another, each time from where it ended, as clients do. It records
+/// A watch of everything that continues through one member after another, each time from where it ended, as clients do. It records
 /// what it was told.
 /// </summary>
 public sealed class RecordedWatch : IAsyncDisposable

@@ -107,7 +107,7 @@ public sealed class WriteLoad : IAsyncDisposable
                     deadline: Connection.Within(2));
                 Acknowledged[key] = value;
                 long now = Environment.TickCount64;
-                TakePause(now - Math.Max(last, Interlocked.Read(ref _measuredSince)));
+                RecordPause(now - Math.Max(last, Interlocked.Read(ref _measuredSince)));
                 last = now;
             }
             catch (RpcException)
@@ -117,7 +117,7 @@ public sealed class WriteLoad : IAsyncDisposable
         }
     }
 
-    private void TakePause(long pause)
+    private void RecordPause(long pause)
     {
         long longest = Interlocked.Read(ref _longestPause);
         while (pause > longest)

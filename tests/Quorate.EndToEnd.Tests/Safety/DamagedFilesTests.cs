@@ -115,7 +115,7 @@ public sealed class DamagedFilesTests
             each.GetProperty("name").GetString() == cluster.Members[1].Name)
             .GetProperty("id").GetUInt64().ToString("x", CultureInfo.InvariantCulture);
 
-        // A member of before asks so, and must get an answer that it understands as a no.
+        // A member of version 0.1.0 asks in this way, and must get an answer that it understands as a no.
         Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Get, "/quorate/database", other));
         Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database", other));
         Assert.Equal((404, "member not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database/request", "1234"));

@@ -44,7 +44,7 @@ internal sealed class WalTarget : Target
             WalSnapshot start = snapshots.Count == 0 ? default : snapshots.MaxBy(snapshot => snapshot.Index);
             (WriteAheadLog log, WalContents contents) = WriteAheadLog.Open(_files, Directory, start, segmentLimit: SegmentLimit);
 
-            // What was accepted goes on, and is read again as it is.
+            // What was accepted continues, and is read again as it is.
             ulong last = contents.Entries.Count > 0 ? contents.Entries[^1].Index : start.Index;
             log.Append(new HardState(9, 9, last), [new Entry(9, last + 1, EntryType.Normal, new byte[] { 1 })]);
             log.Sync();

@@ -23,7 +23,7 @@ public sealed class TestDisk
     {
         if (append.Snapshot is { } snapshot)
         {
-            // What stood behind it is no part of the log any more, even where it goes on further.
+            // What stood behind it is no part of the log any more, even where it continues.
             Snapshot = snapshot;
             Entries.Clear();
         }

@@ -60,7 +60,7 @@ public sealed class HostNamesTests
     });
 
     /// <summary>
-    /// On a thread without a context, so that what waits for a second goes on within the call that lets it pass.
+    /// On a thread without a context, so that what waits for a second continues within the call that lets it pass.
     /// </summary>
     private Task PassAsync(Task task) => Task.Run(() =>
     {

@@ -10,7 +10,7 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>What a server tells of itself to those who look into it: traces, and diagnostics (spec 06 §14.4, §16).</summary>
+/// <summary>What a server reports about itself: traces, and diagnostics (spec 06 §14.4, §16).</summary>
 public sealed class TracingTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-tracing").FullName;

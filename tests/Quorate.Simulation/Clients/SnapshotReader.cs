@@ -11,7 +11,7 @@ using Quorate.Storage.Files;
 namespace Quorate.Simulation.Clients;
 
 /// <summary>
-/// Takes a snapshot of a member's database as a client does, reads it slowly while writing goes on, and looks whether it is whole
+/// Takes a snapshot of a member's database as a client does, reads it slowly while writing continues, and looks whether it is whole
 /// and is the history at its revision.
 /// </summary>
 internal static class SnapshotReader

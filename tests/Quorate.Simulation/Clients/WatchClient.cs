@@ -32,7 +32,7 @@ internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
             }
             catch (EtcdException error) when (error.Message == EtcdErrors.ServerStopped.Message)
             {
-                // The member has just ended; another one goes on.
+                // The member has just ended; another one continues.
                 await Task.Delay(TimeSpan.FromMilliseconds(10), cluster.Clock);
             }
         }
@@ -65,7 +65,7 @@ internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
             {
                 if (output.Canceled)
                 {
-                    // Compacted: a client goes on from there.
+                    // Compacted: a client continues from there.
                     Truth.Expect(output.CompactRevision > _next && output.CompactRevision <= cluster.Compacted,
                         $"machine {machine.Number} ended a watch at {_next}: {output}");
                     _next = output.CompactRevision;

@@ -129,7 +129,7 @@ public sealed class ClusterOfMachines
             }
             catch (Exception error) when (Caller.IsExpected(error))
             {
-                // A learner goes on to name a leader that is none any more.
+                // A learner continues to name a leader that is none any more.
             }
         }
 
@@ -146,7 +146,7 @@ public sealed class ClusterOfMachines
     /// <summary>A revision to compare a key with: mostly the newest that a client knows.</summary>
     public long LastSeen(string key, Random random) => random.Next(5) == 0 ? 0 : _seen.GetValueOrDefault(key);
 
-    /// <summary>Lets an activity go on by itself; its failure is that of the run.</summary>
+    /// <summary>Lets an activity continue by itself; its failure is that of the run.</summary>
     public async void Begin(Func<Task> activity)
     {
         try

@@ -75,6 +75,6 @@ public enum FaultKind
 
     Defragment,
 
-    /// <summary>A copy of the database is read slowly while writing goes on.</summary>
+    /// <summary>A copy of the database is read slowly while writing continues.</summary>
     Snapshot,
 }

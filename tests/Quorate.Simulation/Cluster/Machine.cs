@@ -326,7 +326,7 @@ public sealed partial class Machine
                 return;
             }
 
-            throw new SimulationFailure($"machine {Number} cannot go on: {failure.Message}", failure);
+            throw new SimulationFailure($"machine {Number} cannot continue: {failure.Message}", failure);
         }
 
         _isDamaged &= member.Backend.HasUncheckedPages;

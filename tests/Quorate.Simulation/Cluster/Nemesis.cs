@@ -133,7 +133,7 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         return isDamaged;
     }
 
-    /// <summary>One at a time, of three or more: the others are to go on.</summary>
+    /// <summary>One at a time, of three or more: the others are to continue.</summary>
     private bool Hang(Machine machine, Random random)
     {
         if (_hasHung || cluster.Machines.Count(each => each.IsServing) < 3)
@@ -183,7 +183,7 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
     private void Isolate(Machine machine) => cluster.Machines.ToList()
         .ForEach(other => cluster.Network.Cut(other.Number, machine.Number));
 
-    /// <summary>When a leader goes on that others have replaced, it may take a while until it hears of that.</summary>
+    /// <summary>When a leader continues that others have replaced, it may take a while until it hears of that.</summary>
     private void Pause(Machine machine, Random random)
     {
         TimeSpan time = SomeTime(15_000, random);

@@ -33,7 +33,7 @@ public sealed record Settings
 
     public required TimeSpan ElectionTimeout { get; init; }
 
-    /// <summary>How long faults go on.</summary>
+    /// <summary>How long faults last.</summary>
     public required TimeSpan Duration { get; init; }
 
     /// <summary>Mean time between two faults.</summary>
@@ -47,7 +47,7 @@ public sealed record Settings
     public required IReadOnlySet<FaultKind> Faults { get; init; }
 
     /// <summary>
-    /// The version of etcd that members are compatible with at first; at their restarts some go on to the next one.
+    /// The version of etcd that members are compatible with at first; at their restarts some move to the next one.
     /// </summary>
     public Version FirstVersion { get; init; } = s_newest;
 

@@ -22,7 +22,7 @@ public sealed class Truth(Scheduler scheduler)
     public IEnumerable<StoredChange> Changes => _revisions.SelectMany(pair =>
         pair.Value.Changes.Select(change => new StoredChange(pair.Key, change.Key, change.Value)));
 
-    /// <summary>What comes goes on from a revision of another cluster.</summary>
+    /// <summary>What comes continues from a revision of another cluster.</summary>
     public void GoOnFrom(long revision) => Last = revision;
 
     /// <summary>A machine has applied a revision.</summary>

@@ -139,7 +139,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         }
     }
 
-    /// <summary>Brings something a second time, now and then, and later.</summary>
+    /// <summary>Brings something a second time in some cases, after a delay.</summary>
     internal void DeliverAgain(int from, int to, Action<SimulatedTransport?> arrive)
     {
         if (random.NextDouble() < 0.1 + (2 * Faults.Duplicate))

@@ -42,7 +42,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
         if (machine.Id is { } own && _peers.Keys.Any(peer => Reach(peer)?._handler?.IsRemoved(own) == true))
         {
-            TellRemoved(own);
+            ReportRemoved(own);
         }
 
         cluster.Scheduler.After(TimeSpan.FromSeconds(1), Connect);
@@ -211,7 +211,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         {
             if (handler.IsRemoved(message.From))
             {
-                _network.Reach(machine.Number, from)?.TellRemoved(message.From);
+                _network.Reach(machine.Number, from)?.ReportRemoved(message.From);
                 return;
             }
 
@@ -221,7 +221,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         }
     }
 
-    private void TellRemoved(ulong id)
+    private void ReportRemoved(ulong id)
     {
         if (machine.Member?.Id == id)
         {

@@ -6,7 +6,7 @@ namespace Quorate.Simulation.Runs;
 
 /// <summary>
 /// Lets one call of a member's file system fail, the first, then the second, and so on to the last, in each way that it can fail.
-/// After each failure no acknowledged write is lost, no wrong answer is given, and the other members go on.
+/// After each failure no acknowledged write is lost, no wrong answer is given, and the other members continue.
 /// </summary>
 /// <param name="seed">Decides which places are tried if there is no time for all.</param>
 internal sealed class EveryCall(int seed, TimeSpan time)

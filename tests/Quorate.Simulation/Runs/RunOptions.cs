@@ -4,7 +4,7 @@ namespace Quorate.Simulation.Runs;
 
 /// <summary>What is to be run, and what of it is wanted.</summary>
 /// <param name="Only">Numbers of the planned faults that are to happen; null for all.</param>
-/// <param name="Seconds">How long faults go on; null for what the seed says.</param>
+/// <param name="Seconds">How long faults last; null for what the seed says.</param>
 /// <param name="Lines">Takes a line for each event.</param>
 /// <param name="Failing">
 /// The call of one machine's file system that fails, in a life that is the same each time; null for a life by the seed.

@@ -33,7 +33,7 @@ public sealed partial class SimulatedRun
         // anything came to it knows nobody, after a restart, who could tell it.
         Truth.Expect(_cluster.RunUntil(() => !_cluster.Machines.Except(Members()).Any(machine =>
                 machine.IsUp && machine.Id is not null && machine.Member is not { AppliedIndex: 0 }), s_rest),
-            "a removed member goes on");
+            "a removed member continues");
     }
 
     private void CheckEverybodyServes()

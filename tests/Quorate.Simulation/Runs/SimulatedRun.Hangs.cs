@@ -4,7 +4,7 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// Something answers nothing and does not fail either, for longer than any limit in the program. The others go on all the time,
+/// Something answers nothing and does not fail either, for longer than any limit in the program. The others continue all the time,
 /// and the memory that it costs them is limited.
 /// </summary>
 public sealed partial class SimulatedRun

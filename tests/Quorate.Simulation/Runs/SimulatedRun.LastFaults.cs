@@ -7,7 +7,7 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// When the cluster rests, one thing goes wrong that is not plainly dead, and the others must go on without it; or something is
+/// When the cluster rests, one thing goes wrong that is not plainly dead, and the others must continue without it; or something is
 /// done that should disturb nobody.
 /// </summary>
 public sealed partial class SimulatedRun

@@ -7,7 +7,7 @@ namespace Quorate.Simulation.Runs;
 
 public sealed partial class SimulatedRun
 {
-    /// <summary>Of a snapshot comes another cluster with the same history, which goes on from there (spec 05 §13.3).</summary>
+    /// <summary>Of a snapshot comes another cluster with the same history, which continues from there (spec 05 §13.3).</summary>
     private void CheckRestore()
     {
         KeyHash expected;

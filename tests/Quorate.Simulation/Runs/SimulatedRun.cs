@@ -44,7 +44,7 @@ public sealed partial class SimulatedRun
     /// <summary>Throws what does not hold.</summary>
     public void Run()
     {
-        // Without a context of its own, what waits for a task goes on where the task ends: on this thread.
+        // Without a context of its own, what waits for a task continues where the task ends: on this thread.
         SynchronizationContext? before = SynchronizationContext.Current;
         SynchronizationContext.SetSynchronizationContext(null);
         try

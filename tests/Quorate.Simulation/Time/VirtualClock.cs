@@ -20,7 +20,7 @@ public sealed class VirtualClock(Scheduler scheduler, double rate, TimeSpan offs
 
     public override long GetTimestamp() => Local.Ticks;
 
-    /// <summary>Sets the wall clock to another time; what is measured by time stamps goes on evenly.</summary>
+    /// <summary>Sets the wall clock to another time; what is measured by time stamps continues evenly.</summary>
     public void Jump(TimeSpan by) => _jump += by;
 
     /// <summary>How long a local time takes in virtual time.</summary>
