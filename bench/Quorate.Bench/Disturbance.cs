@@ -34,14 +34,7 @@ public sealed class Disturbance : IDisposable
         {
             while (!_isOver)
             {
-                _connection.Call(request(_rounds).ToByteArray());
-                bool hasEnded = false;
-                while (!hasEnded)
-                {
-                    _connection.Flush();
-                    _connection.Receive((_, _) => { }, _ => hasEnded = true);
-                }
-
+                _connection.Ask(request(_rounds));
                 _rounds++;
             }
         }

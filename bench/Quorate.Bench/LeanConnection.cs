@@ -1,6 +1,9 @@
 using System.Buffers.Binary;
 using System.Net.Sockets;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using System.Text;
+using Google.Protobuf;
 
 namespace Quorate.Bench;
 
@@ -21,15 +24,18 @@ public sealed class LeanConnection : IDisposable
     private readonly Socket _socket;
     private readonly byte[] _firstHeaders;
     private readonly byte[] _input = new byte[256 * 1024];
+
+    /// <summary>Bytes by which the windows of the connection (0) and of streaming calls are still to be reopened.</summary>
+    private readonly Dictionary<uint, int> _receivedByStream = new() { [0] = 0 };
     private int _start, _end;
     private uint _nextStream = 1;
-    private long _received;
     private byte[] _output = new byte[64 * 1024];
     private int _queued;
 
     public LeanConnection(string host, int port, string method)
     {
         _socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        _socket.ReceiveTimeout = (int)TimeSpan.FromHours(1).TotalMilliseconds;
         _socket.Connect(host, port);
         _firstHeaders = EncodeHeaders(method, $"{host}:{port}");
         Queue("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8);
@@ -44,22 +50,16 @@ public sealed class LeanConnection : IDisposable
     /// </summary>
     public uint Call(ReadOnlySpan<byte> message)
     {
-        uint stream = Open();
+        uint stream = Begin();
         Send(stream, message, isLast: true);
         return stream;
     }
 
-    /// <summary>Puts the begin of a call into the output, which messages follow.</summary>
+    /// <summary>Puts the begin of a streaming call into the output, which messages follow.</summary>
     public uint Open()
     {
-        uint stream = _nextStream;
-        _nextStream += 2;
-        ReadOnlySpan<byte> headers = stream == 1 ? _firstHeaders : s_laterHeaders;
-        Span<byte> frame = stackalloc byte[FrameHeader];
-        WriteFrameHeader(frame, headers.Length, Headers, EndHeaders, stream);
-        Queue(frame);
-        Queue(headers);
-        return stream;
+        _receivedByStream[_nextStream] = 0;
+        return Begin();
     }
 
     public void Send(uint stream, ReadOnlySpan<byte> message, bool isLast = false)
@@ -91,9 +91,26 @@ public sealed class LeanConnection : IDisposable
         _queued = 0;
     }
 
+    /// <summary>Makes one call and waits for its end. Returns the number of bytes of the response.</summary>
+    public long Ask(IMessage request, DataReceived? received = null)
+    {
+        long bytes = 0;
+        Send(Open(), request.ToByteArray(), isLast: true);
+        for (bool hasEnded = false; !hasEnded;)
+        {
+            Flush();
+            Receive((stream, data) =>
+            {
+                bytes += data.Length;
+                received?.Invoke(stream, data);
+            }, _ => hasEnded = true);
+        }
+
+        return bytes;
+    }
+
     /// <summary>Waits for input, but not longer than this. Returns whether <see cref="Receive"/> has something to read.</summary>
-    public bool Wait(TimeSpan atMost) => _end - _start >= FrameHeader
-        || _socket.Poll(atMost > TimeSpan.Zero ? atMost : TimeSpan.Zero, SelectMode.SelectRead);
+    public bool Wait(TimeSpan atMost) => _socket.Poll(atMost > TimeSpan.Zero ? atMost : TimeSpan.Zero, SelectMode.SelectRead);
 
     /// <summary>Waits for input, and tells what came for each stream and which have ended.</summary>
     public void Receive(DataReceived received, Action<uint> ended)
@@ -115,7 +132,8 @@ public sealed class LeanConnection : IDisposable
             {
                 case Data:
                     received(stream, payload);
-                    Refill(length);
+                    Refill(0, length);
+                    Refill(stream, length);
                     break;
                 case Headers when (flags & EndStream) != 0:
                     ended(stream);
@@ -140,6 +158,18 @@ public sealed class LeanConnection : IDisposable
 
     public void Dispose() => _socket.Dispose();
 
+    private uint Begin()
+    {
+        uint stream = _nextStream;
+        _nextStream += 2;
+        ReadOnlySpan<byte> headers = stream == 1 ? _firstHeaders : s_laterHeaders;
+        Span<byte> frame = stackalloc byte[FrameHeader];
+        WriteFrameHeader(frame, headers.Length, Headers, EndHeaders, stream);
+        Queue(frame);
+        Queue(headers);
+        return stream;
+    }
+
     private void Fill()
     {
         if (_start > 0)
@@ -158,17 +188,17 @@ public sealed class LeanConnection : IDisposable
         _end += count;
     }
 
-    private void Refill(int length)
+    private void Refill(uint stream, int length)
     {
         const int Batch = 1 << 20;
-        _received += length;
-        if (_received >= Batch)
+        ref int received = ref CollectionsMarshal.GetValueRefOrNullRef(_receivedByStream, stream);
+        if (!Unsafe.IsNullRef(ref received) && (received += length) >= Batch)
         {
             Span<byte> frame = stackalloc byte[FrameHeader + 4];
-            WriteFrameHeader(frame, 4, 8, 0, 0);
-            BinaryPrimitives.WriteInt32BigEndian(frame[FrameHeader..], (int)_received);
+            WriteFrameHeader(frame, 4, 8, 0, stream);
+            BinaryPrimitives.WriteInt32BigEndian(frame[FrameHeader..], received);
             Queue(frame);
-            _received = 0;
+            received = 0;
         }
     }
 

@@ -6,6 +6,7 @@ using Quorate.Bench.Kubernetes;
 const string Usage = """
     usage: Quorate.Bench GO_ETCD OUR_ETCD [MEMBERS [SECONDS [ROWS [NODES]]]]
            Quorate.Bench --attach ADDRESS PROCESS_ID [SECONDS [ROWS]]
+           Quorate.Bench --large ETCD [GIGABYTES [NODES]]
     """;
 string[] defaults = ["put", "range", "serializable", "txn", "list1000", "list10000"];
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
@@ -17,6 +18,22 @@ if (args.Length < 2)
     return 2;
 }
 
+if (args[0] == "--large")
+{
+    using var large = new ServerUnderTest(args[1], members: 1);
+    try
+    {
+        new LargeRun(large, args.Length > 2 ? double.Parse(args[2]) : 30, args.Length > 3 ? int.Parse(args[3]) : 5000).Run();
+        return 0;
+    }
+    catch (Exception error)
+    {
+        // An unhandled exception would leave the member and its files behind.
+        Console.Error.WriteLine(error.Message);
+        return 1;
+    }
+}
+
 string[] names = args.Length > 4 ? args[4].Split(',') : defaults;
 if (names.FirstOrDefault(name => name != "all" && known.All(row => row.Name != name)) is { } unknown)
 {
@@ -24,7 +41,8 @@ if (names.FirstOrDefault(name => name != "all" && known.All(row => row.Name != n
     return 2;
 }
 
-Row[] rows = [.. known.Where(row => (names.Contains("all") && row != kubernetes) || names.Contains(row.Name))];
+Row[] rows = [.. known.Where(row => (names.Contains("all") && row.Name is not ("kubernetes" or "keys10m"))
+    || names.Contains(row.Name))];
 var duration = TimeSpan.FromSeconds(args.Length > 3 ? double.Parse(args[3]) : 5);
 if (args[0] == "--attach")
 {

@@ -10,7 +10,8 @@ public static class Requests
         Compact = "/etcdserverpb.KV/Compact", Watch = "/etcdserverpb.Watch/Watch", Grant = "/etcdserverpb.Lease/LeaseGrant",
         KeepAlive = "/etcdserverpb.Lease/LeaseKeepAlive", Defragment = "/etcdserverpb.Maintenance/Defragment",
         Snapshot = "/etcdserverpb.Maintenance/Snapshot", Status = "/etcdserverpb.Maintenance/Status",
-        MoveLeader = "/etcdserverpb.Maintenance/MoveLeader";
+        MoveLeader = "/etcdserverpb.Maintenance/MoveLeader", HashKv = "/etcdserverpb.Maintenance/HashKV",
+        MemberAdd = "/etcdserverpb.Cluster/MemberAdd", MemberRemove = "/etcdserverpb.Cluster/MemberRemove";
 
     /// <summary>Keys that the rows write and read.</summary>
     public const int KeyCount = 10_000;

@@ -17,7 +17,12 @@ public static class Rows
         new("txn", Group.Common, Unary(Requests.Txn, Requests.Each(Requests.TxnOf))),
         new("list1000", Group.Common, Unary(Requests.Range, [Requests.List(1000).ToByteArray()], streams: 1)),
         new("list10000", Group.Common, Unary(Requests.Range, [Requests.List(10_000).ToByteArray()], streams: 1)),
+        new("list-many", Group.Common, Unary(Requests.Range, [Requests.List(1000).ToByteArray()], streams: 4)),
         new("put-few", Group.Common, Unary(Requests.Put, Requests.Each(number => Requests.PutOf(number)), connections: 1)),
+        new("put-one64", Group.Common,
+            Unary(Requests.Put, Requests.Each(number => Requests.PutOf(number)), connections: 1, streams: 64)),
+        new("range-alone", Group.Common,
+            Unary(Requests.Range, Requests.Each(number => Requests.RangeOf(number, false)), connections: 1, streams: 1)),
         new("range-few", Group.Common, Unary(Requests.Range, Requests.Each(number => Requests.RangeOf(number, false)),
             connections: 1)),
         new("put-alone", Group.Common, Unary(Requests.Put, Requests.Each(number => Requests.PutOf(number)), connections: 1,
@@ -35,13 +40,17 @@ public static class Rows
         new("watch-keys10000", Group.Common, OwnKeys(10_000)),
         new("put16k", Group.Common, Unary(Requests.Put, [.. Enumerable.Range(0, 100)
             .Select(number => Requests.PutOf(number, 16 * 1024, "large").ToByteArray())])),
-        new("start-empty", Group.Own, (server, _) => [new("ms", server.StartTime.TotalMilliseconds),
-            new("RSS MiB", server.ResidentMiB())]),
+        new("start-empty", Group.Own, (server, duration) =>
+        {
+            Thread.Sleep(duration);
+            return [new("ms", server.StartTime.TotalMilliseconds), new("RSS MiB when idle", server.ResidentMiB())];
+        }),
         new("watchers100k", Group.Own, Watchers(Million / 10)),
         new("watchers1m", Group.Own, Watchers(Million)),
         new("leases100k", Group.Own, Leases(Million / 10)),
         new("leases1m", Group.Own, Leases(Million)),
-        new("keys1m", Group.Million, MemoryOfKeys),
+        new("keys10m", Group.Own, (server, duration) => [.. MemoryOfKeys(server, 10 * Million), .. Restarted(server, duration)]),
+        new("keys1m", Group.Million, (server, _) => MemoryOfKeys(server, Million)),
         new("quiet", Group.Million, Disturbed(null)),
         new("behind", Group.Million, Behind),
         new("long-range", Group.Million, Disturbed(server =>
@@ -81,7 +90,7 @@ public static class Rows
     /// <summary>What watchers of a key each take, and puts beside them, each of which one of them hears of.</summary>
     private static Func<ServerUnderTest, TimeSpan, Figure[]> Watchers(int count) => (server, duration) =>
     {
-        double before = server.ResidentMiB();
+        double before = server.OwnMiB();
         var watch = Stopwatch.StartNew();
         using var watches = new WatchLoad(server, count, number => Requests.Key("bench", number));
         Figure[] own = [new("bytes/watcher", BytesOfEach(server, before, count)),
@@ -92,7 +101,7 @@ public static class Rows
     /// <summary>What leases take, how fast they are granted and renewed, and a start with them.</summary>
     private static Func<ServerUnderTest, TimeSpan, Figure[]> Leases(int count) => (server, duration) =>
     {
-        double before = server.ResidentMiB();
+        double before = server.OwnMiB();
         Sample granted = KeepAliveLoad.Grant(server, count);
         Figure[] own =
         [
@@ -100,22 +109,31 @@ public static class Rows
             new("CPU us/grant", granted.Cpu.TotalMicroseconds / count),
         ];
         Figure[] renewed = KeepAliveLoad.Renew(server, count, duration);
-        return [.. own, .. renewed, .. Restart(server, duration)
-            .Select(figure => figure with { Name = $"restart: {figure.Name}" })];
+        return [.. own, .. renewed, .. Restarted(server, duration)];
     };
 
-    private static double BytesOfEach(ServerUnderTest server, double residentBefore, int count) =>
-        (server.ResidentMiB() - residentBefore) * (1 << 20) / count;
+    private static double BytesOfEach(ServerUnderTest server, double before, int count) =>
+        (server.OwnMiB() - before) * (1 << 20) / count;
 
-    /// <summary>Fills the server of its group: a million keys, each in a revision of its own.</summary>
-    private static Figure[] MemoryOfKeys(ServerUnderTest server, TimeSpan duration)
+    /// <summary>Fills a server with keys, each in a revision of its own.</summary>
+    private static Figure[] MemoryOfKeys(ServerUnderTest server, int keys)
     {
-        double before = server.ResidentMiB();
-        byte[][] puts = [.. Enumerable.Range(0, Million).Select(number => Requests.PutOf(number, 64, "million").ToByteArray())];
-        Sample sample = new UnaryLoad(server, Requests.Put, puts) { SendsEachOnce = true, Streams = 32 }.Run(duration);
-        return [new("RSS MiB", server.ResidentMiB()), new("bytes/key", BytesOfEach(server, before, Million)),
-            new("puts/s", Million / sample.Time.TotalSeconds)];
+        double before = server.OwnMiB();
+        var puts = new UnaryLoad(server, Requests.Put, keys, number => Requests.PutOf(number, 64, "million").ToByteArray())
+        {
+            SendsEachOnce = true,
+            Streams = 32,
+        };
+        Sample sample = puts.Run(TimeSpan.Zero);
+        return
+        [
+            new("RSS MiB", server.ResidentMiB()), new("own MiB", server.OwnMiB()),
+            new("bytes/key", BytesOfEach(server, before, keys)), new("puts/s", keys / sample.Time.TotalSeconds),
+        ];
     }
+
+    private static IEnumerable<Figure> Restarted(ServerUnderTest server, TimeSpan duration) =>
+        Restart(server, duration).Select(figure => figure with { Name = $"restart: {figure.Name}" });
 
     /// <summary>Puts of few clients, whose latency tells what holds them up.</summary>
     private static Func<ServerUnderTest, TimeSpan, Figure[]> Disturbed(Func<ServerUnderTest, Disturbance>? disturb) =>

@@ -42,37 +42,66 @@ public sealed class ServerUnderTest : IDisposable
     public void Start()
     {
         var watch = Stopwatch.StartNew();
-        string cluster = string.Join(',', Addresses.Select((address, index) => $"m{index}=http://{address}:2380"));
-        for (int index = 0; index < Addresses.Count; index++)
-        {
-            string address = Addresses[index];
-            var start = new ProcessStartInfo(_program,
-            [
-                "--name", $"m{index}", "--data-dir", Path.Combine(_directory, $"m{index}"),
-                "--listen-client-urls", $"http://{address}:2379", "--advertise-client-urls", $"http://{address}:2379",
-                "--listen-peer-urls", $"http://{address}:2380", "--initial-advertise-peer-urls", $"http://{address}:2380",
-                "--initial-cluster", cluster, "--initial-cluster-state", "new", "--log-level", "error", "--quota-backend-bytes",
-                    "8589934592",
-            ])
-            { RedirectStandardError = true, RedirectStandardOutput = true };
-            Process process = Process.Start(start)!;
-            process.ErrorDataReceived += (_, _) => { };
-            process.OutputDataReceived += (_, _) => { };
-            process.BeginErrorReadLine();
-            process.BeginOutputReadLine();
-            _processes.Add(process);
-        }
+        _processes.AddRange(Addresses.Select((_, index) => StartMember(Addresses, index, "new")));
 
-        foreach (string address in Addresses)
+        foreach ((string address, Process process) in Addresses.Zip(_processes))
         {
-            while (!Answers(address))
-            {
-                Thread.Sleep(1);
-            }
+            WaitForAnswer(address, process, isSerializable: false);
         }
 
         StartTime = watch.Elapsed;
         LetFirstLead();
+    }
+
+    /// <summary>Starts the process of one member of a cluster at some addresses.</summary>
+    public Process StartMember(IReadOnlyList<string> cluster, int index, string state)
+    {
+        string address = cluster[index];
+        return Process.Start(_program,
+        [
+            "--name", $"m{index}", "--data-dir", DirectoryOf(index),
+            "--listen-client-urls", $"http://{address}:2379", "--advertise-client-urls", $"http://{address}:2379",
+            "--listen-peer-urls", $"http://{address}:2380", "--initial-advertise-peer-urls", $"http://{address}:2380",
+            "--initial-cluster", string.Join(',', cluster.Select((each, number) => $"m{number}=http://{each}:2380")),
+            "--initial-cluster-state", state, "--quota-backend-bytes", $"{200L << 30}",
+            "--log-level", "error", "--log-outputs", $"{DirectoryOf(index)}.log",
+        ]);
+    }
+
+    public string DirectoryOf(int member) => Path.Combine(_directory, $"m{member}");
+
+    /// <summary>Waits until a member answers a read. Throws an <see cref="IOException"/> if it ends or takes an hour.</summary>
+    public void WaitForAnswer(string address, Process member, bool isSerializable)
+    {
+        for (var watch = Stopwatch.StartNew(); !Answers(address, isSerializable); Thread.Sleep(1))
+        {
+            if (member.HasExited || watch.Elapsed > TimeSpan.FromHours(1))
+            {
+                throw new IOException($"{_program} does not start: "
+                    + string.Concat(Directory.GetFiles(_directory, "*.log").Select(File.ReadAllText)));
+            }
+        }
+    }
+
+    /// <summary>Ends all members with SIGKILL.</summary>
+    public void Kill()
+    {
+        foreach (Process process in _processes)
+        {
+            process.Kill();
+            process.WaitForExit();
+            process.Dispose();
+        }
+
+        _processes.Clear();
+    }
+
+    /// <summary>Starts again as a new, empty cluster.</summary>
+    public void Reset()
+    {
+        Kill();
+        Array.ForEach(Directory.GetDirectories(_directory), member => Directory.Delete(member, recursive: true));
+        Start();
     }
 
     /// <summary>Ends all members as an operator would.</summary>
@@ -92,12 +121,15 @@ public sealed class ServerUnderTest : IDisposable
         _processes.Clear();
     }
 
+    public StatusResponse Status() => StatusResponse.Parser.ParseFrom(Ask(Requests.Status, new StatusRequest()));
+
     /// <summary>Removes the history up to the present revision.</summary>
-    public void Compact()
-    {
-        RangeResponse now = RangeResponse.Parser.ParseFrom(Ask(Addresses[0], Requests.Range, Requests.RangeOf(0, isSerializable: false)));
-        Ask(Addresses[0], Requests.Compact, new CompactionRequest { Revision = now.Header.Revision });
-    }
+    public void Compact(bool waits = false) =>
+        Ask(Requests.Compact, new CompactionRequest { Revision = Status().Header.Revision, Physical = waits });
+
+    /// <summary>The small answer of one call to the first member. Throws an <see cref="IOException"/> for an error.</summary>
+    public byte[] Ask(string method, IMessage request) =>
+        Ask(Addresses[0], method, request) ?? throw new IOException($"{method} has failed");
 
     /// <summary>User and system time of all members so far.</summary>
     public TimeSpan CpuTime()
@@ -110,37 +142,30 @@ public sealed class ServerUnderTest : IDisposable
         return TimeSpan.FromTicks(_processes.Sum(process => process.TotalProcessorTime.Ticks));
     }
 
-    /// <summary>Resident memory of the first member, in MiB.</summary>
-    public double ResidentMiB() =>
-        File.ReadLines($"/proc/{_processes[0].Id}/status").Where(line => line.StartsWith("VmRSS:", StringComparison.Ordinal))
-            .Select(line => double.Parse(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1],
-            CultureInfo.InvariantCulture) / 1024)
-            .First();
+    /// <summary>Resident memory of the first member, in MiB. It includes the mapped pages of the database.</summary>
+    public double ResidentMiB() => MemoryMiB("VmRSS:");
+
+    /// <summary>The part of that memory which is not page cache, so that the system cannot reclaim it.</summary>
+    public double OwnMiB() => MemoryMiB("RssAnon:");
 
     public void Dispose()
     {
-        foreach (Process process in _processes)
-        {
-            if (_isOurs)
-            {
-                process.Kill();
-                process.WaitForExit();
-            }
-
-            process.Dispose();
-        }
-
         if (_isOurs)
         {
+            Kill();
             Directory.Delete(_directory, recursive: true);
         }
     }
 
-    private static bool Answers(string address)
+    private double MemoryMiB(string field) => double.Parse(
+        File.ReadLines($"/proc/{_processes[0].Id}/status").First(line => line.StartsWith(field, StringComparison.Ordinal))
+            [field.Length..^"kB".Length], CultureInfo.InvariantCulture) / 1024;
+
+    private static bool Answers(string address, bool isSerializable)
     {
         try
         {
-            return Ask(address, Requests.Range, Requests.RangeOf(0, isSerializable: false)) is not null;
+            return Ask(address, Requests.Range, Requests.RangeOf(0, isSerializable)) is not null;
         }
         catch (Exception error) when (error is SocketException or IOException)
         {
@@ -151,7 +176,7 @@ public sealed class ServerUnderTest : IDisposable
     /// <summary>Rows with one connection go to the first member: another leader each time would make other figures.</summary>
     private void LetFirstLead()
     {
-        StatusResponse first = StatusResponse.Parser.ParseFrom(Ask(Addresses[0], Requests.Status, new StatusRequest()));
+        StatusResponse first = Status();
         if (first.Leader != first.Header.MemberId)
         {
             // All but the leader refuse.
@@ -163,19 +188,12 @@ public sealed class ServerUnderTest : IDisposable
     }
 
     /// <summary>The answer of one call; null if it is an error.</summary>
-    private static byte[]? Ask(string address, string method, IMessage request)
+    public static byte[]? Ask(string address, string method, IMessage request)
     {
         const int Prefix = 5;
         using var connection = new LeanConnection(address, 2379, method);
-        connection.Call(request.ToByteArray());
-        connection.Flush();
-        bool hasEnded = false;
         byte[]? answer = null;
-        while (!hasEnded)
-        {
-            connection.Receive((_, data) => answer = data[Prefix..].ToArray(), _ => hasEnded = true);
-        }
-
+        connection.Ask(request, (_, data) => answer = data[Prefix..].ToArray());
         return answer;
     }
 }

@@ -3,8 +3,13 @@ using System.Diagnostics;
 namespace Quorate.Bench;
 
 /// <summary>A closed loop of unary calls over some connections, each with a number of calls in flight.</summary>
-public sealed class UnaryLoad(ServerUnderTest server, string method, byte[][] messages)
+public sealed class UnaryLoad(ServerUnderTest server, string method, int count, Func<int, byte[]> message)
 {
+    public UnaryLoad(ServerUnderTest server, string method, byte[][] messages)
+        : this(server, method, messages.Length, number => messages[number])
+    {
+    }
+
     public int Connections { get; init; } = 16;
 
     /// <summary>Calls in flight on each.</summary>
@@ -28,10 +33,10 @@ public sealed class UnaryLoad(ServerUnderTest server, string method, byte[][] me
             var answered = new HashSet<uint>();
             void Send()
             {
-                int number = SendsEachOnce ? Interlocked.Increment(ref next) : random.Next(messages.Length);
-                if (number < messages.Length && (SendsEachOnce || watch.Elapsed < duration))
+                int number = SendsEachOnce ? Interlocked.Increment(ref next) : random.Next(count);
+                if (number < count && (SendsEachOnce || watch.Elapsed < duration))
                 {
-                    sent[connection.Call(messages[number])] = Stopwatch.GetTimestamp();
+                    sent[connection.Call(message(number))] = Stopwatch.GetTimestamp();
                 }
             }
 

@@ -1,23 +1,38 @@
 using System.Diagnostics;
-using Google.Protobuf;
 using Quorate.Protocol;
 
 namespace Quorate.Bench.Kubernetes;
 
 /// <summary>
-/// Sends what the API servers of a Kubernetes cluster send, in the same shapes and sizes, at the rate of a number of nodes: each node
-/// renews its lease every 10 s and its status every 5 minutes, and each 130 nodes create, bind, update and delete one pod a second.
-/// Requests are sent on time, however long earlier ones take, and their latency counts from that time.
+/// Sends what the API servers of a Kubernetes cluster send, in the same shapes and sizes, at the rate of a number of nodes: each
+/// node renews its lease every 10 s and its status every 5 minutes, and each 130 nodes create, bind, update and delete one pod a
+/// second. Requests are sent on time, however long earlier ones take, and their latency counts from that time.
 /// </summary>
-public sealed class KubernetesLoad(ServerUnderTest server, int nodes)
+public sealed class KubernetesLoad
 {
-    private const int Connections = 6, PodsPerNode = 2;
+    /// <summary>With its lease and status a node has eight objects, so 130,000 nodes have a million.</summary>
+    private const int Connections = 6, PodsPerNode = 6;
+
+    /// <summary>In seconds. API servers keep events for an hour; here they must expire during a run.</summary>
+    private const int EventLifetime = 5;
 
     /// <summary>From here on, users notice: an API server gives up a lease renewal soon after.</summary>
     private const double MostMilliseconds = 100;
 
+    private readonly ServerUnderTest _server;
+    private readonly NodeShare[] _shares;
+
+    /// <summary>Stores the objects that the cluster has from the beginning.</summary>
+    public KubernetesLoad(ServerUnderTest server, int nodes)
+    {
+        _server = server;
+        _shares = [.. Enumerable.Range(0, Connections)
+            .Select(number => new NodeShare(number, (nodes + Connections - 1 - number) / Connections, PodsPerNode))];
+        RunSharesAsync((share, connection) => share.Fill(connection)).Wait();
+    }
+
     /// <summary>The row for a number of nodes, or for the largest number that fits.</summary>
-    /// <param name="nodes">0 to double the number from 250 on, until requests are late.</param>
+    /// <param name="nodes">0 to double the number from 2,000 on until requests are late, then halve the gap twice.</param>
     public static Row Row(int nodes) => new("kubernetes", Group.Own, (server, duration) =>
     {
         if (nodes > 0)
@@ -26,97 +41,102 @@ public sealed class KubernetesLoad(ServerUnderTest server, int nodes)
         }
 
         Figure[] best = [];
-        for (int count = 250; ; count *= 2)
+        int fits = 0, fails = 0;
+        for (int refinements = 0; refinements <= 2; refinements += fails > 0 ? 1 : 0)
         {
+            int count = fails > 0 ? (fits + fails) / 2 : Math.Max(2 * fits, 2000);
+            server.Reset();
             Figure[] figures = new KubernetesLoad(server, count).Run(duration);
-            if (figures.Where(figure => figure.Name.EndsWith("p99 ms", StringComparison.Ordinal))
-                .Any(figure => !(figure.Value <= MostMilliseconds)))
+            double slowest = figures.Where(figure => figure.Name.EndsWith("p99 ms", StringComparison.Ordinal)
+                && figure.Name != "List p99 ms").Max(figure => figure.Value);
+            Console.Error.WriteLine($"{count} nodes: p99 of writes up to {slowest:F0} ms");
+            if (slowest <= MostMilliseconds && figures.Contains(new Figure("errors", 0)))
             {
-                return best;
+                (fits, best) = (count, [new Figure("nodes that fit", count), .. figures]);
             }
-
-            best = [new Figure("nodes that fit", count), .. figures];
+            else
+            {
+                fails = count;
+            }
         }
+
+        return best;
     });
 
-    /// <summary>Stores the objects of the cluster, then measures.</summary>
-    public Figure[] Run(TimeSpan duration)
+    /// <summary>Measures for a time, with a compaction in the middle; API servers compact every 5 minutes.</summary>
+    public Figure[] Run(TimeSpan duration) => During(() =>
     {
-        NodeShare[] shares = [.. Enumerable.Range(0, Connections)
-            .Select(number => new NodeShare(number, (nodes + Connections - 1 - number) / Connections, PodsPerNode))];
-        Parallel.ForEach(shares, new ParallelOptions { MaxDegreeOfParallelism = Connections }, share =>
-        {
-            using LeanConnection connection = Connect(share.Number, Requests.Txn);
-            share.Fill(connection);
-        });
+        Thread.Sleep(duration / 2);
+        _server.Compact();
+        Thread.Sleep(duration / 2);
+    });
 
-        using var watches = new ClusterWatches(server);
-        TimeSpan cpu = server.CpuTime();
+    /// <summary>Measures for as long as some other work takes.</summary>
+    public Figure[] During(Action work)
+    {
+        using var watches = new ClusterWatches(_server);
+        using var ended = new CancellationTokenSource();
+        TimeSpan cpu = _server.CpuTime();
         var watch = Stopwatch.StartNew();
-        Thread[] threads = [.. shares.Select(share => new Thread(() =>
+        Task<List<double>> listing = Task.Factory.StartNew(() => ListAndGrant(ended.Token), TaskCreationOptions.LongRunning);
+        Task writing = RunSharesAsync((share, connection) => share.Run(connection, ended.Token));
+        try
         {
-            using LeanConnection connection = Connect(share.Number, Requests.Txn);
-            share.Run(connection, duration);
-        }))];
-        Array.ForEach(threads, thread => thread.Start());
-        double[] lists = ListAndCompact(duration);
-        Array.ForEach(threads, thread => thread.Join());
-        double seconds = watch.Elapsed.TotalSeconds;
-        List<Figure> figures = [];
-        foreach (RequestKind kind in Enum.GetValues<RequestKind>())
+            work();
+        }
+        finally
         {
-            double[] latencies = [.. shares.SelectMany(share => share.LatenciesOf(kind)).Order()];
-            figures.AddRange(Figures(kind.ToString(), latencies, seconds));
+            ended.Cancel();
+            Task.WaitAll(writing, listing);
         }
 
+        double seconds = watch.Elapsed.TotalSeconds;
+        RequestKind[] kinds = Enum.GetValues<RequestKind>();
         return
         [
-            .. figures, .. Figures("List", lists, seconds), new("events/s to watchers", watches.Received / seconds),
-            new("CPU %", (server.CpuTime() - cpu).TotalSeconds / seconds * 100), new("RSS MiB", server.ResidentMiB()),
+            .. Figures("Write", kinds.SelectMany(LatenciesOf), seconds),
+            .. kinds.SelectMany(kind => Figures(kind.ToString(), LatenciesOf(kind), seconds)),
+            .. Figures("List", listing.Result, seconds), new("errors", _shares.Sum(share => share.Errors)),
+            new("events/s to watchers", watches.Received / seconds),
+            new("CPU %", (_server.CpuTime() - cpu).TotalSeconds / seconds * 100), new("own MiB", _server.OwnMiB()),
         ];
     }
 
-    private static IEnumerable<Figure> Figures(string kind, double[] latencies, double seconds) => latencies.Length == 0 ? [] :
-    [
-        new($"{kind}/s", latencies.Length / seconds), new($"{kind} p50 ms", latencies[latencies.Length / 2]),
-        new($"{kind} p99 ms", latencies[(int)((latencies.Length - 1) * 0.99)]),
-    ];
+    private static Figure[] Figures(string kind, IEnumerable<double> latencies, double seconds) =>
+        latencies.Order().ToArray() is { Length: > 0 } sorted
+            ?
+            [
+                new($"{kind}/s", sorted.Length / seconds), new($"{kind} p50 ms", sorted[sorted.Length / 2]),
+                new($"{kind} p99 ms", sorted[(int)((sorted.Length - 1) * 0.99)]),
+            ]
+            : [];
 
-    private LeanConnection Connect(int number, string method) =>
-        new(server.Addresses[number % server.Addresses.Count], 2379, method);
+    private IEnumerable<double> LatenciesOf(RequestKind kind) => _shares.SelectMany(share => share.LatenciesOf(kind));
 
-    /// <summary>
-    /// Lists pods in pages of 500, one each second, as controllers that start do. Compacts once, in the middle; API servers do so
-    /// every 5 minutes.
-    /// </summary>
-    private double[] ListAndCompact(TimeSpan duration)
-    {
-        using LeanConnection connection = Connect(0, Requests.Range);
-        bool hasCompacted = false;
-        List<double> latencies = [];
-        for (var watch = Stopwatch.StartNew(); watch.Elapsed < duration;)
+    private Task RunSharesAsync(Action<NodeShare, LeanConnection> run) => Task.WhenAll(_shares.Select(share =>
+        Task.Factory.StartNew(() =>
         {
+            using var connection =
+                new LeanConnection(_server.Addresses[share.Number % _server.Addresses.Count], 2379, Requests.Txn);
+            run(share, connection);
+        }, TaskCreationOptions.LongRunning)));
+
+    /// <summary>Each second, grants the lease for the next events, and lists a page of 500 pods as controllers do.</summary>
+    private List<double> ListAndGrant(CancellationToken ended)
+    {
+        using var connection = new LeanConnection(_server.Addresses[0], 2379, Requests.Range);
+        List<double> latencies = [];
+        do
+        {
+            byte[]? granted =
+                ServerUnderTest.Ask(_server.Addresses[0], Requests.Grant, new LeaseGrantRequest { TTL = EventLifetime });
+            Array.ForEach(_shares, share => share.EventLease = LeaseGrantResponse.Parser.ParseFrom(granted ?? []).ID);
             long start = Stopwatch.GetTimestamp();
-            connection.Call(new RangeRequest { Key = NodeShare.Pods, RangeEnd = Requests.EndOf(NodeShare.Pods), Limit = 500 }
-                .ToByteArray());
-            connection.Flush();
-            for (bool hasEnded = false; !hasEnded;)
-            {
-                connection.Receive((_, _) => { }, _ => hasEnded = true);
-                connection.Flush();
-            }
-
+            connection.Ask(new RangeRequest { Key = NodeShare.Pods, RangeEnd = Requests.EndOf(NodeShare.Pods), Limit = 500 });
             latencies.Add(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
-            if (!hasCompacted && watch.Elapsed > duration / 2)
-            {
-                server.Compact();
-                hasCompacted = true;
-            }
-
-            Thread.Sleep(TimeSpan.FromSeconds(1));
         }
-
-        latencies.Sort();
-        return [.. latencies];
+        while (!ended.WaitHandle.WaitOne(TimeSpan.FromSeconds(1)));
+        Array.ForEach(_shares, share => share.EventLease = 0);
+        return latencies;
     }
 }

@@ -40,6 +40,12 @@ public sealed class NodeShare
 
     public int Number { get; }
 
+    /// <summary>The etcd lease with which new events expire.</summary>
+    public long EventLease { get; set; }
+
+    /// <summary>The number of writes of the last run that got an error.</summary>
+    public int Errors { get; private set; }
+
     /// <summary>In milliseconds.</summary>
     public IReadOnlyList<double> LatenciesOf(RequestKind kind) => _latencies[(int)kind];
 
@@ -61,35 +67,36 @@ public sealed class NodeShare
         }
 
         Drain(connection, 0);
-        Array.ForEach(_latencies, latencies => latencies.Clear());
     }
 
-    /// <summary>Sends each change when it is due, for a time.</summary>
-    public void Run(LeanConnection connection, TimeSpan duration)
+    /// <summary>Sends each change when it is due, until it is ended.</summary>
+    public void Run(LeanConnection connection, CancellationToken ended)
     {
+        Array.ForEach(_latencies, latencies => latencies.Clear());
+        Errors = 0;
+        (double Rate, Action<long> Send)[] kinds =
+        [
+            (_nodes / LeaseInterval,
+                due => Put(connection, RequestKind.LeaseRenewal, Key(s_leases, _renewals++ % _nodes), s_lease, due)),
+            (_nodes / StatusInterval,
+                due => Put(connection, RequestKind.NodeStatus, Key(s_nodes, _statuses++ % _nodes), s_node, due)),
+            (_nodes / NodesPerPod * 4, due => ChangePod(connection, _podSteps++ % 4, due)),
+            (_nodes / NodesPerPod, due => Put(connection, RequestKind.Event, Key(s_events, _events++), s_event, due)),
+        ];
+
+        // Nodes do not agree on a moment, so each series begins at a random point of its interval.
+        var random = new Random(Number);
         long start = Stopwatch.GetTimestamp();
-        double leases = _nodes / LeaseInterval, statuses = _nodes / StatusInterval, pods = _nodes / NodesPerPod;
-        while (Stopwatch.GetElapsedTime(start) is var elapsed && elapsed < duration)
+        long[] next = [.. kinds.Select(kind => start + (long)(random.NextDouble() * Stopwatch.Frequency / kind.Rate))];
+        while (!ended.IsCancellationRequested)
         {
-            double seconds = elapsed.TotalSeconds;
-            for (; _renewals < seconds * leases && _open.Count < MostOpen; _renewals++)
+            long now = Stopwatch.GetTimestamp();
+            for (int kind = 0; kind < kinds.Length; kind++)
             {
-                Put(connection, RequestKind.LeaseRenewal, Key(s_leases, _renewals % _nodes), s_lease, Due(_renewals, leases));
-            }
-
-            for (; _statuses < seconds * statuses; _statuses++)
-            {
-                Put(connection, RequestKind.NodeStatus, Key(s_nodes, _statuses % _nodes), s_node, Due(_statuses, statuses));
-            }
-
-            for (; _podSteps < seconds * pods * 4 && _open.Count < MostOpen; _podSteps++)
-            {
-                ChangePod(connection, Due(_podSteps, pods * 4));
-            }
-
-            for (; _events < seconds * pods; _events++)
-            {
-                Put(connection, RequestKind.Event, Key(s_events, _events), s_event, Due(_events, pods));
+                for (; next[kind] <= now && _open.Count < MostOpen; next[kind] += (long)(Stopwatch.Frequency / kinds[kind].Rate))
+                {
+                    kinds[kind].Send(next[kind]);
+                }
             }
 
             connection.Flush();
@@ -100,18 +107,16 @@ public sealed class NodeShare
         }
 
         Drain(connection, 0);
-
-        long Due(long number, double rate) => start + (long)(number / rate * Stopwatch.Frequency);
     }
 
     /// <summary>
     /// In turn, a new pod is created, an earlier one bound, one before that updated, and the oldest one deleted. So each has long
     /// been answered when its next change is sent.
     /// </summary>
-    private void ChangePod(LeanConnection connection, long due)
+    private void ChangePod(LeanConnection connection, long step, long due)
     {
         const int Apart = 50;
-        if (_podSteps % 4 == 3)
+        if (step == 3)
         {
             ByteString key = Key(Pods, _oldestPod++);
             var request = new TxnRequest();
@@ -121,7 +126,7 @@ public sealed class NodeShare
             return;
         }
 
-        long pod = _podSteps % 4 == 0 ? _newestPod++ : Math.Max(_newestPod - (_podSteps % 4 * Apart), _oldestPod);
+        long pod = step == 0 ? _newestPod++ : Math.Max(_newestPod - (step * Apart), _oldestPod);
         Put(connection, RequestKind.PodChange, Key(Pods, pod), s_pod, due);
     }
 
@@ -129,6 +134,7 @@ public sealed class NodeShare
     private void Put(LeanConnection connection, RequestKind kind, ByteString key, ByteString value, long due)
     {
         var request = new TxnRequest();
+        long lease = kind == RequestKind.Event ? EventLease : 0;
         if (_revisions.TryGetValue(key, out long revision))
         {
             request.Compare.Add(new Compare
@@ -140,7 +146,7 @@ public sealed class NodeShare
             });
         }
 
-        request.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = key, Value = value } });
+        request.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = key, Value = value, Lease = lease } });
         request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = key } });
         _open[connection.Call(request.ToByteArray())] = new Call(kind, kind == RequestKind.Event ? null : key, due);
     }
@@ -157,7 +163,10 @@ public sealed class NodeShare
     private void Receive(LeanConnection connection) => connection.Receive((stream, data) =>
     {
         const int Prefix = 5;
-        if (!_open.TryGetValue(stream, out Call? call) || call.Key is null || data.Length < Prefix)
+        Call call = _open[stream];
+        bool isFirst = !call.IsAnswered;
+        call.IsAnswered = true;
+        if (!isFirst || call.Key is null || data.Length < Prefix)
         {
             return;
         }
@@ -177,6 +186,7 @@ public sealed class NodeShare
     {
         if (_open.Remove(stream, out Call? call))
         {
+            Errors += call.IsAnswered ? 0 : 1;
             _latencies[(int)call.Kind].Add(Stopwatch.GetElapsedTime(call.Due).TotalMilliseconds);
         }
     });
@@ -195,5 +205,8 @@ public sealed class NodeShare
 
     /// <param name="Key">The object whose new revision the answer has; null if nothing will change it again.</param>
     /// <param name="Due">When it should have been sent, as a timestamp.</param>
-    private sealed record Call(RequestKind Kind, ByteString? Key, long Due);
+    private sealed record Call(RequestKind Kind, ByteString? Key, long Due)
+    {
+        public bool IsAnswered { get; set; }
+    }
 }
