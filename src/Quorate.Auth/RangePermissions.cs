@@ -11,21 +11,29 @@ internal sealed class RangePermissions
 {
     private readonly List<(byte[] Start, byte[]? Below)> _read;
     private readonly List<(byte[] Start, byte[]? Below)> _write;
+    private readonly EmptyRangeRule _emptyRead, _emptyWrite;
 
     public RangePermissions(IEnumerable<Role> roles)
     {
         Permission[] all = [.. roles.SelectMany(role => role.KeyPermission)];
-        _read = Join(all.Where(permission => permission.PermType != Permission.Types.Type.Write));
-        _write = Join(all.Where(permission => permission.PermType != Permission.Types.Type.Read));
+        (byte[], byte[]?)[] read = [.. all.Where(each => each.PermType != Permission.Types.Type.Write).Select(RangeOf)];
+        (byte[], byte[]?)[] write = [.. all.Where(each => each.PermType != Permission.Types.Type.Read).Select(RangeOf)];
+        (_read, _emptyRead) = (Join(read), new EmptyRangeRule(read));
+        (_write, _emptyWrite) = (Join(write), new EmptyRangeRule(write));
     }
 
-    public bool MayRead(KeyRange range) => Covers(_read, range);
+    public bool MayRead(KeyRange range) => Covers(_read, _emptyRead, range);
 
-    public bool MayWrite(KeyRange range) => Covers(_write, range);
+    public bool MayWrite(KeyRange range) => Covers(_write, _emptyWrite, range);
 
-    private static bool Covers(List<(byte[] Start, byte[]? Below)> ranges, KeyRange wanted)
+    private static bool Covers(List<(byte[] Start, byte[]? Below)> ranges, EmptyRangeRule empty, KeyRange wanted)
     {
         byte[]? below = wanted.IsSingleKey ? After(wanted.Start) : wanted.Below;
+        if (below is not null && below.AsSpan().SequenceCompareTo(wanted.Start) <= 0)
+        {
+            return empty.Allows(wanted.Start, below);
+        }
+
         foreach ((byte[] start, byte[]? end) in ranges)
         {
             bool begins = start.AsSpan().SequenceCompareTo(wanted.Start) <= 0
@@ -39,17 +47,10 @@ internal sealed class RangePermissions
         return false;
     }
 
-    private static List<(byte[] Start, byte[]? Below)> Join(IEnumerable<Permission> permissions)
+    private static List<(byte[] Start, byte[]? Below)> Join(IEnumerable<(byte[] Start, byte[]? Below)> ranges)
     {
         var joined = new List<(byte[] Start, byte[]? Below)>();
-        IEnumerable<(byte[] Start, byte[]? Below)> sorted = permissions
-            .Select(permission =>
-            {
-                byte[] key = permission.Key.ToByteArray(), end = permission.RangeEnd.ToByteArray();
-                return (Start: key, Below: end.Length == 0 ? After(key) : end is [0] ? null : end);
-            })
-            .OrderBy(range => range.Start, Mvcc.Backing.ByteOrder.Instance);
-        foreach ((byte[] start, byte[]? below) in sorted)
+        foreach ((byte[] start, byte[]? below) in ranges.OrderBy(range => range.Start, Mvcc.Backing.ByteOrder.Instance))
         {
             if (joined.Count > 0 && (joined[^1].Below is null || start.AsSpan().SequenceCompareTo(joined[^1].Below) <= 0))
             {
@@ -65,6 +66,12 @@ internal sealed class RangePermissions
         }
 
         return joined;
+    }
+
+    private static (byte[] Start, byte[]? Below) RangeOf(Permission permission)
+    {
+        byte[] key = permission.Key.ToByteArray(), end = permission.RangeEnd.ToByteArray();
+        return (key, end.Length == 0 ? After(key) : end is [0] ? null : end);
     }
 
     /// <summary>Returns the smallest key above a key.</summary>

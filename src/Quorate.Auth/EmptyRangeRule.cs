@@ -1,0 +1,84 @@
+using Quorate.Mvcc.Backing;
+
+namespace Quorate.Auth;
+
+/// <summary>
+/// Decides whether permissions cover a range whose end is not above its key. Such a range has no keys, but the decision also
+/// accepts or refuses the rest of its transaction, so it must be etcd's. etcd's answers are those of a search in a red-black tree
+/// (Cormen et al., Introduction to Algorithms, §13.3) into which the permissions were inserted in order (spec 03 §6.6).
+/// </summary>
+internal sealed class EmptyRangeRule
+{
+    private const int Left = 0, Right = 1;
+
+    private readonly Node? _root;
+
+    /// <param name="permissions">In the order of the user's roles, and of each role's permissions.</param>
+    public EmptyRangeRule(IEnumerable<(byte[] Start, byte[]? Below)> permissions)
+    {
+        foreach ((byte[] start, byte[]? below) in permissions)
+        {
+            _root = Insert(_root, new Node(start, below));
+            _root.IsRed = false;
+        }
+    }
+
+    public bool Allows(byte[] key, byte[] end) => Allows(_root, key, end);
+
+    private static bool Allows(Node? node, byte[] key, byte[] end) => node switch
+    {
+        null => false,
+        _ when IsBelow(key, node.Start) => Allows(node.Children[Left], key, end),
+        _ when node.Below is null || IsBelow(key, node.Below) => true,
+        _ => IsBelow(node.Start, end) && node.Children.Any(child => Allows(child, key, end)),
+    };
+
+    /// <summary>Inserts a node below another one, and returns the new root of that subtree.</summary>
+    private static Node Insert(Node? top, Node added)
+    {
+        if (top is null)
+        {
+            return added;
+        }
+
+        int side = IsBelow(added.Start, top.Start) ? Left : Right, other = 1 - side;
+        Node child = top.Children[side] = Insert(top.Children[side], added);
+        if (!child.IsRed || !child.Children.Any(grandchild => grandchild is { IsRed: true }))
+        {
+            return top;
+        }
+
+        top.IsRed = true;
+        if (top.Children[other] is { IsRed: true } sibling)
+        {
+            child.IsRed = sibling.IsRed = false;
+            return top;
+        }
+
+        if (child.Children[other] is { IsRed: true })
+        {
+            top.Children[side] = Raise(child, other);
+        }
+
+        top = Raise(top, side);
+        top.IsRed = false;
+        return top;
+    }
+
+    /// <summary>Rotates a node's child into its place, and returns the child.</summary>
+    private static Node Raise(Node node, int side)
+    {
+        Node child = node.Children[side]!;
+        (node.Children[side], child.Children[1 - side]) = (child.Children[1 - side], node);
+        return child;
+    }
+
+    private static bool IsBelow(byte[] key, byte[] other) => ByteOrder.Instance.Compare(key, other) < 0;
+
+    private sealed record Node(byte[] Start, byte[]? Below)
+    {
+        public Node?[] Children { get; } = new Node?[2];
+
+        public bool IsRed { get; set; } = true;
+    }
+}

@@ -1,0 +1,93 @@
+using Google.Protobuf;
+using Grpc.Core;
+using Quorate.EndToEnd.Tests.Differential;
+using Quorate.EndToEnd.Tests.Processes;
+using Quorate.Protocol;
+using Quorate.Protocol.Authentication;
+
+namespace Quorate.EndToEnd.Tests.Mixed;
+
+/// <summary>A Go member proposes transactions with a put and a deletion whose end is not above its key (spec 03 §6.6).</summary>
+public sealed class EmptyRangeTests
+{
+    private const int Users = 24, Transactions = 40;
+
+    [Theory]
+    [InlineData("3.4")]
+    [InlineData("3.5")]
+    [InlineData("next")]
+    public async Task Members_of_both_kinds_refuse_the_same_ones(string release)
+    {
+        string minor = (await PatchRules.OfAsync(release)).Minor;
+        await using TestCluster cluster = await MixedClusters.StartAsync(minor, Host.Loopbacks(2),
+            [Programs.Go(release, "etcd"), Programs.Etcd], "--bcrypt-cost=4");
+        using Side go = new(cluster.Members[0]), ours = new(cluster.Members[1]);
+        var random = new Random(1);
+        var writable = new ByteString[Users];
+        for (int user = 0; user < Users; user++)
+        {
+            writable[user] = await AddUserAsync(go.Calls.Auth, $"u{user}", permissions: user + 1, random);
+        }
+
+        await CertifiedMembers.EnableUsersAsync(Ctl.To(go.Member));
+        int refused = 0;
+        for (int user = 0; user < Users; user++)
+        {
+            await go.LogInAsync($"u{user}", "p");
+            for (int count = 0; count < Transactions; count++)
+            {
+                int key = random.Next(26);
+                var empty = new DeleteRangeRequest { Key = Letter(key), RangeEnd = Letter(random.Next(key + 1)) };
+                var txn = new TxnRequest();
+                txn.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = writable[user] } });
+                txn.Failure.Add(new RequestOp { RequestDeleteRange = empty });
+                try
+                {
+                    await go.Calls.Kv.TxnAsync(txn, go.As($"u{user}"));
+                }
+                catch (RpcException error) when (error.StatusCode == StatusCode.PermissionDenied)
+                {
+                    refused++;
+                }
+            }
+        }
+
+        await Ctl.To(ours.Member).RunAsync("--user=root:secret", "auth", "disable");
+        Assert.InRange(refused, Transactions, (Users - 1) * Transactions);
+        Assert.Equal(1 + (Users * Transactions) - refused, (await ours.Calls.Kv.TxnAsync(new TxnRequest())).Header.Revision);
+        await cluster.AssertEqualHashesAsync();
+    }
+
+    /// <summary>Adds a user with random permissions in three roles. Returns a key that the user may write.</summary>
+    private static async Task<ByteString> AddUserAsync(Protocol.Auth.AuthClient auth, string user, int permissions, Random random)
+    {
+        string[] roles = [$"{user}-b", $"{user}-c", $"{user}-a"];
+        await auth.UserAddAsync(new AuthUserAddRequest { Name = user, Password = "p" });
+        foreach (string role in roles)
+        {
+            await auth.RoleAddAsync(new AuthRoleAddRequest { Name = role });
+            await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = user, Role = role });
+        }
+
+        int start = 0;
+        for (int count = 0; count < permissions; count++)
+        {
+            start = random.Next(22);
+            ByteString end = random.Next(16) switch
+            {
+                0 => ByteString.CopyFrom(0),
+                < 4 => ByteString.Empty,
+                _ => Letter(start + random.Next(1, 5)),
+            };
+            await auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest
+            {
+                Name = roles[count % roles.Length],
+                Perm = new Permission { Key = Letter(start), RangeEnd = end, PermType = Permission.Types.Type.Readwrite },
+            });
+        }
+
+        return Letter(start);
+    }
+
+    private static ByteString Letter(int number) => ByteString.CopyFrom((byte)('a' + number));
+}
