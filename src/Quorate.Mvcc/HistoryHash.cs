@@ -45,9 +45,8 @@ internal sealed class HistoryHash
             return false;
         }
 
-        if (main <= _compacted && (_keepsAll
-            ? (isTombstone && main == _compacted) || !IsIndexed(value, main)
-            : isTombstone || !IsKept(value, main, (int)sub)))
+        // The index decides, because rows that the last compaction does not keep may still be in the database.
+        if (main <= _compacted && (isTombstone || !IsCurrent(value, main, (int)sub, _keepsAll ? _compacted : _at)))
         {
             return true;
         }
@@ -58,13 +57,8 @@ internal sealed class HistoryHash
         return true;
     }
 
-    /// <summary>
-    /// Whether the index still has the revision. Rows that a compaction has removed stay in the database until the next commit.
-    /// </summary>
-    private bool IsIndexed(ReadOnlySpan<byte> value, long main) =>
-        _root.Find(RowCodec.Decode(value).Key) is { } history && history.Contains(main);
-
-    private bool IsKept(ReadOnlySpan<byte> value, long main, int sub) =>
-        _root.Find(RowCodec.Decode(value).Key) is { } history && history.TryGet(_at, out Revision newest) && newest.Main == main
-            && newest.Sub == sub;
+    /// <summary>Whether a row has the value that its key had at a revision.</summary>
+    private bool IsCurrent(ReadOnlySpan<byte> row, long main, int sub, long at) =>
+        _root.Find(RowCodec.Decode(row).Key) is { } history && history.TryGet(at, out Revision newest)
+        && newest.Main == main && newest.Sub == sub;
 }

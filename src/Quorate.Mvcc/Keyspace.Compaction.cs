@@ -5,24 +5,38 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc;
 
-/// <summary>Compaction, which runs in small steps between other changes (spec 02 §6, 05 §8).</summary>
+/// <summary>
+/// Compaction (spec 02 §6, 05 §8). Old revisions become unreadable at once. Then, in small steps between other changes, a
+/// <see cref="CompactionScan"/> finds their rows, the applier deletes these, and finally it removes them from the key index.
+/// </summary>
 public sealed partial class Keyspace
 {
-    private readonly List<TaskCompletionSource> _physicalWaiters = [];
-    private long _scheduled = -1;
-    private long _compactedRows;
+    /// <summary>Beyond this number of waiting compactions the oldest is skipped: the later ones remove its rows too.</summary>
+    private const int MaxWaitingCompactions = 4;
+
+    private readonly Queue<(long Revision, long Previous)> _waitingCompactions = [];
+    private readonly Queue<(long Revision, TaskCompletionSource Done)> _physicalWaiters = [];
+    private volatile CompactionScan? _scan;
     private IEnumerator<KeyHistory>? _keysToCompact;
+    private long _compactedRows;
 
     /// <summary>The number of rows that compactions have removed since the start.</summary>
     public long CompactedRows => Volatile.Read(ref _compactedRows);
 
-    /// <summary>The time that the last <see cref="CompactStep"/> spent on the key index.</summary>
+    /// <summary>The time that the last <see cref="RemoveCompacted"/> spent on the key index.</summary>
     public TimeSpan LastIndexStep { get; private set; }
 
-    /// <summary>
-    /// Whether a compaction still has rows to remove. The applier then calls <see cref="CompactStep"/> between other changes.
-    /// </summary>
-    public bool IsCompacting => _keysToCompact is not null || _compactionHash is not null;
+    /// <summary>Whether a compaction has not ended yet.</summary>
+    public bool IsCompacting => _scan is not null;
+
+    /// <summary>Whether <see cref="ScanCompacted"/> has work to do. It is thread-safe.</summary>
+    public bool CanScanCompacted => _scan is { IsComplete: false };
+
+    /// <summary>Whether <see cref="RemoveCompacted"/> has work to do. It is thread-safe.</summary>
+    public bool CanRemoveCompacted => _scan is { IsComplete: true } or { Obsolete.IsEmpty: false };
+
+    /// <summary>The revision of the last compaction whose end is committed; -1 if there is none. It is thread-safe.</summary>
+    public long CommittedCompaction => DecodeCompaction(MetaKeys.FinishedCompaction);
 
     /// <summary>
     /// Compacts the history at a revision: from now on, older revisions cannot be read. The rows are removed in later steps. The
@@ -40,15 +54,15 @@ public sealed partial class Keyspace
             throw EtcdErrors.FutureRevision;
         }
 
-        while (IsCompacting)
+        if (_waitingCompactions.Count == MaxWaitingCompactions)
         {
-            // Finish the previous compaction first, because the database can record only one unfinished compaction.
-            CompactStep(int.MaxValue);
+            _waitingCompactions.Dequeue();
         }
 
         _backend.Put(Buckets.Meta, MetaKeys.ScheduledCompaction, RevisionKey.Encode(revision, 0, false));
-        BeginCompactionHash(revision);
-        StartCompaction(revision);
+        _waitingCompactions.Enqueue((revision, CompactedRevision));
+        _state.Compacted = revision;
+        _scan ??= NextScan();
         return PhysicallyCompacted();
     }
 
@@ -61,76 +75,127 @@ public sealed partial class Keyspace
         }
 
         var waiter = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        _physicalWaiters.Add(waiter);
+        _physicalWaiters.Enqueue((CompactedRevision, waiter));
         return waiter.Task;
     }
 
-    /// <summary>Continues the compaction with some more keys. The applier calls it between two log entries.</summary>
+    /// <summary>Continues the compaction with some more rows and keys, for a store that only one thread changes.</summary>
     public void CompactStep(int keys)
     {
-        if (!IsCompacting)
+        for (int left = keys; left > 0 && CanScanCompacted;)
         {
-            return;
+            left -= ScanCompacted(left);
         }
 
-        if (_compactionHash is not null)
+        RemoveCompacted(keys);
+    }
+
+    /// <summary>Looks for obsolete rows among some more rows, and returns how many it has read. The committer calls it.</summary>
+    public int ScanCompacted(int rows)
+    {
+        // Take the scan first: a view from before its start could lack its last rows.
+        if (_scan is not { IsComplete: false } scan)
         {
-            // The hash covers the rows that the compaction will remove, so it must be finished first.
-            StepCompactionHash(keys);
-            if (_compactionHash is not null)
-            {
-                LastIndexStep = TimeSpan.Zero;
-                return;
-            }
+            return 0;
         }
 
-        long start = Stopwatch.GetTimestamp();
-        var removed = new List<Revision>();
-        for (int count = 0; count < keys && _keysToCompact is not null; count++)
+        StoreReading reading = BeginRead();
+        try
         {
-            if (!_keysToCompact.MoveNext())
-            {
-                _keysToCompact.Dispose();
-                _keysToCompact = null;
-                break;
-            }
-
-            Index.Compact(_keysToCompact.Current.Key, _scheduled, removed);
+            return reading.State == scan.State ? scan.Step(reading.Rows, rows) : 0;
         }
-
-        LastIndexStep = Stopwatch.GetElapsedTime(start);
-        Volatile.Write(ref _compactedRows, _compactedRows + removed.Count);
-        foreach (Revision revision in removed)
+        finally
         {
-            _backend.Delete(Buckets.Key, RevisionKey.Encode(revision.Main, revision.Sub, revision.IsTombstone));
-        }
-
-        Index.Publish(_state.Revision);
-        if (!IsCompacting)
-        {
-            Index.ExpectPacking();
-            _backend.Put(Buckets.Meta, MetaKeys.FinishedCompaction, RevisionKey.Encode(_scheduled, 0, false));
-            EndPhysicalWaits();
+            reading.Rows.Release();
         }
     }
 
-    private void EndPhysicalWaits()
+    /// <summary>
+    /// Deletes the obsolete rows found so far. After the scan, removes the old revisions of some more keys from the index. The
+    /// applier calls it between two log entries. Returns the revision of the compaction if this step has ended it.
+    /// </summary>
+    public long? RemoveCompacted(int keys)
     {
-        foreach (TaskCompletionSource waiter in _physicalWaiters)
+        LastIndexStep = TimeSpan.Zero;
+        if (_scan is not { } scan)
         {
-            waiter.SetResult();
+            return null;
         }
 
-        _physicalWaiters.Clear();
+        // Read this before the queue, which is final only once the scan is complete.
+        bool isScanned = scan.IsComplete;
+        while (scan.Obsolete.TryDequeue(out List<Revision>? rows))
+        {
+            rows.ForEach(row => _backend.Delete(Buckets.Key, RevisionKey.Encode(row.Main, row.Sub, row.IsTombstone)));
+        }
+
+        if (!isScanned || CompactIndex(scan.Revision, keys))
+        {
+            return null;
+        }
+
+        if (scan.Hash is { } hash)
+        {
+            AddCompactionHash(hash);
+        }
+
+        Index.ExpectPacking();
+        _backend.Put(Buckets.Meta, MetaKeys.FinishedCompaction, RevisionKey.Encode(scan.Revision, 0, false));
+        _scan = NextScan();
+        EndPhysicalWaits(scan.Revision);
+        return scan.Revision;
     }
 
-    private void StartCompaction(long revision)
+    /// <summary>Removes the old revisions of some more keys from the index. Returns false after the last key.</summary>
+    private bool CompactIndex(long revision, int keys)
     {
-        _scheduled = revision;
-        _state.Compacted = revision;
-
         // A published tree never changes, so it can be enumerated over many steps. Keys that are added later have no history
         // before the compaction.
-        _keysToCompact = Index.Published.Histories().GetEnumerator();
+        _keysToCompact ??= Index.Published.Histories().GetEnumerator();
+        long start = Stopwatch.GetTimestamp();
+        var removed = new List<Revision>();
+        int count = 0;
+        for (; count < keys && _keysToCompact.MoveNext(); count++)
+        {
+            Index.Compact(_keysToCompact.Current.Key, revision, removed);
+        }
+
+        _keysToCompact = count < keys ? null : _keysToCompact;
+        Index.Publish(_state.Revision);
+        LastIndexStep = Stopwatch.GetElapsedTime(start);
+        Volatile.Write(ref _compactedRows, _compactedRows + removed.Count);
+        return _keysToCompact is not null;
+    }
+
+    private CompactionScan? NextScan() => _waitingCompactions.TryDequeue(out (long Revision, long Previous) next)
+        ? new CompactionScan(_state, next.Revision, next.Previous) : null;
+
+    private void EndPhysicalWaits(long through)
+    {
+        while (_physicalWaiters.Count > 0 && _physicalWaiters.Peek().Revision <= through)
+        {
+            _physicalWaiters.Dequeue().Done.SetResult();
+        }
+    }
+
+    /// <summary>Forgets the compactions of a store that a snapshot replaces.</summary>
+    private void DropCompactions()
+    {
+        _waitingCompactions.Clear();
+        _scan = null;
+        _keysToCompact = null;
+    }
+
+    /// <summary>Continues a compaction that the database records as unfinished.</summary>
+    private void ResumeCompaction()
+    {
+        if (CompactedRevision > CommittedCompaction)
+        {
+            _scan = new CompactionScan(_state, CompactedRevision, previous: null);
+        }
+        else
+        {
+            EndPhysicalWaits(long.MaxValue);
+        }
     }
 }

@@ -9,11 +9,6 @@ public sealed partial class Keyspace
 {
     private const int MaxCompactionHashes = 10;
 
-    private HistoryHash? _compactionHash;
-    private BackendView? _compactionHashView;
-    private KeyHash _compactionHashResult;
-    private long _compactionHashNext;
-
     /// <summary>Raised on the applier thread when the hash for a compaction is complete.</summary>
     public event Action<KeyHash>? CompactionHashed;
 
@@ -75,50 +70,9 @@ public sealed partial class Keyspace
             : new KeyHash(hash.Value, at, compacted, current);
     }
 
-    /// <summary>Starts the hash of the rows that a compaction may remove. Each step of the compaction continues it.</summary>
-    private void BeginCompactionHash(long revision)
+    private void AddCompactionHash(KeyHash hash)
     {
-        _compactionHashResult = new KeyHash(0, revision, CompactedRevision, 0);
-        _compactionHash = new HistoryHash(Index.Published, revision, CompactedRevision, isOfCompaction: true);
-        _compactionHashView = _backend.AcquireView();
-        _compactionHashNext = 0;
-    }
-
-    private void StepCompactionHash(int rows)
-    {
-        if (_compactionHash is not { } hash || _compactionHashView is not { } view)
-        {
-            return;
-        }
-
-        long seen = 0, last = -1, next = -1;
-        view.VisitRows(_compactionHashNext, (main, sub, isTombstone, value) =>
-        {
-            if (seen++ >= rows && main != last)
-            {
-                next = main;
-                return false;
-            }
-
-            last = main;
-            return hash.Add(main, sub, isTombstone, value);
-        });
-        if (next >= 0)
-        {
-            _compactionHashNext = next;
-            return;
-        }
-
-        _compactionHashResult = _compactionHashResult with { Hash = hash.Value };
-        DropCompactionHash();
-        _state.CompactionHashes = [.. _state.CompactionHashes.Append(_compactionHashResult).TakeLast(MaxCompactionHashes)];
-        CompactionHashed?.Invoke(_compactionHashResult);
-    }
-
-    private void DropCompactionHash()
-    {
-        _compactionHashView?.Release();
-        _compactionHashView = null;
-        _compactionHash = null;
+        _state.CompactionHashes = [.. _state.CompactionHashes.Append(hash).TakeLast(MaxCompactionHashes)];
+        CompactionHashed?.Invoke(hash);
     }
 }

@@ -22,8 +22,7 @@ public sealed partial class Keyspace
         StoreState old = _state;
         BackendView kept = _backend.AcquireView();
         old.Kept = kept;
-        DropCompactionHash();
-        _keysToCompact = null;
+        DropCompactions();
         exchange();
         var leaseByKey = new Dictionary<byte[], long>(ByteOrder.Instance);
         StoreState state = Load(leaseByKey);
@@ -120,20 +119,6 @@ public sealed partial class Keyspace
             Revision = IsPlanted(Bug.RevisionFallsAfterCompaction) ? last : Math.Max(last, Math.Max(finished, scheduled)),
             Compacted = Math.Max(finished, scheduled),
         };
-    }
-
-    /// <summary>Continues a compaction that a restart has interrupted.</summary>
-    private void ResumeCompaction()
-    {
-        _scheduled = DecodeCompaction(MetaKeys.FinishedCompaction);
-        if (CompactedRevision > _scheduled)
-        {
-            StartCompaction(CompactedRevision);
-        }
-        else
-        {
-            EndPhysicalWaits();
-        }
     }
 
     /// <summary>

@@ -89,6 +89,7 @@ internal static class Planted
 
         // State machine
         AuthIsNotReloaded,
+        ProposerIgnoresOldPatches,
         TransactionsStopHalfway,
         RevisionFallsAfterCompaction,
         CompactionTakesItsTombstone,

@@ -10,10 +10,19 @@ namespace Quorate.Server.Replication;
 /// </summary>
 public interface IPeerTransport
 {
+    /// <summary>A sentence with the progress of each long copy of a database from or to this member.</summary>
+    IEnumerable<string> Transfers => [];
+
     /// <summary>Starts to exchange messages with peers. Received ones go to the handler.</summary>
     void Start(IPeerHandler handler);
 
     void Send(IReadOnlyList<Message> messages);
+
+    /// <summary>
+    /// Whether a snapshot for a member should be taken now. For a large database, the first call begins to copy it ahead, and
+    /// this returns false until the member has nearly all of it. The member loop repeats the call while the snapshot is needed.
+    /// </summary>
+    bool PrepareSnapshot(ulong member) => true;
 
     /// <summary>
     /// Sends a snapshot together with its database, and disposes the transaction afterwards, also after a failure. The outcome is

@@ -66,7 +66,8 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
         _alarms = new AlarmStore(Backend);
         var requests = new RequestApplier(Backend, Keyspace, Leases, Auth, _alarms, _cluster,
             log)
-        { OwnVersion = options.CompatVersion };
+        { OwnVersion = options.CompatVersion,
+        CheckedParts = options.CheckedParts, };
         var node = new RaftNode(
             new RaftOptions
             {
@@ -89,7 +90,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
             Inbox = _inbox,
             Metrics = options.Metrics
         };
-        _committer = new Committer(Backend, start.Snapshots, options, log);
+        _committer = new Committer(Backend, Keyspace, start.Snapshots, options, log);
         _applier = new Applier(options, Backend, Keyspace, Leases, Auth, _alarms, _cluster, requests, _table, _waiters,
             _completions, _state,
             start.Snapshots, log, start)
@@ -97,7 +98,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
             Inbox = _inbox,
             Committer = _committer,
         };
-        _committer.Committed = _applier.Wake;
+        _committer.Applier = _applier;
         var reads = new ReadIndexBatcher(node, _ids, _waiters, _time) { Log = log };
         _loop = new MemberLoop(this, _inbox, node, options, _state, transport, _table, reads, _waiters, _completions, Leases, log)
         {
@@ -163,7 +164,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public IReadOnlyList<AlarmMember> Alarms => _alarms.All;
 
-    public IReadOnlyList<string> Warnings => _tickTasks.Warnings;
+    public IReadOnlyList<string> Warnings => [.. _tickTasks.Warnings, .. _transport.Transfers];
 
     public long Quota => Replication.Quota.Of(Options.QuotaBackendBytes) is var quota && quota == long.MaxValue ? 0 : quota;
 

@@ -128,6 +128,12 @@ public sealed record MemberOptions
     /// <summary>Whether the member starts threads. If not, the simulator runs it by calling <see cref="Member.Step"/>.</summary>
     public bool HasThreads { get; init; } = true;
 
+    /// <summary>
+    /// Returns the parts of a request whose permissions count when it is applied; null for all parts. With it, the simulator
+    /// makes a member follow the rules of older patches of etcd.
+    /// </summary>
+    internal Func<Protocol.InternalRaftRequest, Protocol.InternalRaftRequest>? CheckedParts { get; init; }
+
     /// <summary>Time limit of a proposal or a linearizable read: 5 s plus two election timeouts.</summary>
     public TimeSpan RequestTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
 

@@ -224,7 +224,11 @@ public sealed class CrashReplayTests
 
         public string Describe()
         {
-            _keyspace.CompactStep(int.MaxValue);
+            while (_keyspace.IsCompacting)
+            {
+                _keyspace.CompactStep(int.MaxValue);
+            }
+
             KeyHash hash = _keyspace.HashKv(0);
             using RangeResult all = _keyspace.Range(new RangeRequest
             {

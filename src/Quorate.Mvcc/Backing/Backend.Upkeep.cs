@@ -4,7 +4,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Mvcc.Backing;
 
-/// <summary>Maintenance: checking pages, returning free space, and storing the key index for the next start.</summary>
+/// <summary>Maintenance: checking and copying pages, returning free space, and storing the key index for the next start.</summary>
 public sealed partial class Backend
 {
     /// <summary>The number of pages that a step of a defragmentation moves. This takes a few milliseconds.</summary>
@@ -138,6 +138,26 @@ public sealed partial class Backend
     /// </summary>
     /// <param name="checkpoint">The same path as for <see cref="Open"/>.</param>
     public static bool ForgetCheckpoint(IFileSystem files, string checkpoint) => Checkpoint.Forget(files, checkpoint);
+
+    /// <summary>Begins a copy that follows the commits. Its parts are read from states of <see cref="BeginRead"/>.</summary>
+    public IncrementalCopy BeginIncrementalCopy()
+    {
+        lock (_commitLock)
+        {
+            return new IncrementalCopy(_database);
+        }
+    }
+
+    /// <summary>Begins a read transaction on the committed state, without waiting for a commit.</summary>
+    /// <exception cref="ObjectDisposedException">The member has stopped.</exception>
+    public BoltReadTransaction BeginRead()
+    {
+        lock (_viewLock)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            return _database.BeginRead();
+        }
+    }
 
     internal void BeginCheckpoint(long revision, KeyIndexView view, IKeyLeases leases) =>
         _checkpoint?.Begin(revision, view, leases);

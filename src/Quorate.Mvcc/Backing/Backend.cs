@@ -76,6 +76,9 @@ public sealed partial class Backend : IDisposable
     /// <summary>The number of changes to commit. A finished checkpoint counts as one, because a commit must name it.</summary>
     public int PendingOperations => _current.Operations + (_checkpoint is { IsReady: true } ? 1 : 0);
 
+    /// <summary>The size of the rows to commit, in bytes.</summary>
+    public long PendingBytes => _current.RowBytes;
+
     /// <summary>The durations of the last commit's phases. Only handlers of <see cref="Committed"/> may read it.</summary>
     public BoltCommitTimes LastCommit { get; private set; }
 
@@ -434,13 +437,14 @@ public sealed partial class Backend : IDisposable
 
         foreach ((byte[] bucket, byte[] key, byte[]? value) in batch.Changes)
         {
+            BoltWriteBucket target = bucket == Buckets.Key ? rows : transaction.Bucket(bucket);
             if (value is null)
             {
-                transaction.Bucket(bucket).Delete(key);
+                target.Delete(key);
             }
             else
             {
-                transaction.Bucket(bucket).Put(key, value);
+                target.Put(key, value);
             }
         }
     }

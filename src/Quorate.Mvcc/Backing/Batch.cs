@@ -20,6 +20,8 @@ internal sealed class Batch
 
     public int RowCount => Volatile.Read(ref _rowCount);
 
+    public long RowBytes { get; private set; }
+
     public int Operations => _rowCount + Changes.Count;
 
     /// <summary>The id of the checkpoint to store with the commit; 0 for none.</summary>
@@ -32,6 +34,7 @@ internal sealed class Batch
 
     public void AddRow(long main, long sub, bool isTombstone, byte[] value)
     {
+        RowBytes += value.Length;
         int count = _rowCount;
         if (count == _rows.Length)
         {

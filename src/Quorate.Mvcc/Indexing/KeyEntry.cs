@@ -41,6 +41,10 @@ internal readonly struct KeyEntry
     /// <summary>Whether the key was changed or deleted in a main revision.</summary>
     public bool Contains(long main) => _history?.Contains(main) ?? _run!.RevisionAt(_index).Main == main;
 
+    /// <inheritdoc cref="KeyHistory.KeptByCompaction"/>
+    public Revision? KeptByCompaction(long at) =>
+        _history is not null ? _history.KeptByCompaction(at) : TryGet(at, out Revision only) ? only : null;
+
     public void CopyKey(Span<byte> target)
     {
         if (_history is not null)

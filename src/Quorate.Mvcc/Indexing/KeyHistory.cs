@@ -109,10 +109,7 @@ internal sealed class KeyHistory(byte[] key)
             return this;
         }
 
-        Revision newest = At(later, last);
-        bool keepsLast = !newest.IsTombstone
-            || (newest.Main == at && !IsPlanted(Bug.CompactionTakesItsTombstone) && !IsPlanted(Bug.RevisionFallsAfterCompaction));
-        int first = keepsLast ? last : last + 1;
+        int first = IsKept(At(later, last), at) ? last : last + 1;
         if (first == 0)
         {
             return this;
@@ -140,6 +137,13 @@ internal sealed class KeyHistory(byte[] key)
         compacted._later = compacted._count > 1 ? later![first..(_count - 1)] : null;
         return compacted;
     }
+
+    /// <summary>The one revision at or below a compaction's that the compaction keeps; null if it keeps none.</summary>
+    public Revision? KeptByCompaction(long at) =>
+        LastNotAbove(at, out Revision[]? later) is >= 0 and int last && IsKept(At(later, last), at) ? At(later, last) : null;
+
+    private static bool IsKept(Revision last, long at) => !last.IsTombstone
+        || (last.Main == at && !IsPlanted(Bug.CompactionTakesItsTombstone) && !IsPlanted(Bug.RevisionFallsAfterCompaction));
 
     private Revision At(Revision[]? later, int index) => index == 0 ? _first : later![index - 1];
 

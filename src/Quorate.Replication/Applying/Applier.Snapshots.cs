@@ -8,6 +8,9 @@ namespace Quorate.Server.Replication;
 /// <summary>Commits of the database, and snapshots of the committed state.</summary>
 internal sealed partial class Applier
 {
+    /// <summary>The size of rows at which a batch is committed, and the number of batches at which the applier waits.</summary>
+    private const int BatchBytes = 4 << 20, ManyBatches = 10;
+
     private readonly List<Action<CapturedState>> _captures = [];
     private ulong _snapshotIndex;
     private bool _mustSnapshot;
@@ -20,22 +23,19 @@ internal sealed partial class Applier
     /// </summary>
     public void Capture(Action<CapturedState> use) => Call(() => _captures.Add(use));
 
+    /// <summary>Whether the uncommitted changes would fill this many batches.</summary>
+    private bool HasBatches(long count) =>
+        _backend.PendingOperations >= count * _options.BackendBatchLimit || _backend.PendingBytes >= count * BatchBytes;
+
     private void FreezeIfDue()
     {
-        int pending = _backend.PendingOperations;
-        if (pending == 0 || (pending < _options.BackendBatchLimit
-            && _time.GetElapsedTime(_lastFreeze) < _options.BackendBatchInterval))
+        bool isDue = HasBatches(1)
+            || (_backend.PendingOperations > 0 && _time.GetElapsedTime(_lastFreeze) >= _options.BackendBatchInterval);
+        if (isDue && !TryFreeze([]) && HasBatches(ManyBatches))
         {
-            return;
+            // The disk is too slow: commit on this thread, so that the memory of uncommitted changes stays bounded.
+            _backend.CommitFrozen();
         }
-
-        if (TryFreeze([]) || pending < ManyPending * _options.BackendBatchLimit)
-        {
-            return;
-        }
-
-        // The disk is too slow: commit on this thread, so that the number of uncommitted changes stays bounded.
-        _backend.CommitFrozen();
     }
 
     /// <summary>Lets the committer store the key index, if the next start would have to read many rows without it.</summary>
@@ -145,6 +145,7 @@ internal sealed partial class Applier
                         _auth.Reload(_backend);
                     }
                 });
+            _compactionBegan = null;
             _alarms.Reload();
             _cluster.Reload(_backend, MembershipHistory.DocumentOf(snapshot, _backend));
             _configuration = Configuration.From(metadata.ConfState);

@@ -19,8 +19,6 @@ namespace Quorate.Server.Replication;
 /// </summary>
 internal sealed partial class Applier : Worker
 {
-    private const int ManyPending = 10;
-
     /// <summary>Up to this many quick requests are applied in less time than another thread takes to wake up.</summary>
     private const int FewEntries = 16;
 
@@ -49,9 +47,6 @@ internal sealed partial class Applier : Worker
     private Configuration _configuration;
     private ulong _applied;
     private long _lastFreeze;
-    private long _lastCompactStep;
-    private long _rowsBefore;
-    private long _compactionBegan;
 
     public Applier(MemberOptions options, Backend backend, Keyspace keyspace, Lessor lessor, AuthStore auth, AlarmStore alarms,
         ClusterStore cluster,
@@ -119,8 +114,8 @@ internal sealed partial class Applier : Worker
         _keyspace.StoreCheckpoint(_options.CheckpointBytes);
     }
 
-    protected override bool IsShort => !_keyspace.IsCompacting && _captures.Count == 0
-        && _backend.PendingOperations < _options.BackendBatchLimit
+    protected override bool IsShort => !_keyspace.CanRemoveCompacted && _captures.Count == 0
+        && !HasBatches(1)
         && _queue.Count == 1 && _queue.TryPeek(out object? next) && next is IReadOnlyList<Entry> { Count: <= FewEntries } entries
         && entries.All(IsQuick);
 
@@ -145,9 +140,9 @@ internal sealed partial class Applier : Worker
                 due = Left(_options.BackendBatchInterval - _time.GetElapsedTime(_lastFreeze));
             }
 
-            if (_keyspace.IsCompacting)
+            if (_keyspace.CanRemoveCompacted)
             {
-                TimeSpan step = Left(_options.CompactionSleepInterval - _time.GetElapsedTime(_lastCompactStep));
+                TimeSpan step = CompactionDueIn;
                 due = due == Timeout.InfiniteTimeSpan || step < due ? step : due;
             }
 
@@ -417,35 +412,5 @@ internal sealed partial class Applier : Worker
         static string Ids(IEnumerable<ulong> ids) => $"=({string.Join(' ', ids.Order().Select(id => id.ToString("x")))})";
         ConfState state = _configuration.ToConfState();
         _log.Raft($"{_log.LocalId} switched to configuration voters{Ids(state.Voters)}{(state.Learners.Count > 0 ? $" learners{Ids(state.Learners)}" : "")}");
-    }
-
-    private void StepCompaction()
-    {
-        if (_keyspace.IsCompacting && _time.GetElapsedTime(_lastCompactStep) >= _options.CompactionSleepInterval)
-        {
-            long start = _time.GetTimestamp();
-            if (_compactionBegan == 0)
-            {
-                (_compactionBegan, _rowsBefore) = (start, _keyspace.CompactedRows);
-            }
-
-            _keyspace.CompactStep(_options.CompactionBatchLimit);
-            _lastCompactStep = _time.GetTimestamp();
-            _options.Metrics.CompactionPause.Observe(_time.GetElapsedTime(start, _lastCompactStep).TotalMilliseconds);
-            _options.Metrics.IndexCompactionPause.Observe(_keyspace.LastIndexStep.TotalMilliseconds);
-            if (!_keyspace.IsCompacting)
-            {
-                TimeSpan took = _time.GetElapsedTime(_compactionBegan, _lastCompactStep);
-                _options.Metrics.CompactionTotal.Observe(took.TotalMilliseconds);
-                _log.Info("finished scheduled compaction", ("compact-revision", _keyspace.CompactedRevision), ("took", took),
-                    ("number-of-keys-compacted", _keyspace.CompactedRows - _rowsBefore),
-                        ("hash", _keyspace.CompactionHashes.LastOrDefault().Hash),
-                    ("current-db-size-bytes", _backend.Size), ("current-db-size", ByteSize.Format(_backend.Size)),
-                    ("current-db-size-in-use-bytes", _backend.SizeInUse),
-                        ("current-db-size-in-use", ByteSize.Format(_backend.SizeInUse)));
-                _compactionBegan = 0;
-                _options.Metrics.LastCompaction.Set(_time.GetUtcNow().ToUnixTimeSeconds());
-            }
-        }
     }
 }

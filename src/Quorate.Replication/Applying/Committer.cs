@@ -1,10 +1,14 @@
+using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Server.Replication;
 
-/// <summary>Commits the database while the applier continues. It also deletes old files and shrinks the database file.</summary>
+/// <summary>
+/// Commits the database while the applier continues. Between commits it does the other work that waits for the disk: it reads the
+/// history for compactions, stores the key index, checks pages, shrinks the database file and deletes old files.
+/// </summary>
 internal sealed class Committer : Worker
 {
     /// <summary>
@@ -14,12 +18,6 @@ internal sealed class Committer : Worker
 
     /// <summary>The number of pages that are checked in one step, if the start did not check all.</summary>
     private const int PagesChecked = 256;
-
-    /// <summary>
-    /// Background work pauses four times as long as its last step took. So it uses at most a fifth of the time of the disk and of
-    /// this thread, however slow they are.
-    /// </summary>
-    private const int PauseForStep = 4;
 
     private static readonly TimeSpan s_leastPause = TimeSpan.FromMilliseconds(2);
 
@@ -32,6 +30,8 @@ internal sealed class Committer : Worker
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromSeconds(1);
 
     private readonly Backend _backend;
+    private readonly Keyspace _keyspace;
+    private readonly BackgroundPace _steps, _compactionSteps, _defragmentationSteps;
     private readonly SnapshotFiles _snapshots;
     private readonly MemberOptions _options;
     private readonly MemberLog _log;
@@ -42,20 +42,26 @@ internal sealed class Committer : Worker
     private long _lastCheck;
     private bool _hasPurged;
     private bool _hasFailed;
-    private long _lastStep;
-    private TimeSpan _pause;
 
-    public Committer(Backend backend, SnapshotFiles snapshots, MemberOptions options, MemberLog log)
+    /// <summary>A defragmentation waits for the compaction at this revision, so that it returns that space too.</summary>
+    private long _awaitedCompaction;
+    private long _committedCompaction = -1;
+
+    public Committer(Backend backend, Keyspace keyspace, SnapshotFiles snapshots, MemberOptions options, MemberLog log)
         : base("committer")
     {
         _backend = backend;
+        _keyspace = keyspace;
+        _steps = new BackgroundPace(keyspace, options.Time);
+        _compactionSteps = new BackgroundPace(keyspace, options.Time);
+        _defragmentationSteps = new BackgroundPace(keyspace, options.Time);
         _snapshots = snapshots;
         _options = options;
         _log = log;
     }
 
-    /// <summary>Called on the committer thread after each requested commit.</summary>
-    public Action? Committed { get; set; }
+    /// <summary>The applier, which is woken whenever this loop has finished something that it waits for.</summary>
+    public Worker? Applier { get; set; }
 
     /// <summary>Whether no commit is requested or running.</summary>
     public bool IsIdle => Volatile.Read(ref _request) is null;
@@ -82,6 +88,7 @@ internal sealed class Committer : Worker
         // Without threads, as in the simulator, the caller's continuation has to run on this one.
         var begun = new TaskCompletionSource(_options.HasThreads ? TaskCreationOptions.RunContinuationsAsynchronously
             : TaskCreationOptions.None);
+        Volatile.Write(ref _awaitedCompaction, _keyspace.CompactedRevision);
         Task task = (Interlocked.CompareExchange(ref _defragmentation, begun, null) ?? begun).Task;
         Wake();
         return task;
@@ -97,21 +104,29 @@ internal sealed class Committer : Worker
     {
         get
         {
-            if (!_hasPurged || Volatile.Read(ref _defragmentation) is not null)
+            if (!_hasPurged)
             {
                 return TimeSpan.Zero;
             }
 
             // Purging has no timer of its own: it runs at one of these more frequent checks.
-            TimeSpan check = s_checkInterval - _options.Time.GetElapsedTime(_lastCheck);
-            TimeSpan shrink = _backend.ShouldShrink ? s_shrinkInterval - _options.Time.GetElapsedTime(_lastShrink) : check;
-            TimeSpan due = shrink < check ? shrink : check;
-            TimeSpan step = HasSteps ? _pause - _options.Time.GetElapsedTime(_lastStep) : due;
-            return Left(step < due ? step : due);
+            TimeSpan due = s_checkInterval - _options.Time.GetElapsedTime(_lastCheck);
+            Consider(ShouldShrink, s_shrinkInterval - _options.Time.GetElapsedTime(_lastShrink));
+            Consider(HasSteps, _steps.DueIn);
+            Consider(_keyspace.CanScanCompacted, _compactionSteps.DueIn);
+            Consider(ReadyDefragmentation is not null, _defragmentationSteps.DueIn);
+            return Left(due);
+
+            void Consider(bool hasWork, TimeSpan dueIn) => due = hasWork && dueIn < due ? dueIn : due;
         }
     }
 
     private bool HasSteps => _backend.IsWritingCheckpoint || _backend.HasUncheckedPages;
+
+    private bool ShouldShrink => Volatile.Read(ref _defragmentation) is null && _backend.ShouldShrink;
+
+    private TaskCompletionSource? ReadyDefragmentation => Volatile.Read(ref _defragmentation) is { } asked
+        && _committedCompaction >= Volatile.Read(ref _awaitedCompaction) ? asked : null;
 
     protected override void Work()
     {
@@ -138,13 +153,19 @@ internal sealed class Committer : Worker
         }
 
         Shrink();
-        if (HasSteps && _options.Time.GetElapsedTime(_lastStep) >= _pause)
+        if (_keyspace.CanScanCompacted && _compactionSteps.TryBegin())
         {
-            long start = _options.Time.GetTimestamp();
+            // A step with few large rows gets only its share of the pause for a whole batch.
+            double batches = _keyspace.ScanCompacted(_options.CompactionBatchLimit) / (double)_options.CompactionBatchLimit;
+            TimeSpan step = _compactionSteps.End(Math.Min(batches, 1) * _options.CompactionSleepInterval);
+            _options.Metrics.CompactionPause.Observe(step.TotalMilliseconds);
+            Applier?.Wake();
+        }
+
+        if (HasSteps && _steps.TryBegin())
+        {
             Step();
-            _lastStep = _options.Time.GetTimestamp();
-            TimeSpan pause = PauseForStep * _options.Time.GetElapsedTime(start, _lastStep);
-            _pause = pause > s_leastPause ? pause : s_leastPause;
+            _steps.End(s_leastPause);
         }
     }
 
@@ -167,7 +188,7 @@ internal sealed class Committer : Worker
             if (!_backend.StepCheckpoint())
             {
                 // The applier adds its id to the next commit.
-                Committed?.Invoke();
+                Applier?.Wake();
                 _hasFailed = false;
             }
         }
@@ -186,15 +207,22 @@ internal sealed class Committer : Worker
     /// <summary>Runs one short step, so that the next commit hardly has to wait.</summary>
     private void Shrink()
     {
-        if (Volatile.Read(ref _defragmentation) is { } asked)
+        if (Volatile.Read(ref _defragmentation) is not null)
         {
-            if (!_backend.Shrink(Backend.PagesInStep, thoroughly: true))
+            _committedCompaction = _keyspace.CommittedCompaction;
+        }
+
+        if (ReadyDefragmentation is { } asked && _defragmentationSteps.TryBegin())
+        {
+            bool hasMore = _backend.Shrink(Backend.PagesInStep, thoroughly: true);
+            _defragmentationSteps.End();
+            if (!hasMore)
             {
                 Interlocked.CompareExchange(ref _defragmentation, null, asked);
                 asked.TrySetResult();
             }
         }
-        else if (_options.Time.GetElapsedTime(_lastShrink) >= s_shrinkInterval && _backend.ShouldShrink)
+        else if (_options.Time.GetElapsedTime(_lastShrink) >= s_shrinkInterval && ShouldShrink)
         {
             _lastShrink = _options.Time.GetTimestamp();
             _backend.Shrink(BackgroundPages, thoroughly: false);
@@ -212,7 +240,7 @@ internal sealed class Committer : Worker
             }
 
             Volatile.Write(ref _request, null);
-            Committed?.Invoke();
+            Applier?.Wake();
         }
     }
 

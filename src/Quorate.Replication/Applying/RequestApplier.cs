@@ -20,6 +20,9 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
     /// <summary>The etcd version that this member announces. It cannot take part in a cluster of a newer version.</summary>
     public required Version OwnVersion { get; init; }
 
+    /// <inheritdoc cref="MemberOptions.CheckedParts"/>
+    public Func<InternalRaftRequest, InternalRaftRequest>? CheckedParts { get; init; }
+
     /// <summary>
     /// Applies a request and returns its response, with the revision in its header. Throws <see cref="EtcdException"/> or <see
     /// cref="AuthException"/> if the request is refused.
@@ -246,7 +249,8 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
     {
         if (auth.IsEnabled)
         {
-            auth.CheckApplied(request, lease => lessor.Find(lease)?.Keys ?? s_noKeys, AllowsRevokeWithoutUser);
+            auth.CheckApplied(CheckedParts?.Invoke(request) ?? request, lease => lessor.Find(lease)?.Keys ?? s_noKeys,
+                AllowsRevokeWithoutUser);
         }
     }
 

@@ -36,7 +36,8 @@ internal sealed partial class MemberLoop
     private bool MaySendSnapshot(ulong member) => _snapshotsUnderWay.Count < MaxSnapshotsUnderWay
         && !_snapshotsUnderWay.Contains(member)
         && !(_failedSnapshots.TryGetValue(member, out (long Since, TimeSpan Pause) failed)
-            && _time.GetElapsedTime(failed.Since) < failed.Pause);
+            && _time.GetElapsedTime(failed.Since) < failed.Pause)
+        && _transport.PrepareSnapshot(member);
 
     private void BeginSnapshot(Message message)
     {

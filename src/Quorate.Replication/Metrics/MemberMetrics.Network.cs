@@ -8,7 +8,7 @@ public sealed partial class MemberMetrics
     private LabeledFamily<Counter>? _peerSent, _peerReceived, _peerSendFailures, _peerReceiveFailures, _disconnects,
         _streamFailures;
     private LabeledFamily<Counter>? _snapshotsSent, _snapshotSendFailures, _snapshotsReceived, _snapshotReceiveFailures;
-    private LabeledFamily<Gauge>? _activePeers, _snapshotsInFlight, _snapshotsArriving;
+    private LabeledFamily<Gauge>? _activePeers, _snapshotsInFlight, _snapshotsArriving, _transferred, _transferSizes;
     private LabeledFamily<Histogram>? _roundTrips, _snapshotSendTimes, _snapshotReceiveTimes;
 
     /// <summary>Size of the messages, without gRPC's framing.</summary>
@@ -49,6 +49,14 @@ public sealed partial class MemberMetrics
 
     public Histogram SnapshotReceiveTimes(ulong from) => _snapshotReceiveTimes!.With(Id(from));
 
+    /// <summary>Sets the progress of the copy of a large database, in bytes. Both numbers are 0 when it has ended.</summary>
+    public void SetTransfer(bool isSending, ulong peer, long done, long total)
+    {
+        string direction = isSending ? "send" : "receive";
+        _transferred!.With(direction, Id(peer)).Set(done);
+        _transferSizes!.With(direction, Id(peer)).Set(total);
+    }
+
     /// <param name="api"><c>watch</c> or <c>lease-keepalive</c>.</param>
     /// <param name="type"><c>send</c> or <c>receive</c>.</param>
     public void CountStreamFailure(string api, string type) => _streamFailures!.With(api, type).Add();
@@ -58,6 +66,10 @@ public sealed partial class MemberMetrics
     private void RegisterNetwork()
     {
         _ = (ClientReceivedBytes, ClientSentBytes);
+        _transferred = _registry.Gauges("quorate_snapshot_transfer_done_bytes",
+            "Bytes of a large database that its receiver has stored.", "direction", "peer");
+        _transferSizes = _registry.Gauges("quorate_snapshot_transfer_size_bytes",
+            "Bytes of a large database that is being copied.", "direction", "peer");
         _peerSent = _registry.Counters("etcd_network_peer_sent_bytes_total", "Bytes sent to a peer.", "To");
         _peerReceived = _registry.Counters("etcd_network_peer_received_bytes_total", "Bytes received from a peer.", "From");
         _peerSendFailures = _registry.Counters("etcd_network_peer_sent_failures_total",

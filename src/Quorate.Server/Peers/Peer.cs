@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Net;
 using System.Threading.Channels;
 using Quorate.Raft;
+using Quorate.Server.Replication;
 
 namespace Quorate.Server.Peers;
 
@@ -38,6 +39,7 @@ internal sealed class Peer : IAsyncDisposable
         Id = id;
         IsRemote = isRemote;
         Gone = _stopped.Token;
+        PreCopy = transport.Handler is IMember member ? new PreCopy(transport, this, member.Backend) : null;
         _counters = new PeerCounters(transport.Metrics, transport.Identity.Id, id);
         for (int worker = 0; worker < PipelineWorkers; worker++)
         {
@@ -55,6 +57,9 @@ internal sealed class Peer : IAsyncDisposable
     public ulong Id { get; }
 
     public bool IsRemote { get; }
+
+    /// <summary>Null if the transport does not belong to a member with a database.</summary>
+    public PreCopy? PreCopy { get; }
 
     /// <summary>Cancelled when the peer was removed or this member stops.</summary>
     public CancellationToken Gone { get; }
@@ -163,7 +168,7 @@ internal sealed class Peer : IAsyncDisposable
             _messages?.Dispose();
         }
 
-        await Task.WhenAll(_tasks).ConfigureAwait(false);
+        await Task.WhenAll([.. _tasks, PreCopy?.ExpireAsync() ?? Task.CompletedTask]).ConfigureAwait(false);
         _stopped.Dispose();
     }
 

@@ -1,22 +1,15 @@
-using System.Buffers.Binary;
-using System.Diagnostics;
 using System.Globalization;
-using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Quorate.Raft;
-using Quorate.Server.Membership;
 using Quorate.Server.Operations;
-using Quorate.Storage.Wal;
 
 namespace Quorate.Server.Peers;
 
-/// <summary>Raft messages, streams and snapshots from other members (spec 04 §4.1, §4.2, §6).</summary>
+/// <summary>Raft messages and streams from other members (spec 04 §4.1, §4.2).</summary>
 public sealed partial class PeerEndpoints
 {
-    private int _isReceivingSnapshot;
-
     private async Task PostMessageAsync(HttpContext context)
     {
         if (!await IsVerbAsync(context, "POST") || !await IsCompatibleAsync(context))
@@ -115,159 +108,6 @@ public sealed partial class PeerEndpoints
         finally
         {
             peer.Detach(stream);
-        }
-    }
-
-    private async Task PostSnapshotAsync(HttpContext context)
-    {
-        if (!await IsVerbAsync(context, "POST") || !await IsCompatibleAsync(context))
-        {
-            return;
-        }
-
-        RegisterRemote(context);
-        if (Interlocked.Exchange(ref _isReceivingSnapshot, 1) != 0)
-        {
-            // If the disk hangs, each further attempt would block a thread and take the space of another database.
-            await ErrorAsync(context, 503, "another database snapshot is being stored");
-            return;
-        }
-
-        try
-        {
-            await ReceiveSnapshotAsync(context);
-        }
-        finally
-        {
-            Volatile.Write(ref _isReceivingSnapshot, 0);
-        }
-    }
-
-    private async Task ReceiveSnapshotAsync(HttpContext context)
-    {
-        if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } limit)
-        {
-            limit.MaxRequestBodySize = null;
-        }
-
-        Message message;
-        try
-        {
-            message = await ReadSnapshotMessageAsync(context.Request.Body, context.RequestAborted);
-        }
-        catch (Exception error) when (error is FormatException or EndOfStreamException)
-        {
-            await ErrorAsync(context, 400, $"failed to decode raft message ({(error is EndOfStreamException ? "unexpected EOF" : error.Message)})");
-            return;
-        }
-
-        if (message.Type != MessageType.Snap || message.Snapshot is null)
-        {
-            await ErrorAsync(context, 400, "wrong raft message type");
-            return;
-        }
-
-        MemberMetrics metrics = transport.Metrics;
-        long start = Stopwatch.GetTimestamp();
-        (string, object?)[] what =
-            [transport.Log.Local, ("remote-snapshot-sender-id", message.From.ToString("x")),
-                ("incoming-snapshot-index", message.Snapshot.Metadata.Index)];
-        transport.Log.Info("receiving database snapshot", what);
-        bool isSaved = false;
-        metrics.SnapshotsArriving(message.From).Add(1);
-        try
-        {
-            await SaveDatabaseAsync(context, message.Snapshot.Metadata.Index);
-            isSaved = true;
-            metrics.SnapshotReceiveTimes(message.From).ObserveSince(start);
-            metrics.ReceivedDatabaseSave.ObserveSince(start);
-            transport.Log.Info("received and saved database snapshot",
-                [.. what, ("download-took", Stopwatch.GetElapsedTime(start))]);
-        }
-        catch (IOException error)
-        {
-            await ErrorAsync(context, 500, $"failed to save KV snapshot ({error.Message})");
-            return;
-        }
-        finally
-        {
-            metrics.SnapshotsArriving(message.From).Add(-1);
-            (isSaved ? metrics.SnapshotsReceived(message.From) : metrics.SnapshotReceiveFailures(message.From)).Add();
-        }
-
-        // Pass the snapshot to the core only after its database is stored durably.
-        if (!transport.MayReceive(message))
-        {
-            await ErrorAsync(context, 500, "failed to process raft message (mismatch or removed member)");
-            return;
-        }
-
-        handler.Receive(message);
-        context.Response.StatusCode = 204;
-    }
-
-    /// <summary>
-    /// Reads the message in front of a database, which follows its length in eight bytes. Throws a <see cref="FormatException"/>
-    /// if it is malformed.
-    /// </summary>
-    internal static async Task<Message> ReadSnapshotMessageAsync(Stream body, CancellationToken cancellation)
-    {
-        var length = new byte[sizeof(ulong)];
-        await body.ReadExactlyAsync(length, cancellation);
-        ulong size = BinaryPrimitives.ReadUInt64BigEndian(length);
-        if (size > MaxMessage)
-        {
-            throw new FormatException("rafthttp: error limit exceeded");
-        }
-
-        // Read it in pieces, so that a false length does not allocate memory.
-        var message = new MemoryStream();
-        var piece = new byte[Math.Min(size, 64 * 1024)];
-        while (message.Length < (long)size)
-        {
-            Memory<byte> next = piece.AsMemory(0, (int)Math.Min(piece.Length, (long)size - message.Length));
-            await body.ReadExactlyAsync(next, cancellation);
-            message.Write(next.Span);
-        }
-
-        return RaftWire.DecodeMessage(message.ToArray());
-    }
-
-    private async Task SaveDatabaseAsync(HttpContext context, ulong index)
-    {
-        using var database = new IncomingDatabase(member.Options.Files, handler.SnapshotDirectory,
-            $"tmp{RandomNumberGenerator.GetInt32(int.MaxValue)}");
-        await DatabaseReceiver.StoreAsync(context.Request.Body, database.File, context.RequestAborted,
-            transport.Metrics.ReceivedDatabaseSync.ObserveSince);
-        database.Complete(index);
-    }
-
-    /// <summary>
-    /// Sends a copy of the database to a member that has lost its own. The response contains no data: the copy goes only to the
-    /// peer URLs that the cluster has stored for the member.
-    /// </summary>
-    private async Task SendDatabaseAsync(HttpContext context)
-    {
-        if (!await IsVerbAsync(context, "POST"))
-        {
-            return;
-        }
-
-        SetClusterId(context);
-        string token = context.Request.Headers[PeerHeaders.DatabaseToken].ToString();
-        if (context.Request.Headers[PeerHeaders.ClusterId] != transport.Identity.ClusterId.ToString("x"))
-        {
-            await ErrorAsync(context, 412, "cluster ID mismatch");
-        }
-        else if (token.Length == 0 || SenderOf(context) is var id && (id == member.Id || !member.Cluster.Members.ContainsKey(id)))
-        {
-            await ErrorAsync(context, 404, "member not found");
-        }
-        else
-        {
-            ClusterMember target = member.Cluster.Members[SenderOf(context)];
-            _ = Task.Run(() => transport.SendCopyAsync(target, token, member.SnapshotAsync));
-            context.Response.StatusCode = 202;
         }
     }
 

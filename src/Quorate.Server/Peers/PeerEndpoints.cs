@@ -16,6 +16,9 @@ public sealed partial class PeerEndpoints(IMember member, IPeerHandler handler, 
     /// </summary>
     internal const string DatabasePath = "/quorate/database", DatabaseRequestPath = "/quorate/database/request";
 
+    /// <summary>Quorate's extensions for a <see cref="PreCopy"/>: some pages, and the snapshot with the last ones.</summary>
+    internal const string PagesPath = "/quorate/snapshot/pages", FinishPath = "/quorate/snapshot/finish";
+
     private const int MaxMessage = 64 * 1024 * 1024, MaxLeaseBody = 64 * 1024;
 
     private static readonly TimeSpan s_applyWait = TimeSpan.FromSeconds(1);
@@ -34,7 +37,7 @@ public sealed partial class PeerEndpoints(IMember member, IPeerHandler handler, 
         return path switch
         {
             "/raft" => PostMessageAsync(context),
-            "/raft/snapshot" => PostSnapshotAsync(context),
+            "/raft/snapshot" or PagesPath or FinishPath => PostSnapshotAsync(context),
             "/raft/probing" => ProbeAsync(context),
             DatabaseRequestPath => SendDatabaseAsync(context),
             "/members" => GetMembersAsync(context),

@@ -100,13 +100,14 @@ public sealed partial class PeerTransport
 
                 // Ask for permission first: a member that has not requested the database refuses before anything is copied.
                 request.Headers.ExpectContinue = true;
-                request.Content = new CopyContent(async cancellation =>
+                request.Content = new StreamedContent(async (body, cancellation) =>
                 {
                     limit.CancelAfter(s_beginTime);
                     BoltReadTransaction database = await begin(cancellation).ConfigureAwait(false);
                     limit.CancelAfter(Timeout.InfiniteTimeSpan);
-                    return new PacedCopy(database, Handler.SnapshotDirectory, Time);
-                }, size => limit.CancelAfter(s_snapshotTimeout + TimeSpan.FromSeconds(size / SlowestDisk)));
+                    await WriteCopyAsync(new PacedCopy(database, Handler.SnapshotDirectory, Time), body, limit, cancellation)
+                        .ConfigureAwait(false);
+                });
                 limit.CancelAfter(s_answerTime);
                 try
                 {
@@ -131,29 +132,6 @@ public sealed partial class PeerTransport
         finally
         {
             _copies.TryRemove(new KeyValuePair<ulong, CancellationTokenSource>(target.Id, limit));
-        }
-    }
-
-    /// <summary>A request body with the database. The copy is created when the receiver accepts the request.</summary>
-    /// <param name="sent">Called with the number of bytes when everything is sent.</param>
-    private sealed class CopyContent(Func<CancellationToken, Task<PacedCopy>> begin, Action<long> sent) : HttpContent
-    {
-        protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>
-            SerializeToStreamAsync(stream, context, CancellationToken.None);
-
-        protected override async Task SerializeToStreamAsync(Stream stream, TransportContext? context,
-            CancellationToken cancellationToken)
-        {
-            using PacedCopy copy = await begin(cancellationToken).ConfigureAwait(false);
-            await copy.WriteToAsync((part, token) => stream.WriteAsync(part, token).AsTask(), s_snapshotTimeout,
-                cancellationToken).ConfigureAwait(false);
-            sent(copy.Size);
-        }
-
-        protected override bool TryComputeLength(out long length)
-        {
-            length = 0;
-            return false;
         }
     }
 }

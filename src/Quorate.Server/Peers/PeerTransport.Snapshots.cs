@@ -1,4 +1,4 @@
-using System.Buffers.Binary;
+using System.Buffers;
 using System.Net;
 using Quorate.Raft;
 using Quorate.Server.Operations;
@@ -17,8 +17,24 @@ public sealed partial class PeerTransport
     /// </summary>
     private const double SlowestDisk = 10_000_000;
 
+    public IEnumerable<string> Transfers =>
+        _peers.Values.Select(peer => peer.PreCopy?.Progress).Append(Staged?.Progress).OfType<string>();
+
+    /// <summary>Receives the database that a leader copies ahead of a snapshot; null before <see cref="Start"/>.</summary>
+    internal StagedDatabase? Staged { get; private set; }
+
+    public bool PrepareSnapshot(ulong member) => Find(member)?.PreCopy?.Prepare() ?? true;
+
     public void SendSnapshot(Message message, BoltReadTransaction database) =>
         Task.Run(() => SendSnapshotAsync(message, database));
+
+    /// <summary>Encodes a snapshot's message as it precedes the database: with its length in eight bytes.</summary>
+    internal static ReadOnlyMemory<byte> EncodeWithLength(Message message)
+    {
+        var encoded = new ArrayBufferWriter<byte>();
+        MessageStreamCodec.Write(encoded, message);
+        return encoded.WrittenMemory;
+    }
 
     private async Task SendSnapshotAsync(Message message, BoltReadTransaction database)
     {
@@ -37,7 +53,9 @@ public sealed partial class PeerTransport
         {
             if (peer is not null)
             {
-                failure = await PostSnapshotAsync(peer, message, copy).ConfigureAwait(false);
+                HttpStatusCode status = await (peer.PreCopy is { HasBegun: true } ahead
+                    ? ahead.FinishAsync(message, database) : PostSnapshotAsync(peer, message, copy)).ConfigureAwait(false);
+                failure = status == HttpStatusCode.NoContent ? null : $"the peer answered {(int)status}";
             }
         }
         catch (Exception error) when (IsFailure(error)
@@ -69,44 +87,30 @@ public sealed partial class PeerTransport
         }
     }
 
-    /// <returns>The error; null if the peer has stored the database.</returns>
-    private async Task<string?> PostSnapshotAsync(Peer peer, Message message, PacedCopy copy)
+    private async Task<HttpStatusCode> PostSnapshotAsync(Peer peer, Message message, PacedCopy copy)
     {
         using HttpRequestMessage request = Request(HttpMethod.Post, $"{peer.Url}/raft/snapshot");
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(_stopped.Token, peer.Gone);
-        TimeSpan untilStored = s_snapshotTimeout + TimeSpan.FromSeconds(copy.Size / SlowestDisk);
-        request.Content = new SnapshotContent(message, copy, () => limit.CancelAfter(untilStored));
+        request.Content = new StreamedContent(async (body, cancellation) =>
+        {
+            await body.WriteAsync(EncodeWithLength(message), cancellation).ConfigureAwait(false);
+            await WriteCopyAsync(copy, body, limit, cancellation).ConfigureAwait(false);
+        });
         request.Content.Headers.ContentType = new("application/octet-stream");
         using HttpResponseMessage response = await Client.SendAsync(request, limit.Token).ConfigureAwait(false);
-        return response.StatusCode == HttpStatusCode.NoContent ? null : $"the peer answered {(int)response.StatusCode}";
+        return response.StatusCode;
     }
 
-    /// <summary>A request body with the message and its length, followed by the database (spec 04 §6.1).</summary>
-    private sealed class SnapshotContent(Message message, PacedCopy database, Action sent) : HttpContent
+    /// <summary>Writes a whole database and disposes the copy. Then limits the time in which the receiver stores it.</summary>
+    private static async Task WriteCopyAsync(PacedCopy copy, Stream body, CancellationTokenSource limit,
+        CancellationToken cancellation)
     {
-        protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>
-            SerializeToStreamAsync(stream, context, CancellationToken.None);
-
-        protected override async Task SerializeToStreamAsync(Stream stream, TransportContext? context,
-            CancellationToken cancellation)
+        using (copy)
         {
-            byte[] encoded = RaftWire.Encode(message);
-            var length = new byte[sizeof(ulong)];
-            BinaryPrimitives.WriteUInt64BigEndian(length, (ulong)encoded.Length);
-            await stream.WriteAsync(length, cancellation).ConfigureAwait(false);
-            await stream.WriteAsync(encoded, cancellation).ConfigureAwait(false);
-            await database.WriteToAsync((part, token) =>
-                stream.WriteAsync(part, token).AsTask(), s_snapshotTimeout, cancellation).ConfigureAwait(false);
-
-            // The receiver has everything, so the copy is no longer needed while it stores the database.
-            database.Dispose();
-            sent();
+            await copy.WriteToAsync((part, token) => body.WriteAsync(part, token).AsTask(), s_snapshotTimeout, cancellation)
+                .ConfigureAwait(false);
         }
 
-        protected override bool TryComputeLength(out long length)
-        {
-            length = 0;
-            return false;
-        }
+        limit.CancelAfter(s_snapshotTimeout + TimeSpan.FromSeconds(copy.Size / SlowestDisk));
     }
 }

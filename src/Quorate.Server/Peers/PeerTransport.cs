@@ -72,6 +72,7 @@ public sealed partial class PeerTransport : IPeerTransport
         if (handler is IMember member)
         {
             Metrics = member.Options.Metrics;
+            Staged = new StagedDatabase(this, member.Options.Files, handler.SnapshotDirectory);
             Log = new MemberLog(member.Options.Log) { LocalId = member.Id.ToString("x") };
             Identity = new PeerIdentity(member.Id, member.ClusterId, member.AdvertisedVersion, member.Options.PeerUrls);
         }
@@ -143,6 +144,7 @@ public sealed partial class PeerTransport : IPeerTransport
             }
         }
 
+        Staged?.Dispose();
         Client.Dispose();
     }
 

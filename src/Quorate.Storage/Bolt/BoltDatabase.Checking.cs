@@ -14,9 +14,6 @@ public sealed unsafe partial class BoltDatabase
     /// <summary>The number of bytes per read in a check of the whole file. They fit into the processor's cache.</summary>
     private const int BytesPerRead = 256 * 1024;
 
-    [ThreadStatic]
-    private static byte[]? t_page;
-
     /// <summary>
     /// Starts a new round of checks: each page is read and compared with its checksum again when it is next used. This finds
     /// damage that happened after the last check.
@@ -56,46 +53,34 @@ public sealed unsafe partial class BoltDatabase
 
     /// <summary>Reads a page from the file and compares it with its checksum.</summary>
     /// <exception cref="BoltException">The page is unreadable, missing or damaged.</exception>
-    internal void CheckPage(ulong id, ulong highWater)
+    internal void CheckPage(ulong id, ulong highWater) => ArrayPool<byte>.Shared.Return(ReadNode(id, highWater).Array!);
+
+    /// <summary>Reads and checks a page with its overflow pages. The caller returns the array to the shared pool.</summary>
+    /// <exception cref="BoltException">The page is unreadable, missing or damaged.</exception>
+    internal ArraySegment<byte> ReadNode(ulong id, ulong highWater)
     {
-        byte[] first = t_page is { } known && known.Length >= PageSize ? known : t_page = new byte[PageSize];
-        Span<byte> page = first.AsSpan(0, PageSize);
-        ReadPages(id, page);
-        ulong pages = 1UL + BinaryPrimitives.ReadUInt32LittleEndian(page[12..]);
-        if (BinaryPrimitives.ReadUInt64LittleEndian(page) is var found && found != id)
+        byte[] node = ArrayPool<byte>.Shared.Rent(PageSize);
+        ReadPages(id, node.AsSpan(0, PageSize));
+        ulong pages = 1UL + BinaryPrimitives.ReadUInt32LittleEndian(node.AsSpan(12));
+        if (BinaryPrimitives.ReadUInt64LittleEndian(node) is var found && found != id)
         {
             throw Damaged(id, $"page {id} says that it is page {found}");
         }
 
-        if (pages > highWater - id)
+        if (pages > highWater - id || pages > (ulong)(Array.MaxLength / PageSize))
         {
             throw Damaged(id, $"page {id} with {pages - 1} more is out of bounds, the high-water mark is {highWater}");
         }
 
-        string? fault;
-        if (pages == 1)
+        int length = (int)pages * PageSize;
+        if (pages > 1)
         {
-            fault = _seals.Check(page, id);
-        }
-        else
-        {
-            int length = checked((int)pages * PageSize);
-            byte[] whole = ArrayPool<byte>.Shared.Rent(length);
-            try
-            {
-                ReadPages(id, whole.AsSpan(0, length));
-                fault = _seals.Check(whole.AsSpan(0, length), id);
-            }
-            finally
-            {
-                ArrayPool<byte>.Shared.Return(whole);
-            }
+            ArrayPool<byte>.Shared.Return(node);
+            node = ArrayPool<byte>.Shared.Rent(length);
+            ReadPages(id, node.AsSpan(0, length));
         }
 
-        if (fault is not null)
-        {
-            throw Damaged(id, fault);
-        }
+        return _seals.Check(node.AsSpan(0, length), id) is { } fault ? throw Damaged(id, fault) : new(node, 0, length);
     }
 
     /// <summary>

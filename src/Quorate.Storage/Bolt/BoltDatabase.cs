@@ -49,6 +49,9 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _mapping = file.Map(options.ReadOnly ? needed : Math.Max(options.InitialMapSize, _fileLength));
     }
 
+    /// <summary>Raised on the writing thread when a commit is durable, before any reader can see it.</summary>
+    internal event Action<PageChanges>? Committing;
+
     public string Path => _file.Path;
 
     /// <summary>The size of a page in bytes.</summary>
@@ -254,24 +257,26 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _hasFailed |= hasFailed;
     }
 
-    /// <summary>Makes the pages of a transaction durable, and then the meta page that refers to them (spec 05 §4.8).</summary>
-    internal void Commit(BoltMeta next, SortedDictionary<ulong, ReadOnlyMemory<byte>> pages)
+    /// <summary>Writes consecutive pages for the next commit, and extends the file if they lie beyond its end.</summary>
+    internal void WritePages(ulong first, ReadOnlySpan<byte> pages)
     {
-        long needed = (long)next.HighWater * PageSize;
-        if (needed > _fileLength)
+        long offset = (long)first * PageSize;
+        if (offset + pages.Length > _fileLength)
         {
-            long length = needed + _options.GrowthStep;
+            long length = offset + pages.Length + _options.GrowthStep;
             _file.SetLength(length);
-            Sync();
             _fileLength = length;
             _seals.Grow(length / PageSize);
         }
 
-        foreach ((ulong id, ReadOnlyMemory<byte> page) in pages)
-        {
-            _file.Write((long)id * PageSize, page.Span);
-            _seals.Forget(id);
-        }
+        _file.Write(offset, pages);
+        _seals.Forget(first, pages.Length / PageSize);
+    }
+
+    /// <summary>Makes the written pages durable, and then the meta page that refers to them (spec 05 §4.8).</summary>
+    internal void Commit(BoltMeta next, PageChanges changes)
+    {
+        long needed = (long)next.HighWater * PageSize;
 
         if (!IsPlanted(Bug.MetaIsWrittenBeforePages))
         {
@@ -294,6 +299,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
             }
         }
 
+        Committing?.Invoke(changes);
         BoltMeta before = _meta;
         lock (_readersLock)
         {

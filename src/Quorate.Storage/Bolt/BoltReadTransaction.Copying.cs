@@ -107,11 +107,9 @@ public sealed unsafe partial class BoltReadTransaction
             Check(start, run);
         }
 
-        // Both meta pages of the copy refer to this state. Those of the file may refer to a newer one by now.
-        for (ulong page = first; page < Math.Min(end, 2); page++)
+        if (first < 2)
         {
-            (_meta with { Transaction = _meta.Transaction - page, CheckpointId = 0 })
-                .WritePage(part.AsSpan((int)(page - first) * pageSize, pageSize), page);
+            ReadMetaPages().AsSpan((int)first * pageSize, (int)(Math.Min(end, 2) - first) * pageSize).CopyTo(part);
         }
 
         return part;
@@ -148,9 +146,8 @@ public sealed unsafe partial class BoltReadTransaction
     {
         if (_starts is null || _used is null)
         {
-            _starts = new BitArray(checked((int)_meta.HighWater));
+            _starts = FindNodes();
             _used = new BitArray(_starts.Length);
-            FindStarts(Root, _starts, isRoot: true, depth: 0);
         }
 
         while (_known < end)
@@ -170,38 +167,51 @@ public sealed unsafe partial class BoltReadTransaction
         return _used;
     }
 
-    private void FindStarts(Page page, BitArray starts, bool isRoot, int depth)
+    /// <summary>Marks the first page of each node of this state. It reads hardly any leaves.</summary>
+    internal BitArray FindNodes()
     {
-        if (depth > BoltCursor.MaxDepth)
+        var starts = new BitArray(checked((int)_meta.HighWater));
+        MarkRoot(Root, HeightOf(Root));
+        VisitBranches((_, branch, _) =>
         {
-            throw _database.Damaged(page.Id, "the tree is too deep");
-        }
-
-        starts[(int)page.Id] = true;
-
-        // All leaves of a tree are at the same depth.
-        bool isAboveLeaves = !page.IsLeaf && !isRoot && PageAt(page.Child(0)).IsLeaf;
-        for (int index = 0; index < page.Count; index++)
-        {
-            if (isAboveLeaves)
+            for (int index = 0; index < branch.Count; index++)
             {
-                ulong child = page.Child(index);
-                if (child >= _meta.HighWater)
+                ulong child = branch.Child(index);
+                starts[child < _meta.HighWater ? (int)child : throw _database.Damaged(branch.Id,
+                    $"its child {child} is out of bounds, the high-water mark is {_meta.HighWater}")] = true;
+            }
+        });
+        return starts;
+
+        void MarkRoot(Page page, int height)
+        {
+            starts[(int)page.Id] = true;
+            for (int index = 0; index < page.Count; index++)
+            {
+                if (height > 0)
                 {
-                    throw _database.Damaged(page.Id,
-                        $"its child {child} is out of bounds, the high-water mark is {_meta.HighWater}");
+                    MarkRoot(PageAt(page.Child(index)), height - 1);
                 }
-
-                starts[(int)child] = true;
-            }
-            else if (!page.IsLeaf)
-            {
-                FindStarts(PageAt(page.Child(index)), starts, isRoot, depth + 1);
-            }
-            else if (isRoot && page.IsBucket(index) && BucketOf(page, index) is { RootId: not 0 } bucket)
-            {
-                FindStarts(PageAt(bucket.RootId), starts, isRoot: false, depth: 0);
+                else if (page.IsBucket(index) && BucketOf(page, index) is { RootId: not 0 } bucket)
+                {
+                    starts[(int)bucket.RootId] = true;
+                }
             }
         }
+    }
+
+    /// <summary>Returns the two meta pages with which a copy of this state begins.</summary>
+    internal byte[] ReadMetaPages()
+    {
+        // Both refer to this state. Those of the file may refer to a newer one by now.
+        int pageSize = _database.PageSize;
+        var pages = new byte[2 * pageSize];
+        for (int page = 0; page < 2; page++)
+        {
+            (_meta with { Transaction = _meta.Transaction - (ulong)page, CheckpointId = 0 })
+                .WritePage(pages.AsSpan(page * pageSize, pageSize), (ulong)page);
+        }
+
+        return pages;
     }
 }

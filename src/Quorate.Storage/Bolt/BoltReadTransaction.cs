@@ -76,33 +76,25 @@ public sealed unsafe partial class BoltReadTransaction : IDisposable
     internal void VisitPages(Action<ulong, ulong> visit, byte[]? leaves = null) =>
         VisitTree(Root, visit, leaves, isRoot: true, depth: 0);
 
-    /// <summary>Calls a function with each branch page of every bucket, and the bucket's name.</summary>
-    internal void VisitBranches(Action<byte[], Page> visit)
+    /// <summary>
+    /// Calls a function with each branch page of every bucket, the bucket's name, and whether the page's children are leaves.
+    /// </summary>
+    internal void VisitBranches(Action<byte[], Page, bool> visit)
     {
         foreach (byte[] name in BucketNames())
         {
-            if (Bucket(name) is { RootId: not 0 } bucket)
+            if (Bucket(name) is { RootId: not 0, Root.IsLeaf: false } bucket)
             {
-                Visit(name, PageAt(bucket.RootId));
+                Visit(name, bucket.Root, HeightOf(bucket.Root));
             }
         }
 
-        void Visit(byte[] name, Page page)
+        void Visit(byte[] name, Page page, int height)
         {
-            if (page.IsLeaf)
+            visit(name, page.IsLeaf ? throw _database.Damaged(page.Id, "a leaf is among branches") : page, height == 1);
+            for (int index = 0; height > 1 && index < page.Count; index++)
             {
-                return;
-            }
-
-            visit(name, page);
-
-            // All leaves are at the same depth, so checking the first child is enough.
-            if (!PageAt(page.Child(0)).IsLeaf)
-            {
-                for (int index = 0; index < page.Count; index++)
-                {
-                    Visit(name, PageAt(page.Child(index)));
-                }
+                Visit(name, PageAt(page.Child(index)), height - 1);
             }
         }
     }
@@ -122,6 +114,21 @@ public sealed unsafe partial class BoltReadTransaction : IDisposable
         }
 
         return page.IsLeaf ? null : page;
+    }
+
+    /// <summary>The number of levels below a page. All leaves are at the same depth, so following one path is enough.</summary>
+    private int HeightOf(Page page)
+    {
+        int height = 0;
+        for (; !page.IsLeaf; page = PageAt(page.Child(0)))
+        {
+            if (++height > BoltCursor.MaxDepth)
+            {
+                throw _database.Damaged(page.Id, "the tree is too deep");
+            }
+        }
+
+        return height;
     }
 
     private BoltBucket BucketOf(Page page, int index)

@@ -7,7 +7,11 @@ namespace Quorate.Storage.Bolt;
 /// </summary>
 public sealed class BoltShrinker(BoltDatabase database)
 {
-    private const int PagesPerPlan = 16_384;
+    /// <summary>
+    /// A plan covers this many pages at the end of the file, or one in <c>PlansPerFile</c> if that is more. Each plan reads all
+    /// branches, so the number of plans must not grow with the file.
+    /// </summary>
+    private const int PagesPerPlan = 16_384, PlansPerFile = 32;
 
     /// <summary>
     /// <c>Slack</c>: further free pages that are needed before another attempt after one that failed. <c>Progress</c>: a plan
@@ -22,7 +26,7 @@ public sealed class BoltShrinker(BoltDatabase database)
     private const int MaxFruitlessPlans = 3;
 
     /// <summary>The number of pages that may be read for each page that may be written. Reading is much cheaper.</summary>
-    private const int ReadsPerWrite = 16;
+    private const int ReadsPerWrite = 4;
 
     private readonly Queue<PagePlace> _moves = [];
     private Queue<PagePlace>? _sparseCandidates;
@@ -59,9 +63,9 @@ public sealed class BoltShrinker(BoltDatabase database)
         // Leave some free pages for the branches above the moved pages. Otherwise the file would grow.
         int most = (int)Math.Clamp(FreePages / 4, 1, pages);
         using BoltWriteTransaction transaction = BeginMoving();
-        for (int moved = 0; moved < most && _moves.TryDequeue(out PagePlace place);)
+        for (int moved = 0, tried = 0; moved < most && tried < pages && _moves.TryDequeue(out PagePlace place); tried++)
         {
-            moved += transaction.Bucket(place.Bucket).Move(place) ? 1 : 0;
+            moved += transaction.Bucket(place.Bucket).Move(place);
         }
 
         transaction.Commit();
@@ -123,7 +127,7 @@ public sealed class BoltShrinker(BoltDatabase database)
         }
 
         var found = new List<PagePlace>();
-        ulong from = (ulong)Math.Max(size - Math.Min(PagesPerPlan, Math.Max(free, 1)), 0);
+        ulong from = (ulong)Math.Max(size - Math.Clamp(free, 1, Math.Max(PagesPerPlan, size / PlansPerFile)), 0);
         using BoltReadTransaction reader = database.BeginRead();
         foreach (byte[] name in reader.BucketNames())
         {
@@ -133,7 +137,7 @@ public sealed class BoltShrinker(BoltDatabase database)
             }
         }
 
-        reader.VisitBranches((bucket, branch) =>
+        reader.VisitBranches((bucket, branch, _) =>
         {
             for (int index = 0; index < branch.Count; index++)
             {
@@ -159,9 +163,9 @@ public sealed class BoltShrinker(BoltDatabase database)
     {
         var places = new Queue<PagePlace>();
         using BoltReadTransaction reader = database.BeginRead();
-        reader.VisitBranches((bucket, branch) =>
+        reader.VisitBranches((bucket, branch, isAboveLeaves) =>
         {
-            if (reader.PageAt(branch.Child(0)).IsLeaf)
+            if (isAboveLeaves)
             {
                 places.Enqueue(new PagePlace(bucket, branch.Key(0).ToArray(), branch.Id));
             }
@@ -177,7 +181,7 @@ public sealed class BoltShrinker(BoltDatabase database)
     {
         var sparse = new List<PagePlace>();
         using BoltReadTransaction reader = database.BeginRead();
-        int looked = 0, joined = 0;
+        long looked = 0, joined = 0;
         while (looked < pages * ReadsPerWrite && joined < pages && _sparseCandidates!.TryDequeue(out PagePlace place))
         {
             if (reader.FindBranch(place) is not { } branch)
@@ -193,10 +197,10 @@ public sealed class BoltShrinker(BoltDatabase database)
                 count += (long)leaf.Pages;
             }
 
-            looked += branch.Count;
+            looked += count;
             if (used < count * database.PageSize * 3 / 4)
             {
-                joined += branch.Count;
+                joined += count;
                 sparse.Add(place);
             }
         }

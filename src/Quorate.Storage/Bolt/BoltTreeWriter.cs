@@ -107,10 +107,10 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
         {
             int end = SplitPoint(node, start, out long size);
             ulong count = (ulong)((size + PageChecksums.Size + transaction.PageSize - 1) / transaction.PageSize);
-            ulong id = transaction.Allocate(count, out Memory<byte> buffer);
-            Fill(buffer.Span, id, node.IsLeaf, node.Items, start, end);
-            BinaryPrimitives.WriteUInt32LittleEndian(buffer.Span[12..], (uint)(count - 1));
-            PageChecksums.Seal(buffer.Span, id);
+            ulong id = transaction.Allocate(count, out Span<byte> buffer);
+            Fill(buffer, id, node.IsLeaf, node.Items, start, end);
+            BinaryPrimitives.WriteUInt32LittleEndian(buffer[12..], (uint)(count - 1));
+            PageChecksums.Seal(buffer, id);
             pages.Add((start < node.Items.Count ? node.Items[start].Key.ToArray() : [], id));
             start = end;
         }

@@ -74,10 +74,10 @@ public sealed class BoltWriteBucket
     }
 
     /// <summary>
-    /// Moves a page towards the start of the file by marking it as changed. Returns false if there is no free space before it, or
-    /// if the page has changed since it was located.
+    /// Moves a page towards the start of the file by marking it as changed. Returns the number of pages moved: 0 if there is no
+    /// free space before it, or if the page has changed since it was located.
     /// </summary>
-    internal bool Move(PagePlace place)
+    internal int Move(PagePlace place)
     {
         FillPercent = DenseFill;
         BoltNode node = _root;
@@ -87,13 +87,13 @@ public sealed class BoltWriteBucket
             BoltNode.Item item = node.Items[index];
             if (item.Child is null && item.ChildId == place.Page && !_transaction.CanMoveDown(place.Page))
             {
-                return false;
+                return 0;
             }
 
             node = _transaction.ChildOf(node, index);
         }
 
-        return node.PageId == place.Page;
+        return node.PageId == place.Page ? (int)node.Pages : 0;
     }
 
     /// <summary>Merges the leaves below a branch, to fill them again. Returns the number of leaves before the merge.</summary>

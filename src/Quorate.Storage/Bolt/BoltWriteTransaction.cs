@@ -9,11 +9,11 @@ public sealed class BoltWriteTransaction : IDisposable
 {
     private readonly BoltDatabase _database;
     private readonly BoltMeta _meta;
-    private readonly SortedDictionary<ulong, ReadOnlyMemory<byte>> _pages = [];
     private readonly List<ulong> _freed = [];
     private readonly List<(ulong Start, ulong Count)> _allocated = [];
     private readonly Dictionary<string, BoltWriteBucket> _buckets = [];
     private readonly BoltNode _root;
+    private PageWriter? _pages;
     private ulong _highWater;
     private bool _hasEnded;
 
@@ -81,6 +81,7 @@ public sealed class BoltWriteTransaction : IDisposable
         long start = Stopwatch.GetTimestamp();
         try
         {
+            using PageWriter pages = _pages = new PageWriter(_database);
             foreach ((string name, BoltWriteBucket bucket) in _buckets)
             {
                 byte[] key = System.Text.Encoding.Latin1.GetBytes(name);
@@ -101,7 +102,8 @@ public sealed class BoltWriteTransaction : IDisposable
                 CheckpointId = CheckpointId,
             };
             long filled = Stopwatch.GetTimestamp();
-            _database.Commit(next, _pages);
+            pages.Flush();
+            _database.Commit(next, new PageChanges(TransactionId, pages.Nodes, _freed));
             Times = new BoltCommitTimes(MergeTime, Stopwatch.GetElapsedTime(start, filled) - MergeTime,
                 Stopwatch.GetElapsedTime(filled));
             _database.Free(TransactionId, _freed);
@@ -143,8 +145,11 @@ public sealed class BoltWriteTransaction : IDisposable
         node.PageId = 0;
     }
 
-    /// <summary>Allocates consecutive pages. Returns the id of the first one and a zeroed buffer for their content.</summary>
-    internal ulong Allocate(ulong count, out Memory<byte> buffer)
+    /// <summary>
+    /// Allocates consecutive pages during the commit. Returns the id of the first one and a zeroed buffer for their content,
+    /// which is valid until the next allocation.
+    /// </summary>
+    internal ulong Allocate(ulong count, out Span<byte> buffer)
     {
         ulong? free = _database.FreePages.Allocate(count);
         ulong id = free ?? _highWater;
@@ -157,8 +162,7 @@ public sealed class BoltWriteTransaction : IDisposable
             _allocated.Add((id, count));
         }
 
-        buffer = new byte[count * (ulong)PageSize];
-        _pages[id] = buffer;
+        buffer = _pages!.Add(id, count);
         return id;
     }
 

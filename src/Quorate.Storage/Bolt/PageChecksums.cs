@@ -53,7 +53,7 @@ internal sealed unsafe class PageChecksums
     {
         if (pages > _states.Length)
         {
-            var larger = new byte[pages];
+            var larger = new byte[pages + (pages / 8)];
             _states.CopyTo(larger, 0);
             Volatile.Write(ref _states, larger);
         }
@@ -108,8 +108,8 @@ internal sealed unsafe class PageChecksums
     /// <summary>Whether a page was written by another program, as far as it is checked.</summary>
     public bool IsUnsealed(ulong id) => id < (ulong)_states.Length && (_states[id] & Unsealed) != 0;
 
-    /// <summary>Marks a page as not checked, after it was overwritten.</summary>
-    public void Forget(ulong id) => _states[id] = Unknown;
+    /// <summary>Marks pages as not checked, after they were overwritten.</summary>
+    public void Forget(ulong first, int count) => _states.AsSpan((int)first, count).Fill(Unknown);
 
     /// <summary>Starts a new round: each page is checked again when it is next used.</summary>
     public void Recheck()

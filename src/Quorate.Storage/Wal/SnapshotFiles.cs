@@ -11,6 +11,11 @@ namespace Quorate.Storage.Wal;
 /// </summary>
 public sealed class SnapshotFiles(IFileSystem files, string directory)
 {
+    /// <summary>
+    /// The start of the name of a partly received database that outlasts a restart. Go etcd deletes it as a temporary file.
+    /// </summary>
+    public const string StagedPrefix = "db.tmp.staged-";
+
     private const string Suffix = ".snap", DatabaseSuffix = ".snap.db";
 
     public string Directory => directory;
@@ -117,7 +122,8 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
     {
         foreach (string name in files.List(directory))
         {
-            if (name.StartsWith("tmp", StringComparison.Ordinal) || name.StartsWith("db.tmp", StringComparison.Ordinal))
+            if (name.StartsWith("tmp", StringComparison.Ordinal) || (name.StartsWith("db.tmp", StringComparison.Ordinal)
+                && !name.StartsWith(StagedPrefix, StringComparison.Ordinal)))
             {
                 files.Delete($"{directory}/{name}");
             }

@@ -25,11 +25,13 @@ public sealed class RecordedClients : IAsyncDisposable
     private readonly ConcurrentQueue<Operation> _operations = new();
     private readonly Func<IReadOnlyList<ClusterMember>> _members;
     private readonly Task[] _clients;
+    private readonly string _prefix;
     private int _answered;
 
     /// <param name="members">The members there are now; asked at every call.</param>
-    public RecordedClients(Func<IReadOnlyList<ClusterMember>> members, int clients = 6)
+    public RecordedClients(Func<IReadOnlyList<ClusterMember>> members, int clients = 6, string prefix = Prefix)
     {
+        _prefix = prefix;
         _members = members;
         _clients = [.. Enumerable.Range(0, clients).Select(number => Task.Run(() => RunAsync(number)))];
     }
@@ -48,13 +50,18 @@ public sealed class RecordedClients : IAsyncDisposable
     public async Task AssertLinearizableAsync(ClusterMember member)
     {
         await DisposeAsync();
-        List<StoredChange> changes = await ChangesAsync(member);
+        int count = AssertExplainedBy(await ChangesAsync(member));
+        TestContext.Current.TestOutputHelper?.WriteLine($"{count} operations of {_clients.Length} clients are linearizable");
+    }
+
+    /// <summary>Asserts that the changes explain every answer to the clients, which have ended. Returns their calls.</summary>
+    public int AssertExplainedBy(IReadOnlyList<StoredChange> changes)
+    {
         Operation[] operations = [.. _operations.OrderBy(operation => operation.Begun)];
         IReadOnlyList<string> faults = HistoryChecker.Check(operations, changes);
         Assert.True(faults.Count == 0,
             $"{faults.Count} faults in {operations.Length} operations:\n{string.Join('\n', faults.Take(20))}");
-        TestContext.Current.TestOutputHelper?.WriteLine(
-            $"{operations.Length} operations of {_clients.Length} clients are linearizable");
+        return operations.Length;
     }
 
     public async ValueTask DisposeAsync()
@@ -113,7 +120,7 @@ public sealed class RecordedClients : IAsyncDisposable
                 5 => OperationKind.Delete,
                 _ => OperationKind.Read,
             };
-            string key = $"{Prefix}{random.Next(Keys)}";
+            string key = $"{_prefix}{random.Next(Keys)}";
             var operation = new Operation
             {
                 Client = client,

@@ -1,7 +1,9 @@
+using System.Text;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
+using Quorate.Simulation.Histories;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
@@ -14,7 +16,7 @@ public sealed class RecordedWatch : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly Func<IReadOnlyList<ClusterMember>> _members;
     private readonly Task _task;
-    private readonly List<(long Revision, string Key)> _events = [];
+    private readonly List<StoredChange> _events = [];
     private long _next;
     private int _member;
 
@@ -28,13 +30,16 @@ public sealed class RecordedWatch : IAsyncDisposable
         _task = Task.Run(RunAsync);
     }
 
+    /// <summary>The events with their values. Read it after <see cref="UntilAsync"/>.</summary>
+    public IReadOnlyList<StoredChange> Changes => _events;
+
     /// <summary>Waits until it has a revision, and gives all that it was told, in that order.</summary>
     public async Task<IReadOnlyList<(long Revision, string Key)>> UntilAsync(long revision)
     {
         await Eventually.HoldsAsync(() => Task.FromResult(Interlocked.Read(ref _next) > revision),
             () => $"the watch is at {Interlocked.Read(ref _next)} and not at {revision}");
         await DisposeAsync();
-        return _events;
+        return [.. _events.Select(change => (change.Revision, change.Key))];
     }
 
     public async ValueTask DisposeAsync()
@@ -77,7 +82,10 @@ public sealed class RecordedWatch : IAsyncDisposable
         {
             foreach (Event change in watch.ResponseStream.Current.Events)
             {
-                _events.Add((change.Kv.ModRevision, change.Kv.Key.ToStringUtf8()));
+                // The start of a large value is enough to tell it from others.
+                string value = Encoding.UTF8.GetString(change.Kv.Value.Span[..Math.Min(change.Kv.Value.Length, 64)]);
+                _events.Add(new StoredChange(change.Kv.ModRevision, change.Kv.Key.ToStringUtf8(),
+                    change.Type == Event.Types.EventType.Put ? value : null));
                 Interlocked.Exchange(ref _next, change.Kv.ModRevision + 1);
             }
         }

@@ -35,6 +35,24 @@ public sealed class RefusedCallsTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Puts_beyond_the_quota_add_only_one_alarm_to_the_log()
+    {
+        await using TestServer full = await TestServer.StartAsync(options => options with { QuotaBackendBytes = 1 });
+        var maintenance = new Maintenance.MaintenanceClient(full.Channel);
+        maintenance.Alarm(new AlarmRequest());
+        ulong before = full.Member.CommittedIndex;
+        for (int count = 0; count < 50; count++)
+        {
+            Assert.Equal((8, EtcdErrors.NoSpace.Message),
+                Failure(() => full.Keys.Put(new PutRequest { Key = ByteString.CopyFromUtf8("k") })));
+        }
+
+        // Listing the alarms is an entry too.
+        Assert.Equal(AlarmType.Nospace, Assert.Single(maintenance.Alarm(new AlarmRequest()).Alarms).Alarm);
+        Assert.Equal(before + 2, full.Member.CommittedIndex);
+    }
+
+    [Fact]
     public void Locks_and_elections_of_those_who_may_not_leave_no_lease_behind()
     {
         _auth.UserAdd(new AuthUserAddRequest { Name = "root", Password = "p" });

@@ -75,6 +75,7 @@ internal sealed record KnownBug(Bug Bug, string Rows, string Text, bool IsOfCore
         new(Bug.PagesAreReusedTooEarly, "", "pages are overwritten while a reader uses them"),
         new(Bug.MetaIsWrittenBeforePages, "", "a commit refers to pages that are not on disk yet"),
         new(Bug.AuthIsNotReloaded, "B-27", "users and roles are not loaded from an installed snapshot"),
+        new(Bug.ProposerIgnoresOldPatches, "", "a transaction is proposed that older patches judge differently"),
         new(Bug.TransactionsStopHalfway, "B-28", "a transaction fails after it has changed something"),
         new(Bug.RevisionFallsAfterCompaction, "B-29", "the revision goes back after the last deletion is compacted"),
         new(Bug.CompactionTakesItsTombstone, "B-30", "a compaction removes the deletion at its own revision"),

@@ -15,6 +15,9 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
     private const string Guest = "guest", Role = "writers";
 
     private readonly Caller _caller = new(cluster, random);
+
+    /// <summary>The first changes, as cases of <see cref="Draw"/>: they create both users and turn auth on.</summary>
+    private readonly Queue<int> _setup = new([0, 1, 2, 3, 4, 5, 6, 6, 6, 9]);
     private int _writes;
 
     public async Task RunAsync()
@@ -26,7 +29,8 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
             {
                 try
                 {
-                    await (random.Next(2) == 0 ? WriteAsync(member) : _caller.Propose<IMessage>(member, Draw()));
+                    await (_setup.Count == 0 && random.Next(4) > 0
+                        ? WriteAsync(member) : _caller.Propose<IMessage>(member, Draw()));
                 }
                 catch (Exception error) when (Caller.IsExpected(error))
                 {
@@ -36,24 +40,53 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
         }
     }
 
-    private Task WriteAsync(IMember member)
+    private async Task WriteAsync(IMember member)
     {
-        ByteString text = ByteString.CopyFromUtf8($"guest/{random.Next(4)}");
-        return _caller.Propose<PutResponse>(member,
-            new InternalRaftRequest
-            {
-                Put = new PutRequest
-                {
-                    Key = text,
-                    Value = ByteString.CopyFromUtf8($"guest-{_writes++}")
-                }
-            }, Guest);
+        PutRequest put = PutOf($"guest/{random.Next(4)}");
+        var txn = new TxnRequest { Success = { new RequestOp { RequestPut = put } } };
+        var request = new InternalRaftRequest { Txn = txn };
+        switch (random.Next(6))
+        {
+            case 0:
+                put.PrevKv = true;
+                break;
+            case 1:
+                var nested = new TxnRequest { Success = { new RequestOp { RequestPut = PutOf("guest/forbidden") } } };
+                txn.Success.Add(new RequestOp { RequestTxn = nested });
+                break;
+            case 2:
+                put.Lease = await GrantLeaseAsync(member);
+                break;
+            case 3:
+                request = new InternalRaftRequest { LeaseRevoke = new LeaseRevokeRequest { ID = await GrantLeaseAsync(member) } };
+                break;
+            default:
+                request = new InternalRaftRequest { Put = put };
+                break;
+        }
+
+        // Another member may not have applied the lease's key yet.
+        await _caller.Propose<IMessage>(_caller.Pick() ?? member, request, Guest);
     }
+
+    /// <summary>Lets root grant a short lease, with a key that the guest may or may not write.</summary>
+    private async Task<long> GrantLeaseAsync(IMember member)
+    {
+        PutRequest put = PutOf($"guest/{random.Next(8)}");
+        put.Lease = (1L << 40) + _writes;
+        var grant = new LeaseGrantRequest { ID = put.Lease, TTL = 3 };
+        await _caller.Propose<IMessage>(member, new InternalRaftRequest { LeaseGrant = grant });
+        await _caller.Propose<IMessage>(member, new InternalRaftRequest { Put = put });
+        return put.Lease;
+    }
+
+    private PutRequest PutOf(string key) =>
+        new() { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8($"guest-{_writes++}") };
 
     private InternalRaftRequest Draw()
     {
         var key = ByteString.CopyFromUtf8($"guest/{random.Next(4)}");
-        return random.Next(11) switch
+        return (_setup.TryDequeue(out int next) ? next : random.Next(11)) switch
         {
             0 => new InternalRaftRequest
             {

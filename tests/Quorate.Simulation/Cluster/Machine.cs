@@ -226,6 +226,7 @@ public sealed partial class Machine
     {
         Name = Name,
         CompatVersion = _version,
+        CheckedParts = _version.Minor < 7 && Number % 2 == 0 ? OldPatch.CheckedParts : null,
         DataDirectory = Data,
         PeerUrls = [Url],
         ClientUrls = [$"http://{Name}:2379"],

@@ -1,0 +1,45 @@
+namespace Quorate.Mvcc;
+
+/// <summary>
+/// Spaces the steps of a job that reads or writes much of the database. While clients write, the job pauses twice as long as each
+/// step took. So it uses at most a third of the time of the disk and of a processor, however slow they are. Otherwise it runs at
+/// full speed. One thread at a time may use it.
+/// </summary>
+public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
+{
+    private const int PausePerStep = 2;
+
+    /// <summary>How long after their last write clients still count as writing. It is also the longest pause.</summary>
+    private static readonly TimeSpan s_quiet = TimeSpan.FromSeconds(1);
+
+    private long _revision = keyspace.Revision;
+    private long _began = time.GetTimestamp(), _ended = time.GetTimestamp();
+    private long? _written;
+    private TimeSpan _pause;
+
+    /// <summary>The rest of the pause; zero or less if the next step may begin.</summary>
+    public TimeSpan DueIn => _pause - time.GetElapsedTime(_ended);
+
+    /// <summary>Begins a step and returns true, unless the pause still lasts.</summary>
+    public bool TryBegin()
+    {
+        _began = time.GetTimestamp();
+        return DueIn <= TimeSpan.Zero;
+    }
+
+    /// <summary>Ends a step and begins the pause. Returns the duration of the step.</summary>
+    /// <param name="least">The pause if no client writes.</param>
+    public TimeSpan End(TimeSpan least = default)
+    {
+        _ended = time.GetTimestamp();
+        if (keyspace.Revision != _revision)
+        {
+            (_revision, _written) = (keyspace.Revision, _ended);
+        }
+
+        TimeSpan step = time.GetElapsedTime(_began, _ended);
+        bool isBusy = _written is { } written && time.GetElapsedTime(written, _ended) < s_quiet;
+        _pause = TimeSpan.FromTicks(Math.Max(least.Ticks, isBusy ? Math.Min(PausePerStep * step.Ticks, s_quiet.Ticks) : 0));
+        return step;
+    }
+}

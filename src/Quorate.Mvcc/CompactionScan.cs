@@ -1,0 +1,71 @@
+using System.Collections.Concurrent;
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Indexing;
+
+namespace Quorate.Mvcc;
+
+/// <summary>
+/// The pass over the history with which a compaction begins. It reads each row once, in the order of the revisions, to add it to
+/// the compaction's hash and to decide whether it is obsolete. Rows are deleted in the same order, so that neighbours leave their
+/// page in one commit, and a crash never leaves a key without its tombstone.
+/// </summary>
+/// <remarks>
+/// The scan waits for the disk, so the committer runs it. The applier dequeues <see cref="Obsolete"/>, and reads the hash after
+/// the volatile <see cref="IsComplete"/>. The index does not lose revisions before then.
+/// </remarks>
+/// <param name="previous">The revision of the compaction before; null after a restart, when rows of the hash may be gone.</param>
+internal sealed class CompactionScan(StoreState state, long revision, long? previous)
+{
+    private const int BytesPerStep = 2 << 20;
+
+    private readonly KeyIndexView _index = state.Index.Published;
+    private HistoryHash? _hash;
+    private long _next;
+    private volatile bool _isComplete;
+
+    public StoreState State => state;
+
+    public long Revision => revision;
+
+    public bool IsComplete => _isComplete;
+
+    /// <summary>The rows that each step has found to delete.</summary>
+    public ConcurrentQueue<List<Revision>> Obsolete { get; } = new();
+
+    public KeyHash? Hash => _hash is null ? null : new KeyHash(_hash.Value, revision, previous!.Value, 0);
+
+    /// <summary>Reads whole revisions until it has seen this many rows or two MiB. Returns the number of rows.</summary>
+    public int Step(BackendView view, int rows)
+    {
+        _hash ??= previous is null ? null : new HistoryHash(_index, revision, previous.Value, isOfCompaction: true);
+        List<Revision> obsolete = [];
+        int seen = 0;
+        long bytes = 0;
+        bool hasMore = false;
+        view.VisitRows(_next, (main, sub, isTombstone, value) =>
+        {
+            if (main > revision || (main >= _next && (seen >= rows || bytes >= BytesPerStep)))
+            {
+                hasMore = main <= revision;
+                return false;
+            }
+
+            (_next, seen, bytes) = (main + 1, seen + 1, bytes + value.Length);
+            _hash?.Add(main, sub, isTombstone, value);
+            var row = new Revision(main, (int)sub, isTombstone);
+            if (_index.Find(RowCodec.Decode(value).Key)?.KeptByCompaction(revision) != row)
+            {
+                obsolete.Add(row);
+            }
+
+            return true;
+        });
+        if (obsolete.Count > 0)
+        {
+            Obsolete.Enqueue(obsolete);
+        }
+
+        _isComplete = !hasMore;
+        return seen;
+    }
+}

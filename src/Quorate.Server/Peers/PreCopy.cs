@@ -1,0 +1,231 @@
+using System.Net;
+using Quorate.Mvcc.Backing;
+using Quorate.Raft;
+using Quorate.Storage;
+using Quorate.Storage.Bolt;
+
+namespace Quorate.Server.Peers;
+
+/// <summary>
+/// Copies a large database to a Quorate member before its snapshot is taken. The snapshot then needs only the pages that changed
+/// last. So the leader keeps neither a read transaction nor log entries for the time of the copy, and an interrupted copy
+/// continues after the last request that the receiver (<see cref="StagedDatabase"/>) has confirmed.
+/// </summary>
+/// <remarks>
+/// The member loop calls <see cref="Prepare"/>, which starts a task unless one is running. It takes the snapshot only after that
+/// task has ended, and does not prepare during <see cref="FinishAsync"/>. <c>_turn</c> keeps the expiry apart from both.
+/// </remarks>
+internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backend)
+{
+    /// <summary>In bytes. A smaller database is quick enough to send as a whole, and again after an interruption.</summary>
+    public const long LeastSize = 16 << 20;
+
+    /// <summary>How long both sides keep an interrupted copy.</summary>
+    public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(15);
+
+    /// <summary>The bytes that are read in one transaction, and the bytes that the receiver syncs and confirms at once.</summary>
+    private const int PartSize = 512 << 10, RequestSize = 8 << 20;
+
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30), s_recent = TimeSpan.FromSeconds(5),
+        s_retryPause = TimeSpan.FromSeconds(1);
+
+    private readonly SemaphoreSlim _turn = new(1);
+    private readonly TimeProvider _time = transport.Time;
+
+    /// <summary>The last attempt. Its result is the time at which the receiver became ready, or null if it did not.</summary>
+    private Task<long?> _attempt = Task.FromResult<long?>(null);
+    private volatile Session? _session;
+    private long _needed;
+
+    /// <summary>Whether the receiver has a copy to finish. If not, it needs the snapshot in etcd's form.</summary>
+    public bool HasBegun => _session is not null;
+
+    public string? Progress => _session?.Progress.Text;
+
+    /// <inheritdoc cref="Replication.IPeerTransport.PrepareSnapshot"/>
+    public bool Prepare()
+    {
+        Volatile.Write(ref _needed, _time.GetTimestamp());
+        if (!_attempt.IsCompleted)
+        {
+            return false;
+        }
+
+        bool isReady = (!HasBegun && backend.Size < LeastSize)
+            || (_attempt.IsCompletedSuccessfully && _attempt.Result is { } since && _time.GetElapsedTime(since) < s_recent);
+        _attempt = isReady ? Task.FromResult<long?>(null) : Task.Run(CopyAsync);
+        return isReady;
+    }
+
+    /// <summary>Sends a snapshot with the pages of its state that the receiver still lacks, and returns its answer.</summary>
+    public async Task<HttpStatusCode> FinishAsync(Message snapshot, BoltReadTransaction state)
+    {
+        await _turn.WaitAsync().ConfigureAwait(false);
+        try
+        {
+            Session session = _session ?? throw new IOException("the copy of the database has expired");
+            HttpStatusCode status = await PostAsync(session, PeerEndpoints.FinishPath, state.Size, async (body, limit) =>
+            {
+                // The limit is for the whole rest, so that no receiver can keep the read transaction open.
+                await body.WriteAsync(PeerTransport.EncodeWithLength(snapshot), limit.Token).ConfigureAwait(false);
+                while (ReadPart(session, state))
+                {
+                    await body.WriteAsync(session.Part, limit.Token).ConfigureAwait(false);
+                }
+
+                IncrementalCopy.ReadMeta(state, session.Buffer);
+                state.Dispose();
+                await body.WriteAsync(session.Part, limit.Token).ConfigureAwait(false);
+            }).ConfigureAwait(false);
+            if (status == HttpStatusCode.NoContent)
+            {
+                EndSession();
+            }
+
+            return status;
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    /// <summary>Stops tracking commits for a copy that nobody has needed for long, or whose receiver was removed.</summary>
+    public async Task ExpireAsync()
+    {
+        await _turn.WaitAsync().ConfigureAwait(false);
+        if (peer.Gone.IsCancellationRequested || _time.GetElapsedTime(Volatile.Read(ref _needed)) >= Lifetime)
+        {
+            EndSession();
+        }
+
+        _turn.Release();
+    }
+
+    private async Task<long?> CopyAsync()
+    {
+        await _turn.WaitAsync().ConfigureAwait(false);
+        try
+        {
+            Session session = _session ??= new Session(backend.BeginIncrementalCopy(),
+                new TransferProgress(transport, peer.Id, isSending: true),
+                _time.CreateTimer(state => _ = ExpireAsync(), null, Lifetime, Lifetime));
+
+            // The loop stops asking when the receiver is silent or this member no longer leads.
+            for (bool isProbe = true; _time.GetElapsedTime(Volatile.Read(ref _needed)) < s_recent; isProbe = false)
+            {
+                if (!await SendPagesAsync(session, isProbe).ConfigureAwait(false))
+                {
+                    return _time.GetTimestamp();
+                }
+            }
+        }
+        catch (Exception error) when (PeerTransport.IsFailure(error) || error is StorageException)
+        {
+            if (!peer.Gone.IsCancellationRequested)
+            {
+                transport.Log.Warn("the copy of the database was interrupted", ("remote-peer-id", peer.Id.ToString("x")),
+                    ("resumes-at-bytes", _session?.Done ?? 0), ("error", error.Message));
+                await Task.Delay(s_retryPause, _time, peer.Gone).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+        finally
+        {
+            _turn.Release();
+        }
+
+        return null;
+    }
+
+    /// <summary>Sends one request. Returns false if the receiver has all pages, or does not know such requests.</summary>
+    /// <param name="isProbe">True to send no pages, and only find out whether the receiver can continue this copy.</param>
+    private async Task<bool> SendPagesAsync(Session session, bool isProbe)
+    {
+        bool hasMore = true;
+        long sent = 0;
+        HttpStatusCode status = await PostAsync(session, PeerEndpoints.PagesPath, backend.SizeInUse, async (body, limit) =>
+        {
+            for (sent = 0, hasMore = true; !isProbe && hasMore && sent < RequestSize; sent += session.Part.Length)
+            {
+                using (BoltReadTransaction state = backend.BeginRead())
+                {
+                    hasMore = ReadPart(session, state);
+                }
+
+                limit.CancelAfter(s_patience);
+                await body.WriteAsync(session.Part, limit.Token).ConfigureAwait(false);
+            }
+        }).ConfigureAwait(false);
+        if (status == HttpStatusCode.NotFound)
+        {
+            // Members of etcd and of Quorate 0.1.0 do not have the path.
+            return false;
+        }
+
+        session.Done += status == HttpStatusCode.NoContent ? sent : throw new IOException($"the peer answered {(int)status}");
+        session.Progress.Report(session.Done, backend.SizeInUse);
+        return hasMore;
+    }
+
+    private bool ReadPart(Session session, BoltReadTransaction state)
+    {
+        if (!session.Pages.CanRead(state))
+        {
+            EndSession();
+            throw new IOException("this member's database was replaced");
+        }
+
+        session.Buffer.SetLength(0);
+        return session.Pages.Read(state, session.Buffer, PartSize);
+    }
+
+    private async Task<HttpStatusCode> PostAsync(Session session, string path, long total,
+        Func<Stream, CancellationTokenSource, Task> write)
+    {
+        using HttpRequestMessage request = transport.Request(HttpMethod.Post, peer.Url + path);
+        request.Headers.Add(PeerHeaders.RaftTo, peer.Id.ToString("x"));
+        request.Headers.Add(PreCopyPart.Header, new PreCopyPart(session.Id, session.Requests++, session.Done, total).ToString());
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(peer.Gone);
+        limit.CancelAfter(s_patience);
+        request.Content = new StreamedContent((body, _) =>
+        {
+            session.Pages.Rewind();
+            return write(body, limit);
+        });
+        using HttpResponseMessage response = await transport.Client.SendAsync(request, limit.Token).ConfigureAwait(false);
+        if (response.StatusCode == HttpStatusCode.NoContent)
+        {
+            session.Pages.Confirm();
+        }
+        else if (response.StatusCode is HttpStatusCode.Conflict or HttpStatusCode.NotFound)
+        {
+            // The receiver does not have the file of this copy.
+            EndSession();
+        }
+
+        return response.StatusCode;
+    }
+
+    private void EndSession()
+    {
+        _session?.Pages.Dispose();
+        _session?.Progress.Dispose();
+        _session?.Expiry.Dispose();
+        _session = null;
+    }
+
+    /// <summary>One copy, from its first request to its last.</summary>
+    private sealed record Session(IncrementalCopy Pages, TransferProgress Progress, ITimer Expiry)
+    {
+        public long Id { get; } = Random.Shared.NextInt64();
+
+        public MemoryStream Buffer { get; } = new();
+
+        public ReadOnlyMemory<byte> Part => Buffer.GetBuffer().AsMemory(0, (int)Buffer.Length);
+
+        public long Requests { get; set; }
+
+        /// <summary>The number of bytes that the receiver has confirmed.</summary>
+        public long Done { get; set; }
+    }
+}

@@ -1,0 +1,131 @@
+using Quorate.Storage;
+using Quorate.Storage.Bolt;
+using Quorate.Storage.Files;
+using Quorate.Storage.Wal;
+
+namespace Quorate.Server.Peers;
+
+/// <summary>
+/// The receiving side of a <see cref="PreCopy"/>: a file that fills over many requests and outlasts a restart. A member has at
+/// most one. The caller handles one request at a time; <c>_lock</c> keeps the timer that deletes an abandoned file apart from it.
+/// </summary>
+internal sealed class StagedDatabase : IDisposable
+{
+    /// <summary>In bytes. The database may grow during a request, so this limit only catches nonsense.</summary>
+    private const long MaxSize = 1L << 43;
+
+    private readonly PeerTransport _transport;
+    private readonly IFileSystem _files;
+    private readonly string _directory;
+    private readonly ITimer _expiry;
+    private readonly Lock _lock = new();
+    private PreCopyPart? _last;
+    private TransferProgress? _progress;
+
+    public StagedDatabase(PeerTransport transport, IFileSystem files, string directory)
+    {
+        (_transport, _files, _directory) = (transport, files, directory);
+        _expiry = transport.Time.CreateTimer(_ => Discard(), null, PreCopy.Lifetime, Timeout.InfiniteTimeSpan);
+    }
+
+    public string? Progress => _progress?.Text;
+
+    /// <summary>Stores the pages of a request durably. Returns false if the request does not continue the file.</summary>
+    /// <param name="index">For the last request, the index of the snapshot whose database the file becomes.</param>
+    /// <exception cref="IOException">The request broke off, or the disk has failed.</exception>
+    /// <exception cref="FormatException">The body is malformed.</exception>
+    public async Task<bool> StoreAsync(ulong sender, PreCopyPart part, Stream body, ulong? index, CancellationToken cancellation)
+    {
+        string name = $"{SnapshotFiles.StagedPrefix}{part.Copy:x}";
+        using IFile? file = Open(sender, part, $"{_directory}/{name}");
+        if (file is null)
+        {
+            return false;
+        }
+
+        bool isReceived = false;
+        try
+        {
+            long size = index is null ? MaxSize : part.Total;
+            await IncrementalCopy.StoreAsync(body, file, size, cancellation).ConfigureAwait(false);
+            isReceived = true;
+            file.Sync();
+            if (index is not null)
+            {
+                file.SetLength(part.Total);
+                Complete(name, index.Value);
+            }
+
+            return true;
+        }
+        catch (Exception error) when (error is StorageException || (isReceived && error is IOException))
+        {
+            // The disk is full or broken. The member's own files need the space more.
+            Discard();
+            throw new IOException(error.Message, error);
+        }
+    }
+
+    /// <summary>Deletes the file, if there is one.</summary>
+    public void Discard()
+    {
+        lock (_lock)
+        {
+            _progress?.Dispose();
+            _progress = null;
+            try
+            {
+                foreach (string name in _files.List(_directory)
+                    .Where(name => name.StartsWith(SnapshotFiles.StagedPrefix, StringComparison.Ordinal)))
+                {
+                    _files.Delete($"{_directory}/{name}");
+                }
+            }
+            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+            {
+                _transport.Log.Warn("failed to delete a partly received database", ("error", error.Message));
+            }
+        }
+    }
+
+    public void Dispose() => _expiry.Dispose();
+
+    private IFile? Open(ulong sender, PreCopyPart part, string path)
+    {
+        lock (_lock)
+        {
+            // A request that the network has delayed would overwrite newer pages.
+            if ((part.Copy == _last?.Copy && part.Number <= _last.Number) || (part.Number > 0) != _files.FileExists(path))
+            {
+                return null;
+            }
+
+            if (part.Number == 0)
+            {
+                Discard();
+                _files.Open(path, OpenMode.CreateNew).Dispose();
+                _files.SyncDirectory(_directory);
+            }
+
+            _last = part;
+            _expiry.Change(PreCopy.Lifetime, Timeout.InfiniteTimeSpan);
+            (_progress ??= new TransferProgress(_transport, sender, isSending: false)).Report(part.Done, part.Total);
+            return _files.Open(path, OpenMode.ReadWrite);
+        }
+    }
+
+    private void Complete(string name, ulong index)
+    {
+        lock (_lock)
+        {
+            if (!_files.FileExists($"{_directory}/{name}"))
+            {
+                throw new IOException("the partly received database was deleted");
+            }
+
+            using var database = new IncomingDatabase(_files, _directory, name);
+            database.Complete(index);
+            Discard();
+        }
+    }
+}

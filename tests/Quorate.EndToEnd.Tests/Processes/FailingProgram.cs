@@ -1,0 +1,32 @@
+namespace Quorate.EndToEnd.Tests.Processes;
+
+/// <summary>A script that runs a program under strace, which tampers with one kind of system call.</summary>
+public sealed class FailingProgram : IDisposable
+{
+    private const string Strace = "/usr/bin/strace";
+
+    private readonly DirectoryInfo _files;
+
+    /// <param name="fault">As for strace's "inject": the call, what happens, and when. Each thread counts for itself.</param>
+    /// <param name="file">If given, only calls on this file count.</param>
+    public FailingProgram(string program, string fault, string? file = null)
+    {
+        Assert.SkipUnless(File.Exists(Strace), "strace is not installed");
+        _files = Directory.CreateTempSubdirectory("quorate-strace-");
+
+        // With -D, the program keeps the process id of the script.
+        File.WriteAllText(Path, $"#!/bin/sh\nexec {Strace} -D -f -qq -o {_files}/calls -e trace={fault.Split(':')[0]} "
+            + $"-e inject={fault} {(file is null ? "" : $"-P {file}")} {program} \"$@\"\n");
+        if (!OperatingSystem.IsWindows())
+        {
+            File.SetUnixFileMode(Path, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        }
+    }
+
+    public string Path => $"{_files}/program";
+
+    /// <summary>The calls that were made to fail so far.</summary>
+    public string[] Failed => [.. File.ReadLines($"{_files}/calls").Where(line => line.EndsWith("(INJECTED)"))];
+
+    public void Dispose() => _files.Delete(recursive: true);
+}

@@ -1,0 +1,104 @@
+using Quorate.EndToEnd.Tests.Processes;
+
+namespace Quorate.EndToEnd.Tests.Safety;
+
+/// <summary>
+/// Lets the system calls fail that the simulator does not have: mappings, sockets, child processes, and those of a restore. The
+/// first call of a kind fails, then the second, up to the last or to QUORATE_FAILING_CALLS (1 by default).
+/// </summary>
+public sealed class FailingSystemCallTests(ITestOutputHelper output)
+{
+    [Fact]
+    public async Task A_member_serves_every_write_or_ends_and_recovers_at_its_next_start()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
+        ClusterMember subject = cluster.Members[2];
+        int written = 0;
+        await TryEachAsync(Programs.Etcd, $"{subject.DataDirectory}/member/snap/db",
+        [
+            "mmap:error=ENOMEM", "socket:error=EMFILE", "bind:error=EADDRINUSE", "listen:error=EADDRINUSE",
+            "accept4:error=EMFILE", "connect:error=ENETUNREACH", "setsockopt:error=ENOBUFS", "epoll_ctl:error=ENOSPC",
+            "sendto:error=EPIPE", "recvfrom:error=ECONNRESET",
+        ], async program =>
+        {
+            await subject.Program!.StopAsync();
+            await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", $"key/{++written}", "value");
+            subject.Executable = program.Path;
+            subject.Restart();
+            await Eventually.HoldsAsync(async () =>
+            {
+                if (subject.Program.HasExited && subject.Executable == program.Path)
+                {
+                    Assert.True(await subject.Program.ExitAsync() == 1, subject.Program.Output);
+                    subject.Executable = Programs.Etcd;
+                    subject.Restart();
+                }
+
+                Command read = await Ctl.To(subject).TryAsync("get", "--prefix", "key/", "--command-timeout=1s");
+                Assert.True(read.ExitCode != 0 || read.Output.AsSpan().Count("value") == written, read.Output);
+                return read.ExitCode == 0;
+            }, () => $"the member neither serves nor ends:\n{subject.Program.Output}", seconds: 30);
+        });
+        await cluster.AssertEqualHashesAsync();
+    }
+
+    [Fact]
+    public async Task A_restore_is_complete_or_can_be_repeated()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
+        string snapshot = cluster.Members[0].DataDirectory + ".db", target = cluster.Members[0].DataDirectory + ".restored";
+        await Ctl.To(cluster.Members[0]).RunAsync("put", "key", "value");
+        await Ctl.To(cluster.Members[0]).RunAsync("snapshot", "save", snapshot);
+        string[] restore = ["snapshot", "restore", snapshot, "--data-dir", target];
+        await TryEachAsync(Programs.Etcdutl, null,
+        [
+            "mkdir:error=ENOSPC", "pwrite64:error=ENOSPC", "fdatasync:error=EIO", "fsync:error=EIO", "rename:error=EIO",
+            "fallocate:error=ENOSPC", "fchmod:error=EIO",
+        ], async program =>
+        {
+            if (await Command.RunAsync(program.Path, restore) is { ExitCode: not 0 } failed)
+            {
+                Assert.True(failed.ExitCode == 1, failed.Error);
+                await Command.OutputAsync(Programs.Etcdutl, restore);
+            }
+
+            await Command.OutputAsync(Programs.Etcdutl, ["check", target]);
+            Assert.Equal("value", Assert.Single(StoreHistory.Load(target).Keys).Value.ToStringUtf8());
+            Directory.Delete(target, recursive: true);
+        });
+    }
+
+    [Fact]
+    public async Task A_command_that_cannot_start_leaves_no_lock()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
+        var ctl = Ctl.To(cluster.Members[0]);
+        await TryEachAsync(Programs.Etcdctl, "/usr/bin/true", ["execve:error=ENOMEM"], async program =>
+        {
+            Command locked = await (ctl with { Program = program.Path }).TryAsync("lock", "name", "/usr/bin/true");
+            Assert.Equal(program.Failed.Length > 0 ? 1 : 0, locked.ExitCode);
+            Assert.Equal("", await ctl.RunAsync("get", "--prefix", "name"));
+        });
+    }
+
+    /// <param name="file">The file to which failures of mmap and execve are limited; the runtime needs the others.</param>
+    private async Task TryEachAsync(string executable, string? file, string[] faults, Func<FailingProgram, Task> check)
+    {
+        int most = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_FAILING_CALLS"), out int given) ? given : 1;
+        int places = 0;
+        foreach (string fault in faults)
+        {
+            for (int number = 1, failed = 1; number <= most && failed > 0; number++, places += failed)
+            {
+                output.WriteLine($"{fault}, call {number}");
+                using var program = new FailingProgram(executable, $"{fault}:when={number}",
+                    fault.Split(':')[0] is "mmap" or "execve" ? file : null);
+                await check(program);
+                failed = program.Failed.Length;
+            }
+        }
+
+        output.WriteLine($"{places} calls failed, without a finding");
+        Assert.NotEqual(0, places);
+    }
+}

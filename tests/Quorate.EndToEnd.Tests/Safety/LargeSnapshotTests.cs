@@ -1,0 +1,75 @@
+using System.Text.RegularExpressions;
+using Quorate.EndToEnd.Tests.Mixed;
+using Quorate.EndToEnd.Tests.Processes;
+
+namespace Quorate.EndToEnd.Tests.Safety;
+
+/// <summary>A new member receives a database that is large enough to be copied ahead of its snapshot.</summary>
+public sealed class LargeSnapshotTests
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_interrupted_copy_continues_if_the_receiver_still_has_its_part(bool losesPart)
+    {
+        // A slow disk leaves time to interrupt the copy.
+        using var slow = new FailingProgram(Programs.Etcd, "pwrite64:delay_enter=30000");
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], Ballast.Flags);
+        ClusterMember leader = cluster.Members[0], added = new("added", Host.Loopback(), slow.Path);
+        await Ballast.WriteAsync(leader, megabytes: 100);
+        await using var load = new WriteLoad([leader], writers: 1);
+        await AddLearnerAsync(cluster, added);
+
+        using var http = new HttpClient();
+        await Eventually.HoldsAsync(async () => Regex.IsMatch(await http.GetStringAsync($"{leader.Host.ClientUrl}/metrics"),
+            """quorate_snapshot_transfer_done_bytes\{direction="send".*\} [1-9]"""), () => leader.Program!.Output);
+        await added.KillAsync();
+        string part = Assert.Single(Directory.GetFiles($"{added.DataDirectory}/member/snap", "db.tmp.staged-*"));
+        string file = await InodeAsync(part);
+        if (losesPart)
+        {
+            File.Move(part, $"{added.DataDirectory}.lost");
+        }
+
+        added.Executable = Programs.Etcd;
+        added.Restart();
+        await PromoteAsync(cluster, added);
+        await load.StopAsync();
+        await load.AssertAllThereAsync(added);
+        await cluster.AssertEqualHashesAsync();
+        Assert.Equal(!losesPart, file == await InodeAsync($"{added.DataDirectory}/member/snap/db"));
+        Assert.Matches("\"resumes-at-bytes\":[1-9]", leader.Program!.Output);
+        Assert.Empty(Directory.GetFiles($"{added.DataDirectory}/member/snap", "*tmp*"));
+    }
+
+    [Theory]
+    [InlineData("3.4")]
+    [InlineData("3.5")]
+    public async Task A_member_of_Go_etcd_gets_the_whole_database_at_once(string version)
+    {
+        var added = new ClusterMember("added", Host.Loopback(), Programs.Go(version, "etcd"));
+        await using TestCluster cluster =
+            await TestCluster.StartAsync([Programs.Etcd], [.. Ballast.Flags, $"--compat-version={version}"]);
+        await Ballast.WriteAsync(cluster.Members[0], megabytes: 30);
+        await AddLearnerAsync(cluster, added);
+        await PromoteAsync(cluster, added);
+        await cluster.AssertEqualHashesAsync();
+        Assert.Contains("sent database snapshot", cluster.Members[0].Program!.Output, StringComparison.Ordinal);
+    }
+
+    private static async Task AddLearnerAsync(TestCluster cluster, ClusterMember added)
+    {
+        cluster.Members.Add(added);
+        await Ctl.To(cluster.Members[0]).RunAsync("member", "add", added.Name, "--learner", $"--peer-urls={added.Host.PeerUrl}");
+        added.Start(cluster.InitialCluster, "existing");
+    }
+
+    private static async Task PromoteAsync(TestCluster cluster, ClusterMember added)
+    {
+        var ctl = Ctl.To(cluster.Members[0]);
+        await ctl.UntilAsync(list => !list.Contains("unstarted", StringComparison.Ordinal), "member", "list");
+        await ctl.UntilAsync(_ => true, "member", "promote", await MixedClusters.IdAsync(ctl, added));
+    }
+
+    private static Task<string> InodeAsync(string path) => Command.OutputAsync("stat", ["--format=%i", path]);
+}

@@ -1,0 +1,68 @@
+using Quorate.Protocol;
+using Quorate.Simulation.Disks;
+using Quorate.Storage.Schema;
+
+namespace Quorate.Mvcc.Tests;
+
+/// <summary>No step of a compaction grows with the store.</summary>
+public sealed class CompactionStepTests
+{
+    [Fact]
+    public void A_compaction_during_another_one_waits_and_has_the_same_result()
+    {
+        using TestStore calm = Filled(), hurried = Filled();
+        List<Task> physical = [];
+        for (long revision = 30; revision <= 300; revision += 30)
+        {
+            calm.Compact(revision);
+            physical.Add(hurried.Keyspace.Compact(revision));
+            hurried.Keyspace.CompactStep(1);
+            Assert.Equal(calm.Keyspace.HashKv(0), hurried.Keyspace.HashKv(0));
+        }
+
+        Assert.DoesNotContain(physical, task => task.IsCompleted);
+        while (hurried.Keyspace.IsCompacting)
+        {
+            hurried.Keyspace.CompactStep(7);
+        }
+
+        Assert.All(physical, task => Assert.True(task.IsCompleted));
+        Assert.Equal([30, 210, 240, 270, 300], hurried.Keyspace.CompactionHashes.Select(hash => hash.HashRevision));
+        Assert.Subset(calm.Keyspace.CompactionHashes.ToHashSet(), hurried.Keyspace.CompactionHashes.ToHashSet());
+        Assert.Equal(Rows(calm), Rows(hurried));
+    }
+
+    [Fact]
+    public void A_step_reads_few_large_rows_and_keeps_no_read_transaction()
+    {
+        using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
+        for (int count = 0; count < 5; count++)
+        {
+            store.Put("large", new string('x', 1 << 20));
+        }
+
+        store.Keyspace.Compact(store.Keyspace.Revision);
+        Assert.Equal(2, store.Keyspace.ScanCompacted(1000));
+        store.Backend.Commit();
+        Assert.Equal(1, store.Backend.OpenReads);
+    }
+
+    private static TestStore Filled()
+    {
+        var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
+        var random = new Random(1);
+        while (store.Keyspace.Revision < 320)
+        {
+            store.Put($"k{random.Next(9)}", $"{random.Next()}");
+            store.Keyspace.DeleteRange(new DeleteRangeRequest { Key = TestStore.Bytes($"k{random.Next(20)}") });
+        }
+
+        return store;
+    }
+
+    private static IEnumerable<string> Rows(TestStore store)
+    {
+        store.Backend.Commit();
+        return store.Backend.ReadAll(Buckets.Key).Select(row => Convert.ToHexString(row.Key));
+    }
+}
