@@ -12,7 +12,7 @@ public sealed partial class EtcdClient : IAsyncDisposable
 {
     private readonly KeyNamespace? _namespace;
 
-    public EtcdClient(EtcdClientOptions options) => Connection = new ClusterConnection(options);
+    public EtcdClient(EtcdClientOptions options) => Connection = new LeasingConnection(options);
 
     /// <param name="endpoints">
     /// The client URLs of members, or one connection string (see <see cref="EtcdClientOptions.Parse"/>).
@@ -23,12 +23,12 @@ public sealed partial class EtcdClient : IAsyncDisposable
     {
     }
 
-    private EtcdClient(ClusterConnection connection, KeyNamespace keys) => (Connection, _namespace) = (connection, keys);
+    private EtcdClient(LeasingConnection connection, KeyNamespace keys) => (Connection, _namespace) = (connection, keys);
 
     /// <summary>The options of the client, with the defaults filled in.</summary>
     public EtcdClientOptions Options => Connection.Options;
 
-    internal ClusterConnection Connection { get; }
+    internal LeasingConnection Connection { get; }
 
     /// <summary>
     /// Creates a client for the keys with a prefix. It adds the prefix to the keys, locks and elections in its requests, and

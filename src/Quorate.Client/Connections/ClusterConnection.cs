@@ -7,11 +7,11 @@ using Metadata = Grpc.Core.Metadata;
 namespace Quorate.Client;
 
 /// <summary>
-/// The state that a client shares with its namespaces: the endpoints, the token and the leases to renew. It also decides which
-/// calls are repeated after a failure. A call is repeated if it found no connection, or if it changes nothing. Any other call may
-/// already have had an effect.
+/// The state that a client shares with its namespaces: the endpoints and the token. It also decides which calls are repeated
+/// after a failure. A call is repeated if it found no connection, or if it changes nothing. Any other call may already have had
+/// an effect.
 /// </summary>
-internal sealed class ClusterConnection : IAsyncDisposable
+internal class ClusterConnection : IAsyncDisposable
 {
     private const int MostTokens = 3;
 
@@ -28,7 +28,6 @@ internal sealed class ClusterConnection : IAsyncDisposable
         Options = options = EffectiveOptions.Of(options);
         Log = new ClientLog(options.LoggerFactory.CreateLogger(ClientTelemetry.Name));
         Endpoints = new EndpointPool(options, Log);
-        Leases = new LeaseKeeper(this);
         _token = options.Token;
         _refreshedAt = options.TimeProvider.GetTimestamp();
     }
@@ -38,8 +37,6 @@ internal sealed class ClusterConnection : IAsyncDisposable
     public ClientLog Log { get; }
 
     public EndpointPool Endpoints { get; }
-
-    public LeaseKeeper Leases { get; }
 
     /// <summary>Makes a unary call. If it is safe, the call is repeated at another member when a member fails.</summary>
     /// <param name="request">The argument of <paramref name="call"/>, so that callers can pass a static function.</param>
@@ -162,11 +159,11 @@ internal sealed class ClusterConnection : IAsyncDisposable
         }
     }
 
-    public async ValueTask DisposeAsync()
+    public virtual ValueTask DisposeAsync()
     {
-        await Leases.DisposeAsync().ConfigureAwait(false);
         Endpoints.Dispose();
         _authenticating.Dispose();
+        return default;
     }
 
     private async Task<TAnswer> RepeatAsync<TRequest, TAnswer>(TRequest request,

@@ -1,0 +1,16 @@
+namespace Quorate.Client;
+
+/// <summary>A connection with the leases that are renewed over it. The renewals end before the connection closes.</summary>
+internal sealed class LeasingConnection : ClusterConnection
+{
+    public LeasingConnection(EtcdClientOptions options)
+        : base(options) => Leases = new LeaseKeeper(this);
+
+    public LeaseKeeper Leases { get; }
+
+    public override async ValueTask DisposeAsync()
+    {
+        await Leases.DisposeAsync().ConfigureAwait(false);
+        await base.DisposeAsync().ConfigureAwait(false);
+    }
+}
