@@ -1,0 +1,50 @@
+using OpenTelemetry;
+using OpenTelemetry.Metrics;
+using Quorate.Client.OpenTelemetry;
+
+namespace Quorate.Client.Tests;
+
+public sealed class HistogramTests
+{
+    /// <summary>With the default buckets of OpenTelemetry, all of these durations would be counted as "up to 5 s".</summary>
+    [Fact]
+    public void The_buckets_of_durations_fit_seconds()
+    {
+        using var exporter = new BucketExporter();
+        using MeterProvider meters = Sdk.CreateMeterProviderBuilder().AddEtcdClientInstrumentation()
+            .AddReader(new BaseExportingMetricReader(exporter)).Build();
+        foreach (double seconds in (double[])[0.0003, 0.002, 0.014, 0.014, 0.2, 3])
+        {
+            ClientTelemetry.Duration.Record(seconds);
+        }
+
+        Assert.True(meters.ForceFlush());
+        Assert.Equal([(0.0005, 1), (0.0025, 1), (0.025, 2), (0.25, 1), (5, 1)], exporter.Filled);
+    }
+
+    private sealed class BucketExporter : BaseExporter<Metric>
+    {
+        public List<(double Bound, long Count)> Filled { get; } = [];
+
+        public override ExportResult Export(in Batch<Metric> batch)
+        {
+            foreach (Metric metric in batch)
+            {
+                foreach (MetricPoint point in metric.GetMetricPoints())
+                {
+                    // Calls of other tests are measured too, but they have tags.
+                    if (metric is { Name: "quorate.client.call.duration", Unit: "s" } && point.Tags.Count == 0)
+                    {
+                        foreach (HistogramBucket bucket in point.GetHistogramBuckets())
+                        {
+                            Filled.Add((bucket.ExplicitBound, bucket.BucketCount));
+                        }
+                    }
+                }
+            }
+
+            Filled.RemoveAll(bucket => bucket.Count == 0);
+            return ExportResult.Success;
+        }
+    }
+}
