@@ -1,10 +1,12 @@
 import { member, session } from './api.js';
-import { show, showText, toText } from './bytes.js';
+import { showText, toBytes, toText } from './bytes.js';
 import { fill, h } from './dom.js';
 
 /** What the user does is shown as the command that does the same, to learn from and to put into scripts. */
 
 const MOST = 5;
+const LONGEST_VALUE = 1000;
+const DASH = 0x2d;
 
 /** @type {string[]} */
 const recent = [];
@@ -20,20 +22,60 @@ export function quote(word) {
     return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
   }
 
-  const escaped = (/** @type {string} */ part) => part.replace(/[\\']/g, '\\$&');
-  return text === null
-    ? `$'${Array.from(/** @type {Uint8Array} */ (word), (byte) => (byte > 0x7f ? show(Uint8Array.of(byte)) : escaped(String.fromCharCode(byte)))).join('')}'`
-    : `$'${showText(escaped(text))}'`;
+  return `$'${escape(typeof word === 'string' ? toBytes(word) : word)}'`;
 }
+
+/** @param {Uint8Array} bytes As `$'…'` and `printf %b` read them, in any locale. */
+const escape = (bytes) =>
+  Array.from(bytes, (byte) => String.fromCharCode(byte))
+    .join('')
+    .replace(/[^ -~]|['\\]/g, (found) => (found === '\n' ? '\\n' : `\\x${found.charCodeAt(0).toString(16).padStart(2, '0')}`));
+
+/** @typedef {string | Uint8Array} Word An argument of etcdctl: keys and values are bytes, all others are strings. */
 
 /**
  * Shows the equivalent of what was just done.
  *
- * @param {...(string | Uint8Array)} words The arguments of etcdctl.
+ * @param {...Word} words
  */
-export function told(...words) {
+export const told = (...words) => tell(words);
+
+/**
+ * @param {Uint8Array} key
+ * @param {Uint8Array} value
+ * @param {boolean} keepsLease
+ */
+export function toldPut(key, value, keepsLease) {
+  const words = ['put', ...(keepsLease ? ['--ignore-lease'] : []), key];
+  if (value.length > LONGEST_VALUE) {
+    tell(words, { after: ' < FILE_WITH_THE_VALUE' });
+  } else if (value.includes(0)) {
+    tell(words, { before: `printf %b '${escape(value)}' | ` });
+  } else {
+    tell([...words, value]);
+  }
+}
+
+/**
+ * @param {Word[]} words
+ * @param {{ endpoint?: string, before?: string, after?: string }} [options] With text for the shell around the command.
+ */
+export function tell(words, { endpoint = member, before = '', after = '' } = {}) {
+  const data = words.filter((word) => typeof word !== 'string');
+  if (data.some((bytes) => bytes[0] === DASH)) {
+    // They would be read as flags. For watch, what follows -- is a program to run, so its key takes another way.
+    words = words.filter((word) => typeof word === 'string');
+    if (words[0] === 'watch') {
+      before = `ETCDCTL_WATCH_KEY=${quote(data[0])} `;
+    } else {
+      words.push('--', ...data);
+    }
+  }
+
+  // A shell would cut the key at the zero, and the command would affect other keys.
+  const warning = data.some((bytes) => bytes.includes(0)) ? '# No argument can contain a zero byte: ' : '';
   const user = session.user ? [`--user=${session.user}`] : [];
-  const text = ['etcdctl', `--endpoints=${member}`, ...[...user, ...words].map(quote)].join(' ');
+  const text = warning + before + ['etcdctl', `--endpoints=${endpoint}`, ...user, ...words].map(quote).join(' ') + after;
   if (recent[0] !== text) {
     recent.unshift(text);
     recent.length = Math.min(recent.length, MOST);

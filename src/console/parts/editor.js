@@ -1,6 +1,6 @@
 import { writeIfUnchanged } from './api.js';
 import { fromHex, showLines, toBase64, toBytes, toHex, toParameter, toText } from './bytes.js';
-import { told } from './command.js';
+import { toldPut } from './command.js';
 import { diffView } from './diff.js';
 import { fill, h } from './dom.js';
 import { formatJson, parseJson } from './json.js';
@@ -98,7 +98,7 @@ async function write(place, key, seen, value, form) {
   };
   const { done, revision, now } = await writeIfUnchanged(key, seen?.modified ?? 0, put);
   if (done) {
-    told('put', key, value.length > 1000 ? '…' : value);
+    toldPut(key, value, put.request_put.ignore_lease);
     notify(`Saved at revision ${revision}.`);
     reopen(key);
     return;

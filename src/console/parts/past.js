@@ -1,6 +1,6 @@
 import { range, writeIfUnchanged } from './api.js';
 import { toBase64, toParameter } from './bytes.js';
-import { told } from './command.js';
+import { toldPut } from './command.js';
 import { diffView } from './diff.js';
 import { fill, h, whenSeen } from './dom.js';
 import { reopen } from './editor.js';
@@ -144,7 +144,7 @@ async function restore(key, change) {
   const put = { request_put: { key: toBase64(key), value: toBase64(value), ignore_lease: isLeased } };
   const { done, revision } = await writeIfUnchanged(key, pairs[0]?.modified ?? 0, put);
   if (done) {
-    told('put', key, value.length > 1000 ? '…' : value);
+    toldPut(key, value, isLeased);
     notify(`Restored at revision ${revision}.`);
   } else {
     notify('Somebody has written to the key meanwhile: look again.', 'error');

@@ -1,7 +1,7 @@
 import { ApiError, call, member as base } from '../parts/api.js';
 import { size } from '../parts/bytes.js';
 import { members, membersWithStatus, metrics, reach, series, whyNotRemove } from '../parts/cluster.js';
-import { copyable, told } from '../parts/command.js';
+import { copyable, quote, tell, told } from '../parts/command.js';
 import { fill, h, repeat } from '../parts/dom.js';
 import { isReadOnly } from '../parts/mode.js';
 import { ask, confirm, notify } from '../parts/notice.js';
@@ -238,7 +238,7 @@ async function moveLeader(member, all, refresh) {
   for (const url of [base, ...(leader?.clientUrls ?? [])]) {
     try {
       await call('/v3/maintenance/transfer-leadership', { targetID: member.decimal }, { base: url, fetch: reach() });
-      told('move-leader', member.id);
+      tell(['move-leader', member.id], { endpoint: url });
       notify(`${member.name} leads now.`);
       await refresh();
       return;
@@ -279,13 +279,14 @@ async function remove(member, all, refresh) {
  * @param {() => Promise<void>} refresh
  */
 async function add(all, refresh) {
-  const name = h('input', { required: true, pattern: '[^=,\\s]+', placeholder: 'etcd04', autofocus: true });
+  const name = h('input', { required: true, pattern: '(?!-)[^=,\\s]+', placeholder: 'etcd04', autofocus: true });
   const url = h('input', {
     required: true,
     type: 'url',
     pattern: 'https?://.+:\\d+',
     placeholder: 'http://192.168.10.117:2380',
   });
+  const client = h('input', { type: 'url', pattern: url.pattern, placeholder: 'the same host, one port lower' });
   const learner = h('input', { type: 'checkbox' });
   const fault = h('p', { class: 'fault', role: 'alert' });
   const start = await ask('Add a member', (/** @type {(result: string | null) => void} */ close) => [
@@ -297,7 +298,7 @@ async function add(all, refresh) {
           try {
             await call('/v3/cluster/member/add', { peerURLs: [url.value], isLearner: learner.checked });
             told('member', 'add', name.value, `--peer-urls=${url.value}`, ...(learner.checked ? ['--learner'] : []));
-            close(await startCommand(name.value, url.value));
+            close(startCommand(await members(), name.value, url.value, client.value));
           } catch (error) {
             fill(fault, /** @type {Error} */ (error).message);
           }
@@ -305,6 +306,7 @@ async function add(all, refresh) {
       },
       h('label', {}, 'Name', name),
       h('label', {}, 'Peer URL', url),
+      h('label', {}, 'Client URL (optional)', client),
       h('label', { class: 'check' }, learner, 'As a learner: it gets all data first, and votes when it is promoted'),
       fault,
       h(
@@ -320,31 +322,63 @@ async function add(all, refresh) {
     await ask(`Start ${name.value} on its host`, (close) => [
       h('p', {}, 'The cluster waits for it. Its row changes from unstarted to started when it has joined.'),
       copyable(start),
-      url.value.startsWith('https:') &&
+      /-urls '?https:/.test(start) &&
         h('p', {}, 'Add the flags for certificates that the other members have: this page does not know their files.'),
       h('div', { class: 'buttons' }, h('button', { autofocus: true, onclick: () => close(null) }, 'Close')),
     ]);
   }
 }
 
+/** @param {string} url */
+function partsOf(url) {
+  const [, scheme, host, port] = /^(\w+):\/\/(.*):(\d+)/.exec(url) ?? [];
+  return { scheme, host, port: Number(port) };
+}
+
+/**
+ * The next port below the peer port that no member has on that host: 2379 for 2380.
+ *
+ * @param {Member[]} all
+ * @param {string} peerUrl
+ */
+function freeClientUrl(all, peerUrl) {
+  const peer = partsOf(peerUrl);
+  const address = (/** @type {string} */ host) => (host === 'localhost' ? '127.0.0.1' : host);
+  const taken = all.flatMap((each) => [...each.peerUrls, ...each.clientUrls]).map(partsOf);
+  let port = peer.port - 1;
+  while (taken.some((each) => each.port === port && address(each.host) === address(peer.host))) {
+    port--;
+  }
+
+  return `${peer.scheme}://${peer.host}:${port}`;
+}
+
+/** @param {string} url etcd listens only on addresses and on localhost: for another name, it listens on all addresses. */
+function listenUrl(url) {
+  const { scheme, host, port } = partsOf(url);
+  return /^(localhost|[\d.]+|\[.*\])$/.test(host) ? url : `${scheme}://0.0.0.0:${port}`;
+}
+
 /**
  * What the new host is to run.
  *
+ * @param {Member[]} all
  * @param {string} name
  * @param {string} peerUrl
+ * @param {string} clientUrl Empty to choose one.
  */
-async function startCommand(name, peerUrl) {
-  const peer = new URL(peerUrl);
-  const client = `${peer.protocol}//${peer.hostname}:2379`;
-  const started = (await members()).filter((each) => each.name !== '');
-  const cluster = [...started.flatMap((each) => each.peerUrls.map((url) => `${each.name}=${url}`)), `${name}=${peerUrl}`];
+export function startCommand(all, name, peerUrl, clientUrl) {
+  const client = clientUrl || freeClientUrl(all, peerUrl);
+  // The list must be complete, also with members that have not started and have no name yet.
+  const others = all.filter((each) => !each.peerUrls.includes(peerUrl));
+  const cluster = others.flatMap((each) => each.peerUrls.map((url) => `${each.name || each.id}=${url}`));
   return [
-    `etcd --name ${name}`,
-    `--initial-advertise-peer-urls ${peerUrl}`,
-    `--listen-peer-urls ${peerUrl}`,
-    `--advertise-client-urls ${client}`,
-    `--listen-client-urls ${client}`,
-    `--initial-cluster ${cluster.join(',')}`,
+    `etcd --name ${quote(name)}`,
+    `--initial-advertise-peer-urls ${quote(peerUrl)}`,
+    `--listen-peer-urls ${quote(listenUrl(peerUrl))}`,
+    `--advertise-client-urls ${quote(client)}`,
+    `--listen-client-urls ${quote(listenUrl(client))}`,
+    `--initial-cluster ${quote([...cluster, `${name}=${peerUrl}`].join(','))}`,
     '--initial-cluster-state existing',
   ].join(' \\\n  ');
 }
