@@ -16,43 +16,12 @@ public sealed class ConsoleTests
         const string NoOtherSite = "--cors=http://console.example:80";
         string[] programs = [Programs.Etcd, Programs.Etcd, Programs.Etcd];
         await using TestCluster cluster = await TestCluster.StartAsync(programs, NoOtherSite);
-        foreach (string kind in (string[])["voter", "learner"])
-        {
-            var added = new ClusterMember($"m-{kind}", Host.Loopback(), Programs.Etcd);
-            cluster.Members.Add(added);
-            string told = await RunAsync(cluster, $"add {added.Name} {added.Host.PeerUrl} {kind}");
-            Assert.Contains("--initial-cluster-state existing", told, StringComparison.Ordinal);
-            foreach (ClusterMember member in cluster.Members)
-            {
-                Assert.Contains(member.PeerEntry, told, StringComparison.Ordinal);
-            }
 
-            added.ExtraArguments.AddRange([NoOtherSite, "--console=false"]);
-            added.Start(cluster.InitialCluster, "existing");
-            using (var client = new HttpClient())
-            {
-                HttpStatusCode console = HttpStatusCode.OK;
-                await Eventually.HoldsAsync(async () =>
-                {
-                    try
-                    {
-                        using HttpResponseMessage response = await client.GetAsync(added.Host.ClientUrl + "/console/");
-                        return (console = response.StatusCode) == HttpStatusCode.NotFound;
-                    }
-                    catch (HttpRequestException)
-                    {
-                        return false;
-                    }
-                }, () => $"the console that was turned off: {console}");
-            }
-
-            await RunAsync(cluster, kind == "learner" ? [$"promote {added.Name}", $"remove {added.Name}"]
-                : [$"remove {added.Name}"]);
-            cluster.Members.Remove(added);
-            await added.DisposeAsync();
-        }
-
-        await RunAsync(cluster, $"killed {cluster.Members[2].Program!.Id}");
+        // The voter shares the address of the first member, which no other test has.
+        await RunAsync(cluster, "otherSite", "startCommands",
+            $"add m-voter http://{cluster.Members[0].Host.Address}:2381 voter {NoOtherSite}", "remove m-voter",
+            $"add m-learner {Host.Loopback().PeerUrl} learner {NoOtherSite}", "promote m-learner", "remove m-learner",
+            "columns", $"killed {cluster.Members[2].Program!.Id}");
     }
 
     [Fact]
@@ -61,7 +30,7 @@ public sealed class ConsoleTests
         await NeedBrowserAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--max-request-bytes=12000000");
         string told = await RunAsync(cluster, "edit", "history", "values", "text", "deletion", "links", "keyboard", "watch",
-            "recent", "leases", "load", "widths", "firstView");
+            "recent", "leases", "load", "commands", "widths", "themes", "delivery", "openToAll", "firstView");
         TestContext.Current.TestOutputHelper?.WriteLine(told);
     }
 
@@ -91,7 +60,7 @@ public sealed class ConsoleTests
             Assert.Equal(HttpStatusCode.Unauthorized, refusal.StatusCode);
         }
 
-        await RunAsync(cluster, "login ann secret", "permissions secret");
+        await RunAsync(cluster, "login ann secret", "refusedWrite ann secret", "token ann secret", "permissions secret");
     }
 
     [Fact]
@@ -171,7 +140,8 @@ public sealed class ConsoleTests
     private static async Task<string> RunAsync(TestCluster cluster, params string[] scenarios)
     {
         string script = Path.Combine(AppContext.BaseDirectory, "Clients", "console.mjs");
-        Command command = await Command.RunAsync("node", [script, cluster.Members[0].Host.ClientUrl, .. scenarios], seconds: 600);
+        Command command = await Command.RunAsync("node",
+            [script, cluster.Members[0].Host.ClientUrl, Programs.Etcd, Programs.Etcdctl, .. scenarios], seconds: 600);
         Assert.True(command.ExitCode == 0, command.Output + command.Error);
         return command.Output;
     }

@@ -1,10 +1,14 @@
 // What the scenarios share: a browser, and a client of the JSON gateway for what others do meanwhile.
 import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
+import { dirname } from 'node:path';
 
 // Modules that npm installed elsewhere are found by NODE_PATH, which only require() knows.
 const { chromium } = createRequire(import.meta.url)('playwright-core');
 export const base = process.argv[2];
+
+/** The environment of a shell that runs the commands that the page shows, with the programs under test. */
+export const env = { ...process.env, PATH: [...process.argv.slice(3, 5).map(dirname), process.env.PATH].join(':') };
 
 const browser = await chromium.launch({
   executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
@@ -69,6 +73,12 @@ export async function picture(page, name, height = 480, width = 1200) {
 export const row = (page, text) => page.locator('tbody tr', { hasText: text });
 
 export const button = (place, name) => place.getByRole('button', { name, exact: true });
+
+export async function logIn(page, name, password) {
+  await page.getByLabel('User').fill(name);
+  await page.getByLabel('Password').fill(password);
+  await button(page.getByRole('dialog'), 'Log in').click();
+}
 
 /** A call of the API, as another client makes it. */
 export async function call(path, request, signal) {

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
-import { base, base64, button, call, open, picture, put } from './consoleBrowser.mjs';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { base, base64, button, call, env, open, picture, put } from './consoleBrowser.mjs';
 
 const value = (page, text) => page.locator('.value', { hasText: text });
 
@@ -228,12 +230,75 @@ export async function keyboard() {
   await value(page, 'without a mouse').waitFor();
 }
 
-/** Many keys open at once, and are read as the user scrolls. */
+/** The commands that the page shows have the same effect in a shell. */
+export async function commands() {
+  const key = "-it's";
+  const { ID } = await call('/v3/lease/grant', { TTL: 600 });
+  const stored = async () => (await call('/v3/kv/range', { key: base64(key) })).kvs?.map((pair) => [pair.value, pair.lease]);
+  const shown = (page, verb) =>
+    page
+      .locator('#commands code', { hasText: ` ${verb} ` })
+      .first()
+      .textContent();
+  const run = (command) => execFileSync('bash', ['-c', command], { env, encoding: 'utf8' });
+  const repeats = async (page, verb, expected) => {
+    const command = await shown(page, verb);
+    assert.deepEqual(await stored(), expected);
+    await put(key, 'other', ID);
+    run(command);
+    assert.deepEqual(await stored(), expected, command);
+  };
+  const bytes = Buffer.from([0xff, 0, 0x25, 0x5c, 0x27, 0x0a]);
+  const first = await put(key, bytes, ID);
+  await put(key, 'text', ID);
+  const page = await open(`key?key=${key}`);
+  assert.equal(run(await shown(page, 'get')), `${key}\ntext\n`);
+
+  const text = '-1 ü\u202e \\n $HOME\n';
+  await button(page, 'Edit').click();
+  await page.getByLabel('Value').fill(text);
+  await button(page, 'Save').click();
+  await repeats(page, 'put', [[base64(text), ID]]);
+
+  await page.reload();
+  await button(page.locator('.history li', { has: page.getByLabel(`Compare revision ${first}`) }), 'Restore').click();
+  await button(page.getByRole('dialog'), 'Restore').click();
+  await repeats(page, 'put', [[base64(bytes), ID]]);
+
+  await page.reload();
+  await button(page, 'Delete').click();
+  await button(page.getByRole('dialog'), 'Delete').click();
+  await repeats(page, 'del', undefined);
+
+  await page.goto(`${base}/console/#/watch?prefix=-&revision=${first}`);
+  const watch = spawn('bash', ['-c', `exec env ${await shown(page, 'watch --prefix')}`], { env });
+  const [output] = await Promise.race([once(watch.stdout, 'data'), once(watch.stderr, 'data')]);
+  watch.kill();
+  assert.match(String(output), /^PUT/);
+}
+
+/** Many keys open at once, as a list and as a tree, and are read as the user scrolls. */
 export async function many(count) {
-  const page = await open('keys?flat=1');
-  await page.getByText(`${Number(count).toLocaleString('en')} keys`).waitFor();
-  const first = await page.locator('.keys li').count();
-  assert.ok(first >= 200 && first < 5000, `${first} rows`);
-  await page.locator('.end').scrollIntoViewIfNeeded();
-  await page.waitForFunction((before) => document.querySelectorAll('.keys li').length > before, first);
+  const total = `${Number(count).toLocaleString('en')} keys`;
+  const scrolls = async (page) => {
+    await page.locator('.summary', { hasText: total }).waitFor();
+    await page.getByRole('link', { name: '0000000' }).waitFor();
+    const first = await page.locator('.keys li').count();
+    assert.ok(first >= 200 && first < 5000, `${first} rows`);
+    await page.locator('.end').scrollIntoViewIfNeeded();
+    await page.locator('.keys li').nth(first).waitFor();
+  };
+  await scrolls(await open('keys?flat=1'));
+
+  // The tree jumps over the folder to the key behind it.
+  await put('/next', '');
+  const page = await open('members');
+  let reads = 0;
+  page.on('request', (request) => (reads += request.url().endsWith('/v3/kv/range') ? 1 : 0));
+  await page.getByRole('link', { name: 'Keys' }).click();
+  await page.getByRole('link', { name: '/next' }).waitFor();
+  await page.locator('.folder', { hasText: total }).waitFor();
+  assert.ok(reads < 10, `${reads} reads`);
+  await page.getByRole('link', { name: '/many/' }).click();
+  await scrolls(page);
 }

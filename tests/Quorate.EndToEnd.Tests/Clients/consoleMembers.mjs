@@ -1,9 +1,23 @@
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { kill } from 'node:process';
-import { button, open, picture, row } from './consoleBrowser.mjs';
+import { button, call, env, open, picture, row } from './consoleBrowser.mjs';
 
-/** Adds a member, and prints what its host is to run. */
-export async function add(name, url, kind) {
+/** Runs a command in an empty directory, at most until this program ends. */
+function start(command) {
+  const cwd = mkdtempSync(join(tmpdir(), 'quorate-console-'));
+  const child = spawn('bash', ['-c', `exec ${command}`], { cwd, env, stdio: 'inherit' });
+  process.on('exit', () => {
+    child.kill('SIGKILL');
+    rmSync(cwd, { recursive: true, maxRetries: 5 });
+  });
+}
+
+/** Adds a member, runs the command that the page gives, and sees the member start without a reload. */
+export async function add(name, url, kind, flag) {
   const page = await open('members');
   await row(page, 'm3').getByText('started', { exact: true }).waitFor();
   assert.equal(await page.locator('tbody tr').count(), 3);
@@ -22,9 +36,53 @@ export async function add(name, url, kind) {
     await page.waitForTimeout(1000);
   }
 
-  console.log(await command.textContent());
+  const text = await command.textContent();
   await button(page, 'Close').click();
   await row(page, url).getByText('unstarted').waitFor();
+  start(`${text} ${flag} --console=false --log-level=error`);
+  await row(page, url).filter({ hasText: name }).getByText('started', { exact: true }).waitFor();
+  assert.equal((await fetch(`${text.match(/--advertise-client-urls (\S+)/)[1]}/console/`)).status, 404);
+}
+
+/** Commands that are only read, because their members would look up names or listen beyond loopback. */
+export async function startCommands() {
+  const page = await open('members');
+  const all = [
+    { id: 'a1', name: 'one', peerUrls: ['http://localhost:2380'], clientUrls: ['http://localhost:2379'] },
+    { id: 'b2', name: '', peerUrls: ['http://two.example:2380'], clientUrls: [] },
+  ];
+  for (const [peer, client, ...expected] of [
+    ['http://new.example:2380', '', 'http://0.0.0.0:2380', 'http://new.example:2379', 'http://0.0.0.0:2379'],
+    ['http://127.0.0.1:2381', '', 'http://127.0.0.1:2381', 'http://127.0.0.1:2378', 'http://127.0.0.1:2378'],
+    ['http://[::1]:22380', '', "'http://[::1]:22380'", "'http://[::1]:22379'", "'http://[::1]:22379'"],
+    ['http://localhost:80', 'https://new.example:443', 'http://localhost:80', 'https://new.example:443', 'https://0.0.0.0:443'],
+  ]) {
+    const text = await page.evaluate(
+      async (given) => (await import('/console/views/members.js')).startCommand(...given),
+      [all, 'new', peer, client],
+    );
+    assert.deepEqual(text.match(/(?<=--(listen|advertise)-\w+-urls )\S+/g), expected);
+    assert.ok(text.includes(`one=http://localhost:2380,b2=http://two.example:2380,new=${peer}`), text);
+  }
+}
+
+/** The version, the database, the latency to a peer, and an alarm that comes and goes. */
+export async function columns() {
+  const page = await open('members');
+  await row(page, 'm3').waitFor();
+  const titles = await page.locator('thead th').allTextContents();
+  const shows = (name, title, hasText) =>
+    row(page, name).locator('th, td').nth(titles.indexOf(title)).filter({ hasText }).waitFor({ state: 'attached' });
+  const { version, header } = await call('/v3/maintenance/status', {});
+  await shows('m2', 'Version', version);
+  await shows('m2', 'Database', /^[\d.]+ [KM]iB\d+ % in use$/);
+  const alarm = { memberID: header.member_id, alarm: 'NOSPACE' };
+  await call('/v3/maintenance/alarm', { action: 'ACTIVATE', ...alarm });
+  await shows('m1', 'Alarms', 'NOSPACE');
+  await shows('m2', 'Alarms', /^$/);
+  await call('/v3/maintenance/alarm', { action: 'DEACTIVATE', ...alarm });
+  await shows('m1', 'Alarms', /^$/);
+  await shows('m2', 'Latency', /^\d+\.\d ms$/);
 }
 
 /** Sees a member started, and removes it. */
@@ -56,6 +114,10 @@ export async function promote(name) {
     await button(next, 'Make leader').click();
     await next.getByText('leader', { exact: true }).waitFor();
   }
+
+  // Only the leader takes this command.
+  const { clientURLs } = (await call('/v3/cluster/member/list', {})).members.find((each) => each.name === name);
+  await page.locator('#commands > code', { hasText: `--endpoints=${clientURLs[0]} move-leader` }).waitFor();
 }
 
 /** One of three members dies while the page is open: the page says so, and does not remove one of the two others. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { extname, join } from 'node:path';
-import { base, base64, button, call, open, picture, put, row } from './consoleBrowser.mjs';
+import { base, base64, button, call, logIn, open, picture, put, row } from './consoleBrowser.mjs';
 
 /** Follows a prefix: live, paused, filtered, and from a revision on. */
 export async function watch() {
@@ -105,12 +105,6 @@ export async function login(name, password) {
   await page.getByRole('link', { name: 'mine' }).waitFor();
   await page.getByRole('link', { name: 'Watch' }).first().click();
   await page.locator('main').getByRole('link', { name: '/app/…' }).waitFor();
-}
-
-async function logIn(page, name, password) {
-  await page.getByLabel('User').fill(name);
-  await page.getByLabel('Password').fill(password);
-  await button(page.getByRole('dialog'), 'Log in').click();
 }
 
 /** Who has which role, what each role may do, and what a user may do with a key. */
@@ -234,6 +228,11 @@ export async function firstView() {
 
 /** No page is wider than the window, on a desk or on a phone. */
 export async function widths() {
+  const key = `/wide/${'name'.repeat(30)}`;
+  for (const word of ['old', 'new']) {
+    await put(key, JSON.stringify({ text: word.repeat(100) }));
+  }
+
   const contents = {
     Members: 'tbody tr',
     Keys: '.keys li',
@@ -247,14 +246,37 @@ export async function widths() {
     { width: 400, height: 800 },
   ]) {
     const page = await open('members', { viewport });
-    for (const [name, content] of Object.entries(contents)) {
-      await page.locator('#nav').getByRole('link', { name }).click();
-      await page.getByRole('heading', { name, level: 1 }).waitFor();
-      await page.locator(content).first().waitFor();
+    const fits = async (name) =>
       assert.ok(
         await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth),
         `${name} is wider than ${viewport.width}`,
       );
+    for (const [name, content] of Object.entries(contents)) {
+      await page.locator('#nav').getByRole('link', { name }).click();
+      await page.getByRole('heading', { name, level: 1 }).waitFor();
+      await page.locator(content).first().waitFor();
+      await fits(name);
     }
+
+    await page.goto(`${base}/console/#/key?key=${key}`);
+    await page.getByLabel('Compare revision').nth(1).check();
+    await page.getByLabel('Compare revision').nth(0).check();
+    await page.locator('.comparison .diff').waitFor();
+    await fits('A key');
+    await button(page, 'Edit').click();
+    await fits('The editor');
+  }
+}
+
+/** The colours follow the theme of the system. */
+export async function themes() {
+  const page = await open('members');
+  const shade = (colour) => (colour.match(/\d+/g).every((part) => part < 128) ? 'dark' : 'light');
+  for (const [colorScheme, ink] of Object.entries({ dark: 'light', light: 'dark' })) {
+    await page.emulateMedia({ colorScheme });
+    const colours = await page.evaluate(() =>
+      ['backgroundColor', 'color'].map((name) => getComputedStyle(document.documentElement)[name]),
+    );
+    assert.deepEqual(colours.map(shade), [colorScheme, ink]);
   }
 }

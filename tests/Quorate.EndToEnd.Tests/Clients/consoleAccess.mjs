@@ -1,0 +1,98 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { base, base64, button, call, logIn, open } from './consoleBrowser.mjs';
+
+/** Files are compressed and have tags, and the browser enforces their content security policy. */
+export async function delivery() {
+  const tags = new Set();
+  for (const file of ['', 'main.js', 'console.css']) {
+    const get = (headers) => fetch(`${base}/console/${file}`, { headers });
+    const [plain, packed] = [await get({ 'accept-encoding': 'identity' }), await get({ 'accept-encoding': 'gzip' })];
+    assert.equal(plain.headers.get('content-encoding'), null);
+    assert.equal(packed.headers.get('content-encoding'), 'gzip');
+    assert.ok(Number(packed.headers.get('content-length')) < Number(plain.headers.get('content-length')));
+    assert.equal(await packed.text(), await plain.text());
+    tags.add(packed.headers.get('etag'));
+    assert.equal((await get({ 'if-none-match': packed.headers.get('etag') })).status, 304);
+    assert.equal((await get({ 'if-none-match': '"older"' })).status, 200);
+    const policy = plain.headers.get('content-security-policy');
+    assert.match(policy, /^default-src 'none'; script-src 'self';.* frame-ancestors 'self';/);
+    assert.ok(policy.endsWith(`connect-src 'self' ${base.replace('http', 'ws')} ${base}`), policy);
+    assert.doesNotMatch(policy, /unsafe|\*/);
+  }
+
+  assert.equal(tags.size, 3);
+  const page = await open('members');
+  await page.evaluate(() => document.head.append(Object.assign(document.createElement('script'), { text: 'window.ran = 1' })));
+  assert.equal(await page.evaluate(() => window.ran), undefined);
+}
+
+/** Tries each way to write from another origin, in a second tab. It has the member's host, so it would share its cookies. */
+async function writeFromOtherOrigin(consolePage, key) {
+  const { hostname } = new URL(base);
+  const server = createServer((_, response) => response.setHeader('content-type', 'text/html').end('<title>Other</title>'));
+  await once(server.listen(0, hostname), 'listening');
+  const page = await consolePage.context().newPage();
+  await page.goto(`http://${hostname}:${server.address().port}/`);
+  await page.evaluate(
+    async ([url, body]) => {
+      // This request needs no preflight, so it must reach the member and get an answer.
+      await fetch(url, { method: 'POST', body, mode: 'no-cors', credentials: 'include' });
+      await fetch(url, { method: 'POST', body, headers: { 'content-type': 'application/json' } }).catch(() => {});
+      const socket = new WebSocket(url.replace('http', 'ws'));
+      socket.onopen = () => socket.send(body);
+      await new Promise((resolve) => (socket.onmessage = socket.onclose = resolve));
+    },
+    [`${base}/v3/kv/put`, JSON.stringify({ key: base64(key) })],
+  );
+  await page.close();
+  server.close();
+}
+
+/** A page whose origin is not in the list of --cors cannot write. */
+export async function otherSite() {
+  await writeFromOtherOrigin(await open('members'), '/foreign');
+  assert.equal((await call('/v3/kv/range', { key: base64('/foreign') })).kvs, undefined);
+}
+
+/** Without --cors and without users it can, as with etcd. This also shows that the refused requests are valid ones. */
+export async function openToAll() {
+  await writeFromOtherOrigin(await open('members'), '/foreign');
+  assert.equal((await call('/v3/kv/range', { key: base64('/foreign') })).count, '1');
+}
+
+/** The token is only in the memory of the page: another origin gains nothing from a login, and a reload ends it. */
+export async function token(name, password) {
+  const page = await open('keys?prefix=%2Fapp%2F');
+  const place = page.url();
+  await logIn(page, name, password);
+  await page.getByRole('link', { name: 'mine' }).waitFor();
+  assert.deepEqual(await page.context().storageState({ indexedDB: true }), { cookies: [], origins: [] });
+  assert.deepEqual(await page.evaluate(() => [sessionStorage.length, window.name, location.href]), [0, '', place]);
+  await writeFromOtherOrigin(page, '/app/foreign');
+  await page.goto(`${base}/console/#/key?key=/app/foreign`);
+  await page.getByText('This key does not exist.').waitFor();
+  await page.reload();
+  await page.getByLabel('Password').waitFor();
+}
+
+/** A user cannot write a key that they may only read, and keeps what they typed. Below their prefix they can. */
+export async function refusedWrite(name, password) {
+  const page = await open('key?key=/log');
+  const create = async () => {
+    await button(page, 'Create').click();
+    await page.getByLabel('Value').fill('typed');
+    await button(page, 'Save').click();
+  };
+  await logIn(page, name, password);
+  await create();
+  await page.locator('.editor .fault', { hasText: 'permission denied' }).waitFor();
+  assert.equal(await page.getByLabel('Value').inputValue(), 'typed');
+  await button(page, 'Cancel').click();
+  await page.getByText('This key does not exist.').waitFor();
+  await page.goto(`${base}/console/#/key?key=/app/new`);
+  await page.getByRole('heading', { name: 'new' }).waitFor();
+  await create();
+  await page.locator('.value', { hasText: 'typed' }).waitFor();
+}
