@@ -15,6 +15,7 @@ internal static class Recovery
         .Add("wal-dir", FlagSet.Kind.List, "",
         "Paths to the WAL directories, if they are not in the data directories, in the same order")
         .Add("apply", FlagSet.Kind.Boolean, "false", "Make the new cluster of one member in --data-dir")
+        .Add("skip-peer-check", FlagSet.Kind.Boolean, "false", "Do not check whether members still listen at their peer URLs")
         .Add("data-dir", FlagSet.Kind.Text, "", "Path to the output data directory, for --apply");
 
     public static int Run(UtlContext context)
@@ -30,34 +31,17 @@ internal static class Recovery
             throw CommandException.BadArguments("--wal-dir must name one directory for each data directory");
         }
 
-        var reports = new List<DirectoryReport>();
-        string? fault = null;
-        for (int index = 0; index < context.Arguments.Count; index++)
-        {
-            try
-            {
-                reports.Add(Survivors.Read(context.Arguments[index], logs.Count > 0 ? logs[index]
-                    : "", context.Flags.Duration("timeout")));
-            }
-            catch (CommandException error)
-            {
-                fault = error.Message;
-                Console.Out.WriteLine(error.Message);
-            }
-        }
-
-        if (reports.Count == 0)
-        {
-            throw new CommandException(ExitCodes.Error,
-                $"no directory can be used; restore a snapshot with `etcdutl snapshot restore` ({fault})");
-        }
-
-        var survivors = new Survivors(reports);
+        var survivors = new Survivors(ReadAll(context, logs));
         string output = context.Flags.Text("data-dir") is { Length: > 0 } given ? given
             : $"{survivors.Best.Path.TrimEnd('/')}-recovered";
-        Explain(survivors);
+        IReadOnlyList<string> answering = survivors.HasQuorum || context.Flags.Boolean("skip-peer-check") ? []
+            : PeerCheck.FindAnswering(survivors.Best.Cluster.Sorted);
+        Explain(survivors, answering);
         if (!context.Flags.Boolean("apply"))
         {
+            Console.Out.WriteLine(answering.Count == 0 ? "\nNext:"
+                : "\nAsk the running members with `etcdctl endpoint health`. Only if they have no quorum, stop them, "
+                    + "and add their directories to:");
             Advise(survivors, context.Arguments, logs, output);
             return ExitCodes.Success;
         }
@@ -74,10 +58,26 @@ internal static class Recovery
                 $"a member runs on {running.Path}: stop it first, or there would be two clusters");
         }
 
-        int best = context.Arguments.ToList().IndexOf(survivors.Best.Path);
-        Apply(survivors.Best, logs.Count > 0 ? logs[best] : $"{survivors.Best.Path}/member/wal", output);
+        if (answering.Count > 0)
+        {
+            throw new CommandException(ExitCodes.Error, $"{string.Join(", ", answering)}: stop all members first, or there "
+                + "would be two clusters. If what answers is no member, or this is a drill with copies, add --skip-peer-check");
+        }
+
+        if (context.Arguments.Concat(logs).FirstOrDefault(path => path.Length > 0 && RealPath.IsWithin(output, path)) is { } held)
+        {
+            throw new CommandException(ExitCodes.Error,
+                $"--data-dir {output} is inside {held}, which must stay unchanged: choose another place");
+        }
+
+        Apply(survivors.Best, LogOf(survivors.Best, context.Arguments, logs) ?? $"{survivors.Best.Path}/member/wal", output);
         Console.Out.WriteLine($"\n{output} is a cluster of one member now; the originals are as they were. Next:");
-        Console.Out.WriteLine($"  {StartOf(survivors.Best, output)}");
+        Console.Out.WriteLine($"  {StartOf(survivors.Best, output, log: null)}");
+        if (logs.Count > 0)
+        {
+            Console.Out.WriteLine($"but without --wal-dir: the new log is in {output}/member/wal;");
+        }
+
         Console.Out.WriteLine("and, for each further member, with an empty directory:");
         foreach (ClusterMember member in survivors.Best.Cluster.Sorted.Where(member => member.Id != survivors.Best.MemberId))
         {
@@ -93,15 +93,45 @@ internal static class Recovery
         return ExitCodes.Success;
     }
 
-    private static void Explain(Survivors survivors)
+    /// <summary>Reads all directories. None may be skipped: it could be the only one with an acknowledged write.</summary>
+    private static List<DirectoryReport> ReadAll(UtlContext context, IReadOnlyList<string> logs)
+    {
+        var reports = new List<DirectoryReport>();
+        var faults = new List<string>();
+        foreach ((int index, string path) in context.Arguments.Index())
+        {
+            try
+            {
+                reports.Add(Survivors.Read(path, logs.Count > 0 ? logs[index] : "", context.Flags.Duration("timeout")));
+            }
+            catch (CommandException error)
+            {
+                faults.Add(error.Message);
+            }
+        }
+
+        return faults.Count == 0 ? reports : throw new CommandException(ExitCodes.Error, string.Join('\n', faults)
+            + (reports.Count == 0
+                ? "\nNo directory can be used. If that cannot be corrected, restore a snapshot with `etcdutl snapshot restore`"
+                : "\nCorrect that, or leave the directory out. Acknowledged writes that only it has are lost then"));
+    }
+
+    /// <summary>The separate WAL directory of a member; null if it has none.</summary>
+    private static string? LogOf(DirectoryReport report, IReadOnlyList<string> directories, IReadOnlyList<string> logs) =>
+        directories.Zip(logs).FirstOrDefault(pair => pair.First == report.Path && pair.Second.Length > 0).Second;
+
+    private static void Explain(Survivors survivors, IReadOnlyList<string> answering)
     {
         foreach (DirectoryReport report in survivors.Reports)
         {
             Console.Out.WriteLine(Survivors.Describe(report));
         }
 
+        string verdict = survivors.HasQuorum ? "there is a quorum"
+            : answering.Count > 0 ? $"the cluster may still be running, since {string.Join(", ", answering)}"
+            : "the quorum is lost";
         Console.Out.WriteLine($"\nThe cluster has {survivors.Best.Voters.Count} voting members, and needs {survivors.Quorum} of them. "
-            + $"{survivors.Present.Count} {(survivors.Present.Count == 1 ? "is" : "are")} here: {(survivors.HasQuorum ? "there is a quorum" : "the quorum is lost")}.");
+            + $"{survivors.Present.Count} {(survivors.Present.Count == 1 ? "is" : "are")} here: {verdict}.");
         if (survivors.Reports.Count > 1)
         {
             Console.Out.WriteLine($"{Survivors.NameOf(survivors.Best)} has the most complete data.");
@@ -119,7 +149,6 @@ internal static class Recovery
     /// <summary>The commands that come next.</summary>
     private static void Advise(Survivors survivors, IReadOnlyList<string> directories, IReadOnlyList<string> logs, string output)
     {
-        Console.Out.WriteLine("\nNext:");
         if (!survivors.HasQuorum)
         {
             Console.Out.WriteLine($"  etcdutl recover {string.Join(' ', directories)}{(logs.Count > 0 ? $" --wal-dir={string.Join(',', logs)}" : "")} --apply --data-dir {output}");
@@ -129,7 +158,9 @@ internal static class Recovery
 
         foreach (DirectoryReport report in survivors.Reports.DistinctBy(report => report.MemberId))
         {
-            Console.Out.WriteLine($"  {StartOf(report, report.Path)}");
+            Console.Out.WriteLine(survivors.Best.Cluster.Members.ContainsKey(report.MemberId)
+                ? $"  {StartOf(report, report.Path, LogOf(report, directories, logs))}"
+                : $"  # never start {report.Path} again: its member was removed. Add it anew, with an empty directory");
         }
 
         foreach (ClusterMember member in survivors.Missing)
@@ -139,10 +170,11 @@ internal static class Recovery
         }
     }
 
-    private static string StartOf(DirectoryReport report, string directory)
+    private static string StartOf(DirectoryReport report, string directory, string? log)
     {
         string clients = string.Join(',', report.Member.ClientUrls), peers = string.Join(',', report.Member.PeerUrls);
         return $"etcd --name {(report.Member.IsStarted ? report.Member.Name : "default")} --data-dir {directory}"
+            + (log is null ? "" : $" --wal-dir {log}")
             + (clients.Length > 0 ? $" --listen-client-urls {clients} --advertise-client-urls {clients}" : "")
             + (peers.Length > 0 ? $" --listen-peer-urls {peers}" : "") + "   # and its other flags, as before";
     }

@@ -55,6 +55,12 @@ internal sealed class Survivors
             throw new CommandException(ExitCodes.Error, $"{path} is no data directory of a member: there is no {path}/member");
         }
 
+        if (wal.Length == 0 && !Directory.Exists($"{path}/member/wal"))
+        {
+            throw new CommandException(ExitCodes.Error, $"there is no {path}/member/wal: if the member has its log elsewhere, "
+                + "use --wal-dir, with one WAL directory for each data directory, in the same order");
+        }
+
         try
         {
             return DirectoryReport.Read(new PrivateFiles(patience), path, wal.Length > 0 ? wal : null);

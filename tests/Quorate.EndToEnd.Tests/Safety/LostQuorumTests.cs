@@ -29,6 +29,10 @@ public sealed class LostQuorumTests
         Command running = await RecoverAsync(paths[0], "--apply", "--data-dir", output);
         Assert.Equal(1, running.ExitCode);
         Assert.Contains($"a member runs on {paths[0]}: stop it first", running.Error, StringComparison.Ordinal);
+        Command alive = await RecoverAsync(paths[1], "--apply", "--data-dir", output);
+        Assert.Contains($"{members[0].Name} answers at {members[0].Host.PeerUrl}", alive.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("the quorum is lost", alive.Output, StringComparison.Ordinal);
+        Assert.Equal(0, (await RecoverAsync(paths[1], "--apply", "--skip-peer-check", "--data-dir", output + "2")).ExitCode);
         await members[0].KillAsync();
 
         string before = await FilesOfAsync(paths[0]);
@@ -38,6 +42,17 @@ public sealed class LostQuorumTests
         Assert.Contains($"etcdctl member add {members[2].Name} --peer-urls={members[2].Host.PeerUrl}", two.Output,
             StringComparison.Ordinal);
         Assert.Equal(1, (await RecoverAsync(paths[0], paths[1], "--apply", "--data-dir", output)).ExitCode);
+
+        // A directory that cannot be read is not skipped, and the originals are no place for the result.
+        string log = paths[2] + ".wal";
+        Directory.Move($"{paths[2]}/member/wal", log);
+        Command unread = await RecoverAsync(paths[0], paths[1] + "typo", paths[2], "--apply", "--data-dir", output);
+        Assert.Matches("(?s)typo is no data directory.*use --wal-dir.*leave the directory out", unread.Error);
+        Command separate = await RecoverAsync(paths[0], paths[2], $"--wal-dir={paths[0]}/member/wal,{log}");
+        Assert.Contains($"--data-dir {paths[2]} --wal-dir {log} ", separate.Output, StringComparison.Ordinal);
+        Directory.CreateSymbolicLink(paths[0] + ".link", paths[0]);
+        Command inside = await RecoverAsync(paths[0], "--apply", "--data-dir", paths[0] + ".link/new");
+        Assert.Contains($"is inside {paths[0]}", inside.Error, StringComparison.Ordinal);
         Assert.False(Directory.Exists(output));
 
         Command one = await RecoverAsync(paths[0]);
@@ -51,7 +66,7 @@ public sealed class LostQuorumTests
         await CheckAsync(Programs.Etcd, members[0], output);
 
         // A second one beside it is refused, and the originals are still what they were.
-        Assert.Equal(0, (await RecoverAsync(paths[1], "--apply", "--data-dir", output + "2")).ExitCode);
+        Assert.Contains($"never start {paths[1]} ", (await RecoverAsync(output, paths[1])).Output, StringComparison.Ordinal);
         Command twins = await RecoverAsync(output, output + "2");
         Assert.Equal(1, twins.ExitCode);
         Assert.Contains("would each become a cluster of their own", twins.Error, StringComparison.Ordinal);
