@@ -70,10 +70,15 @@ public static partial class ChildProcess
         _ = InitializeAttributes(attributes);
         _ = InitializeFiles(files);
 
-        // .NET ignores SIGPIPE, and child processes inherit that. Restore the default, because commands rely on it.
+        // Children inherit ignored signals, including SIGPIPE, which .NET ignores. Commands rely on the defaults.
         _ = EmptySet(signals);
         _ = SetSignalMask(attributes, signals);
         _ = AddToSet(signals, BrokenPipe);
+        foreach (int signal in UnusedSignals.Ignored)
+        {
+            _ = AddToSet(signals, signal);
+        }
+
         _ = SetDefaults(attributes, signals);
         _ = SetFlags(attributes, SetDefaultActions | SetMask);
         if (!hasInput)

@@ -4,21 +4,24 @@ using System.Runtime.InteropServices;
 namespace Quorate.CommandLine;
 
 /// <summary>
-/// Ignores signals that a server does not use, such as SIGUSR1. By default they would end the process, so a script that signals
+/// Ignores signals that a program does not use, such as SIGUSR1. By default they would end the process, so a script that signals
 /// every daemon would stop the members of a cluster.
 /// </summary>
 public static partial class UnusedSignals
 {
-    private const int Ignore = 1, Last = 64;
+    private const int Default = 0, Ignore = 1, Last = 64;
 
     /// <summary>
     /// The signals that must keep their effect on Linux: HUP, INT, QUIT, ILL, TRAP, ABRT, BUS, FPE, KILL, SEGV, PIPE, TERM, CHLD,
-    /// CONT, STOP, TSTP, TTIN, TTOU, URG, XCPU, XFSZ, WINCH, SYS, and the two that the C library uses internally.
+    /// CONT, STOP, TSTP, TTIN, TTOU, URG, WINCH, SYS, and the two that the C library uses internally.
     /// </summary>
-    private static readonly HashSet<int> s_used = [1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 13, 15, 17, 18, 19, 20, 21, 22, 23, 24, 25, 28,
+    private static readonly HashSet<int> s_used = [1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 13, 15, 17, 18, 19, 20, 21, 22, 23, 28,
         31, 32, 33];
 
-    /// <summary>Ignores all other signals, except those that .NET handles. Call this at the start of a server.</summary>
+    /// <summary>The signals that <see cref="IgnoreAll"/> has changed. Child processes must get the default back.</summary>
+    internal static List<int> Ignored { get; } = [];
+
+    /// <summary>Ignores all other signals, except those that .NET handles. Call this at the start of a program.</summary>
     public static void IgnoreAll()
     {
         if (!OperatingSystem.IsLinux() || !File.Exists("/proc/self/status"))
@@ -34,9 +37,9 @@ public static partial class UnusedSignals
             CultureInfo.InvariantCulture);
         for (int number = 1; number <= Last; number++)
         {
-            if (!s_used.Contains(number) && (handled >> (number - 1) & 1) == 0)
+            if (!s_used.Contains(number) && (handled >> (number - 1) & 1) == 0 && Handle(number, Ignore) == Default)
             {
-                _ = Handle(number, Ignore);
+                Ignored.Add(number);
             }
         }
     }

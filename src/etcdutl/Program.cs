@@ -7,6 +7,7 @@ if (!SystemLibraries.AreFound())
     return ExitCodes.Error;
 }
 
+UnusedSignals.IgnoreAll();
 using var output = new StreamWriter(StandardOutput.Open());
 Console.SetOut(output);
 return UtlProgram.Run(args);

@@ -5,7 +5,7 @@ namespace Quorate.EndToEnd.Tests.Operations;
 /// <summary>What operators, their manifests and their scripts do to a member, and what it makes of that.</summary>
 public sealed class OperatorHabitTests
 {
-    private const int User1 = 10, User2 = 12, Alarm = 14, Io = 29, Power = 30;
+    private const int User1 = 10, User2 = 12, Alarm = 14, CpuLimit = 24, FileLimit = 25, Io = 29, Power = 30;
 
     [Fact]
     public async Task A_manifest_of_kubeadm_for_35_starts_and_signals_without_a_meaning_change_nothing()
@@ -33,7 +33,7 @@ public sealed class OperatorHabitTests
             Assert.Contains("use --feature-gates=InitialCorruptCheck=true instead", member.Output, StringComparison.Ordinal);
             Assert.Contains("use --watch-progress-notify-interval instead", member.Output, StringComparison.Ordinal);
             Assert.DoesNotContain("check file permission", member.Output, StringComparison.Ordinal);
-            foreach (int signal in (int[])[User1, User2, Alarm, Io, Power])
+            foreach (int signal in (int[])[User1, User2, Alarm, CpuLimit, FileLimit, Io, Power])
             {
                 member.Signal(signal);
             }
