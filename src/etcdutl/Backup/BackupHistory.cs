@@ -29,22 +29,29 @@ internal sealed class BackupHistory
 
     public string Name => System.IO.Path.GetFileName(Path);
 
-    /// <summary>As the newest segment says that is not damaged; 0 if all are.</summary>
+    /// <summary>From the newest whole segment, or else from a base; 0 if all are damaged.</summary>
     public ulong ClusterId => field != 0 ? field : field = FindClusterId();
 
     /// <summary>The revisions of the snapshots, ascending.</summary>
     public IReadOnlyList<long> Bases { get; }
 
-    /// <summary>In the order of their revisions; at least one.</summary>
+    /// <summary>In the order of their revisions; none only if files were lost.</summary>
     public IReadOnlyList<Segment> Segments { get; }
 
     /// <summary>Paths of segments whose changes are in later ones too.</summary>
     public IReadOnlyList<string> Superseded { get; }
 
-    /// <summary>The last revision whose changes are here.</summary>
-    public long End => Segments[^1].Through;
+    /// <summary>The last revision that is here, in a segment or in a base.</summary>
+    public long End => Math.Max(Segments.Count > 0 ? Segments[^1].Through : 0, Bases.Count > 0 ? Bases[^1] : 0);
 
-    /// <summary>Null if there is no segment yet: the making of the directory was interrupted.</summary>
+    /// <summary>
+    /// Says which segments were lost at the end; null if none is known to be. A base is saved only after the changes up to it.
+    /// </summary>
+    public string? MissingEnd => Segments.Count > 0 && Segments[^1].Through == End ? null
+        : $"its {SegmentPrefix}* files after revision {(Segments.Count > 0 ? Segments[^1].Through : Bases[0])} are missing; "
+            + $"the base snapshot of revision {End} can still be restored";
+
+    /// <summary>Null if there is neither a segment nor a base: the making of the directory was interrupted.</summary>
     public static BackupHistory? Load(string path)
     {
         var bases = new List<long>();
@@ -78,7 +85,7 @@ internal sealed class BackupHistory
             }
         }
 
-        return segments.Count == 0 ? null : new BackupHistory(path, [.. bases.Order()], segments, superseded);
+        return segments.Count + bases.Count == 0 ? null : new BackupHistory(path, [.. bases.Order()], segments, superseded);
     }
 
     public string PathOf(Segment segment) => $"{Path}/{segment.Name}";
@@ -124,6 +131,11 @@ internal sealed class BackupHistory
     /// <exception cref="DamagedBackupException">The last segments cannot be read.</exception>
     public HistoryEnd ReadEnd()
     {
+        if (MissingEnd is { } missing)
+        {
+            throw new DamagedBackupException(Path, missing);
+        }
+
         long time = 0;
         ulong term = 0;
         var last = new RevisionFingerprint();
@@ -160,7 +172,8 @@ internal sealed class BackupHistory
             }
         }
 
-        return 0;
+        return Bases.Where(revision => ReadInfo(revision) is not null)
+            .Select(revision => RecordReader.ReadHead(PathOfInfo(revision)).Head.ClusterId).FirstOrDefault();
     }
 
     private static string Text(long revision) => revision.ToString("D12", CultureInfo.InvariantCulture);

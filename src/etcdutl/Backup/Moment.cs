@@ -38,6 +38,13 @@ internal sealed record Moment(BackupHistory History, long Revision, DateTimeOffs
         for (int index = histories.Count - 1; index >= 0; index--)
         {
             BackupHistory history = histories[index];
+            if (history.MissingEnd is not null && history.Bases.LastOrDefault(revision =>
+                history.Segments.All(segment => segment.Through < revision) && history.ReadInfo(revision)?.Time <= limit)
+                is > 0 and long alone)
+            {
+                return new Moment(history, alone, null, null);
+            }
+
             int place = history.Segments.Count - 1;
             while (place >= 0 && RecordReader.ReadHead(history.PathOf(history.Segments[place])).Time > limit)
             {

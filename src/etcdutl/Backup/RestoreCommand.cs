@@ -99,6 +99,11 @@ internal static class RestoreCommand
     /// <summary>What the snapshot has as it was then, and not as it was at the moment.</summary>
     private static IEnumerable<string> Report(Moment moment, long start, ChangeReplay replay)
     {
+        if (moment.History.MissingEnd is { } missing)
+        {
+            yield return $"Later changes may be lost. {moment.History.Path}: {missing}.";
+        }
+
         if (replay.HasAlarm)
         {
             yield return "An alarm of the old cluster is still on, so that writes may be refused: see `etcdctl alarm list`, and `etcdctl alarm disarm`.";

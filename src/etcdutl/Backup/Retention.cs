@@ -70,6 +70,12 @@ internal static class Retention
 
     private static long TimeOfEnd(BackupHistory history)
     {
+        if (history.MissingEnd is not null)
+        {
+            // A base of unknown age stays.
+            return history.ReadInfo(history.End)?.Time ?? long.MaxValue;
+        }
+
         try
         {
             return history.ReadEnd().Time.ToUnixTimeMilliseconds();

@@ -63,7 +63,12 @@ internal static class VerifyCommand
             }
         }
 
-        long at = history.Segments[0].After;
+        if (history.MissingEnd is { } missing)
+        {
+            yield return $"{history.Path}: {missing}";
+        }
+
+        long at = history.Segments.Count > 0 ? history.Segments[0].After : 0;
         foreach (BackupHistory.Segment segment in history.Segments)
         {
             if (segment.After != at)
@@ -140,7 +145,7 @@ internal static class VerifyCommand
             throw new DamagedBackupException(history.PathOfInfo(revision), "what was changed in users and roles after it cannot be told");
         }
 
-        if (revision < history.Segments[0].After)
+        if (history.Segments.Count > 0 && revision < history.Segments[0].After)
         {
             throw new DamagedBackupException(history.Path, $"gap: revisions {revision + 1} to {history.Segments[0].After} are missing");
         }
