@@ -19,7 +19,8 @@ internal static class HashKv
 
         try
         {
-            SnapshotStatus.CheckFile(context);
+            // Opened for writing, an empty file would become a new database.
+            SnapshotStatus.Open(context).Dispose();
             using Backend backend = SnapshotStatus.Explain(() =>
                 Backend.Open(new PrivateFiles(context.Flags.Duration("timeout")), context.Arguments[0],
                 new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true }));

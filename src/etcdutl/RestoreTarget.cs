@@ -38,6 +38,11 @@ internal sealed class RestoreTarget : IDisposable
     /// <param name="wal">The directory of the log if it is not in that of the data.</param>
     public static RestoreTarget Claim(string data, string? wal)
     {
+        // A log below "member" is made with the other files, and moves into place with them.
+        wal = string.IsNullOrEmpty(wal) ? null
+            : RealPath.IsWithin(wal, $"{data}/member")
+            ? $"{data}/{RestoredMember.UnfinishedDirectory}/{RealPath.Relative(wal, $"{data}/member")}" : wal;
+
         // What an interrupted attempt left is nobody's.
         if (Directory.Exists($"{data}/{RestoredMember.UnfinishedDirectory}"))
         {
@@ -82,7 +87,7 @@ internal sealed class RestoreTarget : IDisposable
             s_files.Delete(file);
         }
 
-        foreach (string directory in _created.Where(Directory.Exists))
+        foreach (string directory in _created.OrderByDescending(path => path.Length).Where(Directory.Exists))
         {
             Directory.Delete(directory);
         }

@@ -1,10 +1,12 @@
 using System.Security.Cryptography;
 using Quorate.CommandLine;
+using Quorate.Mvcc.Backing;
 using Quorate.Server.Hosting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
+using Quorate.Storage.Schema;
 
 namespace Quorate.Etcdutl;
 
@@ -14,6 +16,9 @@ namespace Quorate.Etcdutl;
 internal static class SnapshotRestore
 {
     private const int HashSize = 32, Sector = 512;
+
+    /// <summary>The highest revision after a bump. It leaves room for 2^40 writes before the revision overflows.</summary>
+    private const long HighestRevision = long.MaxValue - (1L << 40);
 
     private const string Truncated = "the snapshot file may be truncated or damaged";
 
@@ -66,6 +71,11 @@ internal static class SnapshotRestore
         CopyDatabase(path, target.SnapshotDirectory, flags.Boolean("skip-hash-check"));
         try
         {
+            if (bump > 0)
+            {
+                CheckBump($"{target.SnapshotDirectory}/db", bump);
+            }
+
             RestoredMember.Write(LocalFileSystem.Instance, target.SnapshotDirectory, target.WalDirectory,
                 members.First(member => member.Name == name).Id, members, bump, UtlContext.Log.Info);
         }
@@ -78,6 +88,18 @@ internal static class SnapshotRestore
         target.Complete();
         UtlContext.Log.Info("restored snapshot", places);
         return ExitCodes.Success;
+    }
+
+    private static void CheckBump(string database, long bump)
+    {
+        using Backend backend = Backend.Open(LocalFileSystem.Instance, database);
+        using BoltReadTransaction transaction = backend.BeginCopy();
+        BoltCursor cursor = transaction.Bucket(Buckets.Key)!.Cursor();
+        long room = HighestRevision - (cursor.Last() ? RevisionKey.Decode(cursor.Key).Main : 1);
+        if (bump > room)
+        {
+            throw CommandException.BadArguments($"--bump-revision must be at most {room}, or the revision would overflow");
+        }
     }
 
     /// <summary>The members of the new cluster, if the settings for it fit one another.</summary>

@@ -31,12 +31,19 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
                 Assert.Equal([cut, whole], Directory.EnumerateFileSystemEntries(folder.FullName).Order(StringComparer.Ordinal));
             }
 
+            Command bumped = await RestoreAsync(whole, data, $"--bump-revision={long.MaxValue}", "--mark-compacted");
+            Assert.Contains("would overflow", bumped.Error, StringComparison.Ordinal);
+            Assert.False(Directory.Exists(data));
+            await File.WriteAllBytesAsync(cut, []);
+            Assert.Equal(1, (await Command.RunAsync(Programs.Etcdutl, ["hashkv", cut])).ExitCode);
+
             // What an attempt leaves that was killed is in nobody's way; and no server starts there as an empty cluster.
             Directory.CreateDirectory(Path.Combine(data, "member.restoring", "snap"));
             Command started = await Command.RunAsync(Programs.Etcd, ["--data-dir", data]);
             Assert.Equal(1, started.ExitCode);
             Assert.Contains("run `etcdutl snapshot restore` again", started.Error, StringComparison.Ordinal);
-            Assert.Equal(0, (await RestoreAsync(whole, data)).ExitCode);
+            Assert.Equal(0, (await RestoreAsync(whole, data, $"--wal-dir={data}/member/wal/")).ExitCode);
+            Assert.Single(Directory.GetFiles($"{data}/member/wal", "*.wal"));
             Assert.Equal(["member"], Directory.EnumerateFileSystemEntries(data).Select(Path.GetFileName));
         }
         finally
@@ -79,6 +86,31 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
             .Split(", ")[0] == endpoint,
             () => "the hash of the file is not that of the member");
         Assert.Equal(4, (await Command.OutputAsync(Programs.Etcdutl, ["snapshot", "status", path])).Split(", ").Length - 1);
+    }
+
+    [Fact]
+    public async Task A_backup_without_its_changes_keeps_and_restores_its_base()
+    {
+        const int User1 = 10;
+        string folder = member.DataDirectory + ".backup";
+        await using var backup = new RunningBackup(folder, $"--endpoints={member.Ctl.Endpoints}");
+        backup.Start();
+        await backup.SaysAsync("saved base snapshot");
+        backup.Program!.Signal(User1);
+        Assert.Equal(0, await backup.Program.StopAsync());
+        Array.ForEach(Directory.GetFiles($"{folder}/history-0001", "changes-*"), File.Delete);
+
+        Assert.Contains("changes-* files after revision", (await backup.RunAsync("verify")).Error, StringComparison.Ordinal);
+        foreach (string moment in (string[])["--revision=0", "--time=2200-01-01T00:00Z"])
+        {
+            Command restored = await backup.RunAsync("restore", moment, $"--data-dir={folder}{moment}");
+            Assert.True(restored.Output.Contains("Later changes may be lost", StringComparison.Ordinal), restored.ToString());
+        }
+
+        backup.Start("--keep=7d");
+        await Eventually.HoldsAsync(async () => (await backup.ListAsync()).Count == 2, () => backup.Output);
+        Assert.Equal(0, await backup.Program.StopAsync());
+        Assert.Single(Directory.GetFiles($"{folder}/history-0001", "base-*.db"));
     }
 
     private static Task<Command> RestoreAsync(string snapshot, string data, params string[] options) =>
