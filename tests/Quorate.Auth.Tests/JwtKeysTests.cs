@@ -41,6 +41,16 @@ public sealed class JwtKeysTests
         Assert.Equal("key is invalid", Assert.Throws<AuthException>(() => { keys.Sign!(s_data); }).Message);
     }
 
+    [Fact]
+    public void An_encrypted_key_is_named_as_such()
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        byte[] file = Encoding.ASCII.GetBytes(key.ExportEncryptedPkcs8PrivateKeyPem("secret",
+            new PbeParameters(PbeEncryptionAlgorithm.Aes256Cbc, HashAlgorithmName.SHA256, 10)));
+        Assert.StartsWith("auth: invalid key for ES256: priv-key is encrypted",
+            Assert.Throws<AuthException>(() => { JwtKeys.Load("ES256", null, file); }).Message);
+    }
+
     private static (byte[] PrivateKey, byte[] Certificate) Make(string method)
     {
         using AsymmetricAlgorithm key = method[0] == 'E' ? ECDsa.Create(ECCurve.NamedCurves.nistP256) : RSA.Create(2048);

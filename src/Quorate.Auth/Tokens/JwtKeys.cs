@@ -29,6 +29,13 @@ internal sealed record JwtKeys(Func<byte[], byte[]>? Sign, Func<byte[], byte[], 
             throw new AuthException("auth: missing key data");
         }
 
+        if (method[0] != 'H' && (privateKey.AsSpan().IndexOf("BEGIN ENCRYPTED "u8) >= 0
+            || privateKey.AsSpan().IndexOf("Proc-Type: 4,ENCRYPTED"u8) >= 0))
+        {
+            throw new AuthException($"auth: invalid key for {method}: priv-key is encrypted; "
+                + "\"openssl pkey -in FILE -out NEW\" writes it without its passphrase");
+        }
+
         try
         {
             return method == "EdDSA" ? Ed25519Keys.Load(publicKey, privateKey) : Read(method, publicKey, privateKey);
@@ -36,7 +43,9 @@ internal sealed record JwtKeys(Func<byte[], byte[]>? Sign, Func<byte[], byte[], 
         catch (Exception error) when (error is ArgumentException or FormatException or CryptographicException
             or AsnContentException)
         {
-            throw new AuthException($"auth: invalid key for {method}: {error.Message}");
+            string reason = error is FormatException ? error.Message
+                : "priv-key and pub-key must each have one PEM key of the kind that this sign-method uses";
+            throw new AuthException($"auth: invalid key for {method}: {reason}");
         }
     }
 

@@ -25,6 +25,9 @@ internal sealed class TlsAttempt
     /// <summary>The reason why the client is refused; null if there is none so far.</summary>
     public string? Fault { get; set; }
 
+    /// <summary>Whether the handshake got as far as the check of the client's certificate.</summary>
+    public bool IsChecked { get; set; }
+
     public bool IsAdmitted { get; set; }
 
     /// <summary>The exception that ended the handshake.</summary>

@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Quorate.Server.Logging;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Security;
 
@@ -41,6 +42,10 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         if (!attempt.IsAdmitted)
         {
             LogRejection(attempt);
+            if (side == "peer" && attempt is { IsChecked: true, Fault: not null })
+            {
+                await connection.Transport.Output.WriteAsync(RefusalNoteStream.Note).ConfigureAwait(false);
+            }
         }
     }
 
@@ -83,6 +88,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
 
     private bool IsAccepted(TlsAttempt attempt, X509Certificate2? certificate, X509Chain? chain)
     {
+        attempt.IsChecked = true;
         if (certificate is null)
         {
             attempt.Fault = tls.DemandsCertificate ? "tls: client didn't provide a certificate" : null;

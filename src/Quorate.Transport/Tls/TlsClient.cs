@@ -63,6 +63,12 @@ internal sealed class TlsClient(CertificateTrust? trust, CertificatePair? own)
                 throw new AuthenticationException(fault);
             }
 
+            // In TLS 1.2, Go's members refuse a certificate during the handshake.
+            if (TlsAlert.Of(error) is { } alert && alert.Contains("certificate", StringComparison.Ordinal))
+            {
+                Refused?.Invoke(host, alert);
+            }
+
             throw;
         }
     }

@@ -1,4 +1,6 @@
 using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Server.Tests.Security;
 
@@ -92,6 +94,47 @@ public sealed class TlsClusterTests : IDisposable
                 await ctl.RunAsync($"--cacert={member.DataDirectory}/fixtures/client/cert.pem", "get", "a");
             }
         }
+    }
+
+    [Theory]
+    [InlineData("TLS1.2", "")]
+    [InlineData("TLS1.3", "")]
+    [InlineData("TLS1.2", "next")]
+    public async Task A_member_logs_that_its_peer_refuses_it(string protocol, string version)
+    {
+        await using var cluster = new TestCluster();
+        foreach (string program in (string[])[version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd"), Programs.Etcd])
+        {
+            var member = new ClusterMember($"m{cluster.Members.Count + 1}", Host.Loopback() with { Scheme = "https" }, program);
+            _authority.Sign(member.Name, IPAddress.Parse(member.Host.Address), "localhost").Dispose();
+            member.ExtraArguments.AddRange([.. Files("", member.Name), .. Files("peer-", member.Name),
+                $"--peer-trusted-ca-file={_authority.CaFile}", "--peer-cert-allowed-cn=m1", $"--tls-max-version={protocol}"]);
+            cluster.Members.Add(member);
+        }
+
+        cluster.Members.ForEach(member => member.Start(cluster.InitialCluster));
+        RunningProgram refused = cluster.Members[1].Program!;
+        await Eventually.HoldsAsync(() => Task.FromResult(refused.Output.Split('\n').Any(line =>
+            line.Contains("a peer rejected the certificate of this member", StringComparison.Ordinal)
+            && line.Contains("remote error: tls: bad certificate", StringComparison.Ordinal))), () => refused.Output);
+    }
+
+    [Theory]
+    [InlineData(1, "connection refused")]
+    [InlineData(2, "refuses an RSA key of 1024 bits")]
+    public async Task A_short_key_is_refused_if_the_system_cannot_use_it(int level, string expected)
+    {
+        using var key = RSA.Create(1024);
+        using X509Certificate2 certificate = new CertificateRequest("CN=a", key, HashAlgorithmName.SHA256,
+            RSASignaturePadding.Pkcs1).CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        string pair = $"{_directory}/a.pem", settings = $"{_directory}/openssl.cnf";
+        File.WriteAllText(pair, $"{certificate.ExportCertificatePem()}\n{key.ExportPkcs8PrivateKeyPem()}\n");
+        File.WriteAllText(settings,
+            $"openssl_conf=a\n[a]\nssl_conf=b\n[b]\nsystem_default=c\n[c]\nCipherString=HIGH:@SECLEVEL={level}\n");
+        Command command = await Command.RunAsync(Programs.Etcdctl, [$"--endpoints=https://{Host.Loopback().Address}:2379",
+            $"--cert={pair}", $"--key={pair}", "--command-timeout=100ms", "get", "k"],
+            environment: new Dictionary<string, string> { ["OPENSSL_CONF"] = settings });
+        Assert.True(command.Error.Contains(expected, StringComparison.Ordinal), command.Error);
     }
 
     private string[] Files(string prefix, string name) =>

@@ -1,0 +1,73 @@
+namespace Quorate.Transport.Tls;
+
+/// <summary>The connection below TLS. It notices whether the last bytes from the server were <see cref="Note"/>.</summary>
+internal sealed class RefusalNoteStream(Stream connection) : Stream
+{
+    private uint _last;
+
+    /// <summary>
+    /// What a member sends before it closes the connection of a peer whose certificate it refuses: alert, zero, fatal,
+    /// bad_certificate. With OpenSSL, .NET checks certificates after the handshake and cannot send a real alert. The note is
+    /// shorter than a record header, so other TLS libraries see only a closed connection. It is not authenticated: use it only
+    /// to explain a connection that has already failed.
+    /// </summary>
+    public static ReadOnlyMemory<byte> Note { get; } = new byte[] { 21, 0, 2, 42 };
+
+    public bool IsRefused => _last == System.Buffers.Binary.BinaryPrimitives.ReadUInt32BigEndian(Note.Span);
+
+    public override bool CanRead => connection.CanRead;
+
+    public override bool CanSeek => false;
+
+    public override bool CanWrite => connection.CanWrite;
+
+    public override long Length => throw new NotSupportedException();
+
+    public override long Position
+    {
+        get => throw new NotSupportedException();
+        set => throw new NotSupportedException();
+    }
+
+    public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+    {
+        int count = await connection.ReadAsync(buffer, cancellationToken).ConfigureAwait(false);
+        return Remember(buffer.Span[..count]);
+    }
+
+    public override int Read(byte[] buffer, int offset, int count) =>
+        Remember(buffer.AsSpan(offset, connection.Read(buffer, offset, count)));
+
+    public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
+        connection.WriteAsync(buffer, cancellationToken);
+
+    public override void Write(byte[] buffer, int offset, int count) => connection.Write(buffer, offset, count);
+
+    public override Task FlushAsync(CancellationToken cancellationToken) => connection.FlushAsync(cancellationToken);
+
+    public override void Flush() => connection.Flush();
+
+    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+    public override void SetLength(long value) => throw new NotSupportedException();
+
+    protected override void Dispose(bool disposing)
+    {
+        if (disposing)
+        {
+            connection.Dispose();
+        }
+
+        base.Dispose(disposing);
+    }
+
+    private int Remember(ReadOnlySpan<byte> read)
+    {
+        foreach (byte each in read[Math.Max(0, read.Length - sizeof(uint))..])
+        {
+            _last = (_last << 8) | each;
+        }
+
+        return read.Length;
+    }
+}
