@@ -6,6 +6,8 @@ namespace Quorate.Server.Hosting;
 /// <summary>Reads a configuration file in YAML, which includes JSON (spec 06 §3).</summary>
 internal static class ConfigFile
 {
+    private const string NotRead = "a key of the configuration file is not read";
+
     /// <summary>Maps keys within sections to the names of their flags.</summary>
     private static readonly Dictionary<string, string> s_nested = new()
     {
@@ -70,13 +72,14 @@ internal static class ConfigFile
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw new OptionsException($"open {path}: {(error is UnauthorizedAccessException ? "permission denied" : "no such file or directory")}");
+            throw new OptionsException(Directory.Exists(path) ? $"read {path}: is a directory"
+                : $"open {path}: {(error is UnauthorizedAccessException ? "permission denied" : "no such file or directory")}");
         }
 
         var reading = new Reading(path);
         try
         {
-            switch (YamlFile.Read(text))
+            switch (YamlFile.Read(text, reading.WarnOfLaterDocument))
             {
                 case YamlValue.Mapping { Entries.Count: > 0 } top:
                     reading.ReadSection(top, "");
@@ -98,7 +101,7 @@ internal static class ConfigFile
                 : reading.Fault((int)Math.Max(error.Start.Line, error.End.Line), $"this is no YAML: {error.Message}");
         }
 
-        return new EtcdOptions(reading.Values) { Notes = reading.Notes };
+        return new EtcdOptions(reading.Values) { Notes = reading.Notes, Places = reading.Places };
     }
 
     private static FlagDefinition? FlagOf(string key) =>
@@ -126,6 +129,24 @@ internal static class ConfigFile
 
         public List<(string Level, string Message, (string Key, object? Value)[] Fields)> Notes { get; } = [];
 
+        public Dictionary<string, string> Places { get; } = [];
+
+        public void WarnOfLaterDocument(YamlValue document)
+        {
+            const string Hint = "only the first YAML document is read: remove the --- line above";
+            if (document is YamlValue.Mapping mapping)
+            {
+                foreach ((string key, _, int line) in mapping.Entries)
+                {
+                    Notes.Add(("warn", NotRead, [("path", path), ("line", line), ("key", key), ("hint", Hint)]));
+                }
+            }
+            else if (document is not YamlValue.Scalar { IsNull: true })
+            {
+                Notes.Add(("warn", NotRead, [("path", path), ("line", document.Line), ("hint", Hint)]));
+            }
+        }
+
         public void Complete() => OldFlags.Apply(_renamed, Values);
 
         public OptionsException Fault(int line, string text) => new($"{path} line {line}: {text}");
@@ -146,13 +167,17 @@ internal static class ConfigFile
                         throw Fault(line, $"{key} must have settings of its own, each in a further line behind more blanks");
                     }
                 }
-                else if (OldFlags.Find(key) is { } old)
+                else if (OldFlags.Find(key) is { } old && old.Accepts((value as YamlValue.Scalar)?.Text ?? ""))
                 {
-                    Notes.Add(("warn", old.Warning, [("path", path), ("line", line)]));
+                    string text = "";
                     if (old.Flag is { } renamed && value is not YamlValue.Scalar { IsNull: true })
                     {
-                        _renamed.Add((old, TextOf(renamed, key, value, line)));
+                        text = TextOf(renamed, key, value, line);
+                        _renamed.Add((old, text));
+                        Places[renamed.Name] = $"{path} line {line}: {key}";
                     }
+
+                    Notes.Add(("warn", old.Warning(text), [("path", path), ("line", line)]));
                 }
                 else if (FlagOf(key) is not { } flag)
                 {
@@ -181,8 +206,7 @@ internal static class ConfigFile
             string? hint = s_withoutKey.Contains(key) ? $"only the command line can set it, as --{key}"
                 : Suggest(key) is { } other ? $"write it as {string.Join(": ", other.Split('.'))}" : null;
             (string, object?)[] fields = [("path", path), ("line", line), ("key", key)];
-            Notes.Add(("warn", "a key of the configuration file is not read", hint is null ? fields
-                : [.. fields, ("hint", hint)]));
+            Notes.Add(("warn", NotRead, hint is null ? fields : [.. fields, ("hint", hint)]));
         }
 
         private void Set(FlagDefinition flag, string key, YamlValue value, int line)
@@ -200,6 +224,7 @@ internal static class ConfigFile
                 ("cors" or "host-whitelist", "") => "*",
                 _ => text,
             };
+            Places[flag.Name] = $"{path} line {line}: {key}";
             if (flag.Fault(text) is { } fault)
             {
                 throw flag.Name switch
@@ -208,7 +233,8 @@ internal static class ConfigFile
                     "feature-gates" => Fault(line, fault),
 
                     // etcd reports this key under the name of the other one.
-                    _ => new FileUrlException(flag.Name == "advertise-client-urls" ? "advertise-peer-urls" : flag.Name, fault),
+                    _ => new FileUrlException(flag.Name == "advertise-client-urls" ? "advertise-peer-urls" : flag.Name,
+                        $"{fault} ({Places[flag.Name]})"),
                 };
             }
 

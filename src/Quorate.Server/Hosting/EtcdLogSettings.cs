@@ -16,7 +16,7 @@ public static class EtcdLogSettings
             options.ValidateLogging();
             if (options.Text("log-outputs").Length == 0)
             {
-                throw new OptionsException("open sink \"\": open : no such file or directory");
+                throw new OptionsException(options.Locate("open sink \"\": open : no such file or directory", "log-outputs"));
             }
 
             LogRotation? rotation = options.Boolean("enable-log-rotation")
@@ -24,12 +24,13 @@ public static class EtcdLogSettings
             string level = options.Text("log-level") is { Length: > 0 } given ? given : "info";
             if (!Enum.TryParse(level, ignoreCase: true, out LogLevel lowest) || int.TryParse(level, out _))
             {
-                throw new FlagException($"panic: unrecognized level: \"{level}\"");
+                throw new FlagException(options.Locate($"panic: unrecognized level: \"{level}\"", "log-level"));
             }
 
             if (options.Text("log-format") is not ("json" or "console"))
             {
-                throw new OptionsException($"unknown log format: {options.Text("log-format")}, supported values json, console");
+                throw new OptionsException(options.Locate(
+                    $"unknown log format: {options.Text("log-format")}, supported values json, console", "log-format"));
             }
 
             IReadOnlyList<string> names = options.List("log-outputs");

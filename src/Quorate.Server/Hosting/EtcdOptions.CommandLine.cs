@@ -17,6 +17,7 @@ public sealed partial class EtcdOptions
             return new EtcdOptions(values);
         }
 
+        bool isV2Flag = values.ContainsKey("v2-deprecation");
         string? file = values.TryGetValue("config-file", out string? named) && named.Length > 0
             ? named
             : environment.GetValueOrDefault("ETCD_CONFIG_FILE") is { Length: > 0 } variable ? variable : null;
@@ -26,11 +27,22 @@ public sealed partial class EtcdOptions
             notes.Add(("info", "loaded server configuration, other configuration command line flags and environment variables will be ignored if provided",
                 [("path", file)]));
             notes.AddRange(fromFile.Notes);
-            return new EtcdOptions(fromFile._values) { Notes = notes, IsFromFile = true };
+            return new EtcdOptions(fromFile._values) { Notes = notes, IsFromFile = true, Places = fromFile.Places }
+                .CheckV2Stage(isFlag: false);
         }
 
         ReadEnvironment(environment, values, notes);
-        return new EtcdOptions(values) { Notes = notes };
+        return new EtcdOptions(values) { Notes = notes }.CheckV2Stage(isV2Flag);
+    }
+
+    /// <summary>Refuses the default stage of etcd 3.5 in later versions. The version is known only at the end.</summary>
+    private EtcdOptions CheckV2Stage(bool isFlag)
+    {
+        const string Invalid = "invalid value \"not-yet\"";
+        return Text("v2-deprecation") != "not-yet" || CompatVersion.Minor <= 5 ? this
+            : isFlag ? throw new FlagException($"{Invalid} for flag -v2-deprecation: {Invalid}")
+            : throw new OptionsException(IsFromFile ? Locate(Invalid, "v2-deprecation")
+                : $"{Invalid} for ETCD_V2_DEPRECATION: {Invalid}");
     }
 
     private static Dictionary<string, string> ParseFlags(IReadOnlyList<string> arguments,
@@ -74,7 +86,14 @@ public sealed partial class EtcdOptions
             OldFlags? old = OldFlags.Find(name);
             if (old is { Flag: null })
             {
-                notes.Add(("warn", old.Warning, []));
+                value ??= old.TakesValue && index + 1 < arguments.Count && !arguments[index + 1].StartsWith('-')
+                    ? arguments[++index] : "";
+                if (!old.Accepts(value))
+                {
+                    throw new FlagException($"flag provided but not defined: -{name}");
+                }
+
+                notes.Add(("warn", old.Warning(value), []));
                 continue;
             }
 
@@ -103,7 +122,7 @@ public sealed partial class EtcdOptions
 
             if (old is not null)
             {
-                notes.Add(("warn", old.Warning, []));
+                notes.Add(("warn", old.Warning(value), []));
                 renamed.Add((old, value));
                 continue;
             }
@@ -146,9 +165,9 @@ public sealed partial class EtcdOptions
             }
 
             OldFlags? old = OldFlags.FindVariable(variable);
-            if (old is not null)
+            if (old is not null && old.Accepts(value))
             {
-                notes.Add(("warn", old.Warning, [("environment-variable", variable)]));
+                notes.Add(("warn", old.Warning(value), [("environment-variable", variable)]));
                 if (old.Flag is null || value.Length == 0)
                 {
                     continue;

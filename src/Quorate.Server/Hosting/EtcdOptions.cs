@@ -98,6 +98,18 @@ public sealed partial class EtcdOptions
     /// <summary>Whether the settings come from a file. One validation rule does not apply then.</summary>
     public bool IsFromFile { get; init; }
 
+    /// <summary>The file, line and key of each setting that comes from a file, by the name of its flag.</summary>
+    internal IReadOnlyDictionary<string, string> Places { get; init; } = new Dictionary<string, string>();
+
+    /// <summary>Adds to an error where a file sets the given flags, and those that the error names as --flag.</summary>
+    internal string Locate(string error, params string[] flags)
+    {
+        IEnumerable<string> named = error.Split("--").Skip(1)
+            .Select(rest => string.Concat(rest.TakeWhile(letter => char.IsAsciiLetterOrDigit(letter) || letter == '-')));
+        string[] places = [.. flags.Union(named).Where(Places.ContainsKey).Select(flag => Places[flag])];
+        return places.Length == 0 ? error : $"{error} ({string.Join("; ", places)})";
+    }
+
     /// <summary>Returns a copy with some values changed.</summary>
     internal EtcdOptions With(IEnumerable<(string Name, string Value)> changes)
     {
@@ -107,6 +119,6 @@ public sealed partial class EtcdOptions
             values[name] = value;
         }
 
-        return new EtcdOptions(values) { Notes = Notes, IsFromFile = IsFromFile };
+        return new EtcdOptions(values) { Notes = Notes, IsFromFile = IsFromFile, Places = Places };
     }
 }

@@ -25,7 +25,7 @@ internal sealed record FlagDefinition(string Name, FlagKind Kind, string Default
             "console" => value == "read-only" || TryBoolean(value, out _) ? null : "must be true, false or read-only",
             "initial-cluster-state" => value is "new" or "existing" ? null : "invalid value",
             "discovery-fallback" => value is "exit" or "proxy" ? null : "invalid value",
-            "v2-deprecation" => value is "write-only" or "write-only-skip-check" or "write-only-drop-data" or "gone"
+            "v2-deprecation" => value is "write-only" or "write-only-skip-check" or "write-only-drop-data" or "gone" or "not-yet"
                 ? null : $"invalid value \"{value}\"",
             "feature-gates" => FeatureGates.Fault(value),
             "compat-version" => value is "3.4" or "3.5" or "3.6" or "3.7" ? null : "must be one of 3.4, 3.5, 3.6, 3.7",

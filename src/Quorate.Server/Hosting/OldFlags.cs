@@ -6,7 +6,7 @@ namespace Quorate.Server.Hosting;
 /// </summary>
 internal sealed record OldFlags
 {
-    private const string Experimental = "experimental-";
+    private const string Experimental = "experimental-", NoV2 = "there is no API v2 any more";
 
     /// <summary>Maps flags that were replaced to their feature gates.</summary>
     private static readonly Dictionary<string, string> s_gates = new()
@@ -19,8 +19,22 @@ internal sealed record OldFlags
         ["experimental-txn-mode-write-with-shared-buffer"] = "TxnModeWriteWithSharedBuffer",
     };
 
-    /// <summary>Flags of the v2 API, which no longer exists in any version.</summary>
-    private static readonly HashSet<string> s_gone = ["enable-v2", "experimental-enable-v2v3"];
+    /// <summary>Maps flags without an effect to the reason.</summary>
+    private static readonly Dictionary<string, string> s_gone = new()
+    {
+        ["enable-v2"] = NoV2,
+        ["experimental-enable-v2v3"] = NoV2,
+        ["proxy"] = NoV2,
+        ["proxy-dial-timeout"] = NoV2,
+        ["proxy-failure-wait"] = NoV2,
+        ["proxy-read-timeout"] = NoV2,
+        ["proxy-refresh-interval"] = NoV2,
+        ["proxy-write-timeout"] = NoV2,
+        ["discovery"] = NoV2,
+        ["discovery-proxy"] = NoV2,
+        ["debug"] = "use --log-level instead",
+        ["log-package-levels"] = "use --log-level instead",
+    };
 
     private string? _gate;
 
@@ -31,13 +45,20 @@ internal sealed record OldFlags
     /// <summary>The current flag, which defines the valid values; null if the old flag has no effect.</summary>
     public FlagDefinition? Flag { get; private init; }
 
-    public string Warning => Flag is null ? $"--{Name} has no effect: there is no API v2 any more"
-        : $"--{Name} is deprecated: use {(_gate is null ? $"--{Flag.Name}" : $"--feature-gates={_gate}=true")} instead";
+    /// <summary>Whether a flag without an effect is followed by a value, which a boolean is not.</summary>
+    public bool TakesValue => Name is not ("enable-v2" or "debug");
+
+    /// <summary>False for values that ask for the v2 proxy or v2 discovery. Ignoring them would start a new cluster.</summary>
+    public bool Accepts(string value) => value.Length == 0 || (Name == "proxy" ? value == "off" : Name != "discovery");
+
+    public string Warning(string value) => Flag is null ? $"--{Name} has no effect: {s_gone[Name]}"
+        : _gate is null ? $"--{Name} is deprecated: use --{Flag.Name} instead"
+        : $"--{Name} is deprecated: use --feature-gates={_gate}={(value.Length > 0 ? value : "true|false")} instead";
 
     /// <summary>Returns the old flag with a name; null if there is none.</summary>
     public static OldFlags? Find(string name)
     {
-        if (s_gone.Contains(name))
+        if (s_gone.ContainsKey(name))
         {
             return new OldFlags(name);
         }
@@ -49,6 +70,7 @@ internal sealed record OldFlags
 
         // The configuration file of 3.6 spelled this key differently.
         string now = name == "experimental-snapshot-catch-up-entries" ? "snapshot-catchup-entries"
+            : name == "log-output" ? "log-outputs"
             : name.StartsWith(Experimental, StringComparison.Ordinal) ? name[Experimental.Length..] : "";
         return ServerFlags.ByName.TryGetValue(now, out FlagDefinition? flag) ? new OldFlags(name) { Flag = flag } : null;
     }

@@ -27,6 +27,11 @@ internal static class SettingNotes
                     ("recommended-request-size", ByteSize.Format(RecommendedRequest)));
         }
 
+        if (options.Text("logger") == "capnslog")
+        {
+            log.Warn("--logger=capnslog has no effect: the log has the format of --logger=zap");
+        }
+
         if (options.Text("auth-token") == "simple")
         {
             log.Warn("simple token is not cryptographically signed");

@@ -12,7 +12,8 @@ internal sealed class YamlFile
     private YamlFile(TextReader text) => _parser = new Parser(text);
 
     /// <summary>Returns the top-level value. Throws a <see cref="YamlException"/> if the text is malformed.</summary>
-    public static YamlValue Read(string text)
+    /// <param name="ignored">Receives the later documents.</param>
+    public static YamlValue Read(string text, Action<YamlValue>? ignored = null)
     {
         // Non-breaking spaces look like normal ones, but YAML does not treat them as spaces.
         using var reader = new StringReader(text.Replace('\u00a0', ' '));
@@ -20,13 +21,31 @@ internal sealed class YamlFile
         try
         {
             file._parser.Consume<StreamStart>();
-            return file._parser.TryConsume<DocumentStart>(out _) ? file.Value() : new YamlValue.Mapping([]);
+            YamlValue first = file._parser.TryConsume<DocumentStart>(out _) ? file.Value() : new YamlValue.Mapping([]);
+            file.ReadRest(ignored ?? (_ => { }));
+            return first;
         }
         catch (InvalidOperationException error)
         {
             // The parser throws this for some malformed texts, instead of a YamlException.
             Mark place = file._parser.Current?.End ?? Mark.Empty;
             throw new YamlException(place, place, "the text is malformed", error);
+        }
+    }
+
+    private void ReadRest(Action<YamlValue> ignored)
+    {
+        try
+        {
+            while (_parser.TryConsume<DocumentEnd>(out _) && _parser.TryConsume<DocumentStart>(out _))
+            {
+                ignored(Value());
+            }
+        }
+        catch (Exception error) when (error is YamlException or InvalidOperationException)
+        {
+            // etcd does not read this far, so a malformed rest must not stop the start.
+            ignored(new YamlValue.Scalar("", IsPlain: false) { Line = (int)(_parser.Current?.End.Line ?? 0) });
         }
     }
 

@@ -1,4 +1,5 @@
 using Quorate.Server.Hosting;
+using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Hosting;
 
@@ -96,6 +97,14 @@ public sealed class FlagTests : IDisposable
         "use --feature-gates=LeaseCheckpoint=true instead")]
     [InlineData("experimental-stop-grpc-service-on-defrag", "true", "StopGRPCServiceOnDefrag",
         "use --feature-gates=StopGRPCServiceOnDefrag=true instead")]
+    [InlineData("experimental-initial-corrupt-check", "false", "InitialCorruptCheck", "InitialCorruptCheck=false instead")]
+    [InlineData("log-output", "stdout", "log-outputs", "use --log-outputs instead")]
+    [InlineData("proxy", "off", null, "--proxy has no effect")]
+    [InlineData("proxy-failure-wait", "5000", null, "--proxy-failure-wait has no effect")]
+    [InlineData("discovery", "", null, "--discovery has no effect")]
+    [InlineData("discovery-proxy", "", null, "--discovery-proxy has no effect")]
+    [InlineData("debug", "true", null, "use --log-level")]
+    [InlineData("log-package-levels", "a=INFO", null, "use --log-level")]
     [InlineData("enable-v2", "true", null, "--enable-v2 has no effect")]
     [InlineData("experimental-enable-v2v3", "/v2", null, "--experimental-enable-v2v3 has no effect")]
     public void Flags_of_older_versions_work_under_their_old_names(string old, string value, string? now, string warning)
@@ -280,7 +289,8 @@ public sealed class FlagTests : IDisposable
         Assert.Equal(("t", "e", false, "u"), (options.Text("discovery-token"), options.Text("discovery-endpoints"),
             options.Boolean("discovery-insecure-transport"), options.Text("discovery-user")));
         File.WriteAllText(_file, "listen-client-urls: ftp://x");
-        Assert.Equal("unexpected error setting up listen-client-urls: URL scheme must be http, https, unix, or unixs: ftp://x",
+        Assert.Equal("unexpected error setting up listen-client-urls: URL scheme must be http, https, unix, or unixs: ftp://x"
+            + $" ({_file} line 1: listen-client-urls)",
             Assert.Throws<FileUrlException>(() => Parse(["--config-file", _file])).Message);
     }
 
@@ -320,6 +330,51 @@ public sealed class FlagTests : IDisposable
         Assert.Equal(expected, Settings(sample.Replace(" \"\"", " “”").Replace("name: etcd01", "name: “etcd01”"), plain));
         Assert.Equal(expected, Settings(sample.Replace("\n", "  \n") + "\n\n...\n", plain));
     }
+
+    [Fact]
+    public void Old_values_are_accepted_only_where_they_are_harmless()
+    {
+        Assert.Equal("m", Parse(["--proxy", "off", "--discovery", "", "--debug", "--name", "m"]).Name);
+        Parse(["--v2-deprecation=not-yet", "--compat-version=3.5"]).Validate();
+        Parse(["--logger=capnslog", "--compat-version=3.4"]).Validate();
+        Assert.Throws<FlagException>(() => Parse(["--proxy", "on"]));
+        Assert.Throws<FlagException>(() => Parse(["--discovery=http://127.0.0.1:1/token"]));
+    }
+
+    [Theory]
+    [InlineData("log-level", "verbose")]
+    [InlineData("log-format", "x")]
+    [InlineData("auto-compaction-retention", "1d")]
+    [InlineData("auto-compaction-mode", "x")]
+    [InlineData("listen-metrics-urls", "127.0.0.1:1")]
+    [InlineData("election-timeout", "7")]
+    [InlineData("tls-min-version", "1.2")]
+    [InlineData("v2-deprecation", "not-yet")]
+    public void Later_checks_name_the_line_and_the_key(string key, string value)
+    {
+        File.WriteAllText(_file, $"name: m\n{key}: {value}\n");
+        Assert.EndsWith($"({_file} line 2: {key})", Assert.ThrowsAny<Exception>(() =>
+        {
+            EtcdOptions options = Parse(["--config-file", _file]);
+            options.Validate();
+            EtcdLog.Open(options).Dispose();
+        }).Message);
+    }
+
+    [Theory]
+    [InlineData("---\nname: m\n---\n", 0)]
+    [InlineData("name: m\n---\nname: n\n---\ndata-dir: d", 2)]
+    [InlineData("name: m\n---\na: b: c", 1)]
+    public void Later_documents_are_warned_of(string text, int warnings)
+    {
+        File.WriteAllText(_file, text);
+        EtcdOptions options = Parse(["--config-file", _file]);
+        Assert.Equal(("m", warnings), (options.Name, options.Notes.Count(note => note.Level == "warn")));
+    }
+
+    [Fact]
+    public void A_directory_is_no_file() => Assert.EndsWith("is a directory",
+        Assert.Throws<OptionsException>(() => Parse(["--config-file", AppContext.BaseDirectory])).Message);
 
     private static EtcdOptions Parse(string[] arguments) => EtcdOptions.FromCommandLine(arguments, s_none);
 
