@@ -36,6 +36,13 @@ public static class EndpointList
             .Select(Complete)];
     }
 
+    /// <summary>Returns the path in a unix: or unixs: endpoint.</summary>
+    public static string SocketPath(string endpoint)
+    {
+        string rest = endpoint.Split(':', 2)[1];
+        return rest.StartsWith("//", StringComparison.Ordinal) ? rest[2..] : rest;
+    }
+
     /// <summary>Returns a placeholder that a template or a shell has failed to replace; null if there is none.</summary>
     private static string? Placeholder(string text)
     {
@@ -59,7 +66,16 @@ public static class EndpointList
     {
         if (endpoint.StartsWith("unix:", StringComparison.Ordinal) || endpoint.StartsWith("unixs:", StringComparison.Ordinal))
         {
-            return endpoint;
+            string file = SocketPath(endpoint);
+            try
+            {
+                _ = new UnixDomainSocketEndPoint(file);
+                return endpoint;
+            }
+            catch (ArgumentOutOfRangeException)
+            {
+                throw Fault(endpoint, $"the path of the socket is {(file.Length == 0 ? "empty" : "too long for this system")}");
+            }
         }
 
         int colon = endpoint.IndexOf("://", StringComparison.Ordinal);

@@ -59,7 +59,9 @@ public sealed class FlagSet
 
     public long Integer(string name) => TryInteger(Text(name), out long value) ? value : 0;
 
-    public TimeSpan Duration(string name) => Durations.TryParse(Text(name), out TimeSpan value) ? value : default;
+    /// <summary>Returns a time to wait. It is cut to 24 days, because some timers of .NET refuse more.</summary>
+    public TimeSpan Duration(string name) => Durations.TryParse(Text(name), out TimeSpan value)
+        ? TimeSpan.FromTicks(Math.Min(value.Ticks, 24 * TimeSpan.TicksPerDay)) : default;
 
     /// <summary>
     /// Returns the values of a comma-separated list, in which double quotes protect commas. Throws <see cref="CommandException"/>

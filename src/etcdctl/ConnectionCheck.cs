@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Client;
+using Quorate.CommandLine;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdctl;
@@ -13,7 +14,9 @@ namespace Quorate.Etcdctl;
 /// </summary>
 internal static class ConnectionCheck
 {
-    private const byte TlsAlert = 0x15;
+    private const byte TlsAlert = 0x15, SettingsFrame = 4;
+
+    private const string NoGrpc = "the server does not speak gRPC: use the client port (usually 2379), not the peer port";
 
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(2);
 
@@ -30,32 +33,34 @@ internal static class ConnectionCheck
 
     private static async Task<string?> FindCauseAsync(string endpoint, FileTlsOptions? tls, CancellationToken cancellation)
     {
-        bool isUnix = endpoint.StartsWith("unix", StringComparison.Ordinal);
+        bool isUnix = endpoint.Split(':')[0] is "unix" or "unixs";
         Uri? uri = isUnix ? null : new Uri(endpoint.Contains("://", StringComparison.Ordinal) ? endpoint
             : (tls is null ? "http://" : "https://") + endpoint);
-        bool isSecure = uri?.Scheme == "https" || endpoint.StartsWith("unixs", StringComparison.Ordinal);
+        bool isSecure = uri?.Scheme == "https" || endpoint.StartsWith("unixs:", StringComparison.Ordinal);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(s_limit);
-        EndPoint place = uri is null ? new UnixDomainSocketEndPoint(
-            endpoint[(endpoint.IndexOf(':', StringComparison.Ordinal) + 1)..]
-            .Replace("//", "", StringComparison.Ordinal)) : new DnsEndPoint(uri.DnsSafeHost, uri.Port);
+        EndPoint place = uri is null ? new UnixDomainSocketEndPoint(EndpointList.SocketPath(endpoint))
+            : new DnsEndPoint(uri.DnsSafeHost, uri.Port);
         try
         {
             if (!isSecure)
             {
-                return await SpeaksPlainAsync(place, limit.Token).ConfigureAwait(false) ? null
+                return await AskPlainAsync(place, limit.Token).ConfigureAwait(false) is { } answer
+                    ? answer[^1] == SettingsFrame ? null : NoGrpc
                     : "the server does not answer without TLS: the endpoint must begin with https://";
             }
 
             (string? cause, bool hasCertificate) = await TryTlsAsync(place, uri?.DnsSafeHost ?? "localhost", tls, limit.Token)
                 .ConfigureAwait(false);
-            return cause is not null && !hasCertificate && await SpeaksPlainAsync(place, limit.Token).ConfigureAwait(false)
+            return cause is not null && !hasCertificate
+                && await AskPlainAsync(place, limit.Token).ConfigureAwait(false) is not null
                 ? "the server speaks plain HTTP: the endpoint must begin with http://" : cause;
         }
         catch (SocketException error)
         {
             return error.SocketErrorCode switch
             {
+                SocketError.AddressNotAvailable when isUnix => "no such file or directory",
                 SocketError.ConnectionRefused => "connection refused",
                 SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain =>
                     $"the name {uri?.DnsSafeHost} was not found",
@@ -90,21 +95,22 @@ internal static class ConnectionCheck
     }
 
     /// <summary>
-    /// Whether the server accepts connections without TLS. A server that requires TLS answers with an alert or closes the
-    /// connection.
+    /// Greets the server without TLS, and returns its answer up to the type of the first frame. Returns null if the server
+    /// requires TLS: it then answers with an alert or closes the connection.
     /// </summary>
-    private static async Task<bool> SpeaksPlainAsync(EndPoint place, CancellationToken limit)
+    private static async Task<byte[]?> AskPlainAsync(EndPoint place, CancellationToken limit)
     {
         using NetworkStream stream = await ConnectAsync(place, limit).ConfigureAwait(false);
-        var answer = new byte[1];
+        var answer = new byte[4];
         try
         {
             await stream.WriteAsync(s_greeting, limit).ConfigureAwait(false);
-            return await stream.ReadAsync(answer, limit).ConfigureAwait(false) > 0 && answer[0] != TlsAlert;
+            await stream.ReadExactlyAsync(answer, limit).ConfigureAwait(false);
+            return answer[0] == TlsAlert ? null : answer;
         }
         catch (IOException)
         {
-            return false;
+            return null;
         }
     }
 
@@ -134,12 +140,13 @@ internal static class ConnectionCheck
             await secure.WriteAsync(s_greeting, limit).ConfigureAwait(false);
             if (await secure.ReadAsync(new byte[1], limit).ConfigureAwait(false) > 0)
             {
-                return (null, hasCertificate);
+                return (secure.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2 ? null : NoGrpc, hasCertificate);
             }
         }
         catch (Exception error) when (error is AuthenticationException or IOException)
         {
             text = error.GetBaseException().Message;
+            refused ??= text.Contains("no application protocol", StringComparison.Ordinal) ? NoGrpc : null;
         }
 
         bool showsOne = options.ClientCertificateContext is not null;

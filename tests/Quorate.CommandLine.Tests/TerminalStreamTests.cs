@@ -6,6 +6,14 @@ namespace Quorate.CommandLine.Tests;
 /// <summary>What others have written into keys and names cannot steer the terminal of whoever reads them.</summary>
 public sealed class TerminalStreamTests
 {
+    [Fact]
+    public void Bytes_that_are_no_text_are_escaped()
+    {
+        var terminal = new MemoryStream();
+        new TerminalStream(terminal).Write([0x9b, .. "31mÛ"u8, 0xe2, 0x9b]);
+        Assert.Equal("\\x9b31mÛ\\xe2\\x9b", Encoding.UTF8.GetString(terminal.ToArray()));
+    }
+
     [Theory]
     [InlineData("plain äöü 漢字 🙂\n\ttext\n", "plain äöü 漢字 🙂\n\ttext\n")]
     [InlineData("\u001b[2J\u001b]0;title\u0007", "\\x1b[2J\\x1b]0;title\\x07")]

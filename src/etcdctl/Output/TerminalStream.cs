@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 
 namespace Quorate.Etcdctl.Output;
@@ -8,8 +9,6 @@ namespace Quorate.Etcdctl.Output;
 /// </summary>
 internal sealed class TerminalStream(Stream terminal) : Stream
 {
-    private const byte Delete = 0x7f, FirstOfTwo = 0xc2, LastControl = 0x9f, FirstControl = 0x80;
-
     public override bool CanRead => false;
 
     public override bool CanSeek => false;
@@ -27,22 +26,19 @@ internal sealed class TerminalStream(Stream terminal) : Stream
     public override void Write(ReadOnlySpan<byte> buffer)
     {
         int start = 0;
-        for (int index = 0; index < buffer.Length; index++)
+        for (int index = 0, length; index < buffer.Length; index += length)
         {
-            byte each = buffer[index];
-
-            // The control characters U+0080 to U+009F have two bytes in UTF-8.
-            bool isLong = each == FirstOfTwo && index + 1 < buffer.Length
-                && buffer[index + 1] is >= FirstControl and <= LastControl;
-            if (!isLong && (each is >= 0x20 and not Delete || each is (byte)'\n' or (byte)'\t'))
+            // Bytes that are not UTF-8 are escaped too: some terminals obey a lone 0x9b.
+            bool isText = Rune.DecodeFromUtf8(buffer[index..], out Rune letter, out length) == OperationStatus.Done;
+            if (isText && (!Rune.IsControl(letter) || letter.Value is '\n' or '\t'))
             {
                 continue;
             }
 
             terminal.Write(buffer[start..index]);
-            byte control = isLong ? buffer[++index] : each;
-            terminal.Write(Encoding.ASCII.GetBytes($"\\x{control:x2}"));
-            start = index + 1;
+            terminal.Write(Encoding.ASCII.GetBytes($"\\x{(isText ? letter.Value : buffer[index]):x2}"));
+            length = isText ? length : 1;
+            start = index + length;
         }
 
         terminal.Write(buffer[start..]);

@@ -78,6 +78,25 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
         await member.Ctl.UntilAsync(output => output.Length == 0, "get", "door/", "--prefix", "--keys-only");
     }
 
+    [Fact]
+    public async Task Unused_signals_are_ignored_but_not_by_children()
+    {
+        Command command = await member.TypeAsync("etcdctl lock signals -- sh -c 'kill -USR1 $PPID; kill -USR2 $$'");
+        Assert.Contains("Error: signal: user defined signal 2", command.Error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("etcdctl --dial-timeout=9999h --command-timeout=9999h --keepalive-time=9999h --keepalive-timeout=9999h", "OK")]
+    [InlineData("ETCDCTL_ENDPOINTS=unix:// etcdctl", "the path of the socket is empty")]
+    [InlineData("ETCDCTL_ENDPOINTS=unix://$(printf %0200d 0) etcdctl", "the path of the socket is too long")]
+    [InlineData("ETCDCTL_ENDPOINTS=unix://missing.sock etcdctl --command-timeout=100ms", "no such file or directory")]
+    [InlineData("ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS/:2379/:2380} etcdctl --command-timeout=1s", "not the peer port")]
+    public async Task Unusual_connections_work_or_name_the_cause(string line, string expected)
+    {
+        Command command = await member.TypeAsync($"{line} put unusual 1");
+        Assert.True((command.Output + command.Error).Contains(expected, StringComparison.Ordinal), command.ToString());
+    }
+
     /// <summary>Nothing answers there; what is waited for does not matter.</summary>
     [Theory]
     [InlineData("lock door", 1)]
