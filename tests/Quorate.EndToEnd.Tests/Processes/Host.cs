@@ -13,7 +13,11 @@ public sealed record Host(string Address, string? NetworkNamespace)
     /// </summary>
     public string? PeerSocket { get; init; }
 
-    public string PeerUrl => PeerSocket is null ? $"{Scheme}://{Address}:2380" : $"unix://{PeerSocket}:2380";
+    /// <summary>unix, or unixs for a socket with TLS.</summary>
+    public string SocketScheme { get; init; } = "unix";
+
+    public string PeerUrl => PeerSocket is null ? $"{Scheme}://{Address}:2380"
+        : $"{SocketScheme}://{PeerSocket}:2380";
 
     public string ClientUrl => $"{Scheme}://{Address}:2379";
 

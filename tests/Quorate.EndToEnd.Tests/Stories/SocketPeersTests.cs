@@ -1,4 +1,5 @@
 using Quorate.EndToEnd.Tests.Processes;
+using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Stories;
 
@@ -17,6 +18,42 @@ public sealed class SocketPeersTests
         finally
         {
             Array.ForEach(hosts, host => File.Delete($"{host.PeerSocket}:2380"));
+        }
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("next")]
+    public async Task Sockets_may_have_TLS(string version)
+    {
+        string other = version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd");
+        string folder = Directory.CreateTempSubdirectory("quorate-tls-").FullName;
+        Host[] hosts = [.. Host.Loopbacks(2).Select(host => host with { PeerSocket = host.Address, SocketScheme = "unixs" })];
+        try
+        {
+            using var authority = new TestAuthority(folder);
+            await using var cluster = new TestCluster();
+            foreach ((Host host, string program) in hosts.Zip([Programs.Etcd, other]))
+            {
+                var member = new ClusterMember($"m{cluster.Members.Count}", host, program);
+                authority.Sign(member.Name, System.Net.IPAddress.Parse(host.Address)).Dispose();
+
+                // A socket has no caller's address that Go could compare with the certificate.
+                member.ExtraArguments.AddRange([$"--peer-cert-file={folder}/{member.Name}.crt", "--peer-client-cert-auth",
+                    $"--peer-key-file={folder}/{member.Name}.key", $"--peer-trusted-ca-file={authority.CaFile}",
+                    $"--experimental-peer-skip-client-san-verification={program != Programs.Etcd}"]);
+                cluster.Members.Add(member);
+            }
+
+            cluster.Members.ForEach(member => member.Start(cluster.InitialCluster));
+            await cluster.HealthyAsync();
+            await Ctl.To(cluster.Members[0]).RunAsync("put", "through", "sockets");
+            Assert.Equal("through\nsockets\n", await Ctl.To(cluster.Members[1]).RunAsync("get", "through"));
+        }
+        finally
+        {
+            Array.ForEach(hosts, host => File.Delete($"{host.PeerSocket}:2380"));
+            Directory.Delete(folder, recursive: true);
         }
     }
 }
