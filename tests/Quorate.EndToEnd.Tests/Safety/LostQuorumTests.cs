@@ -126,7 +126,7 @@ public sealed class LostQuorumTests
         string path = voter.DataDirectory, file = Directory.EnumerateFiles($"{path}/member/wal", "*.wal").Single();
         byte[] content = await File.ReadAllBytesAsync(file);
         byte[] damaged = [.. content];
-        damaged[300] ^= 1;
+        damaged[content.AsSpan().IndexOf("peerURLs"u8)] ^= 1;
         await File.WriteAllBytesAsync(file, damaged);
         Command refused = await RecoverAsync(path);
         Assert.Equal(1, refused.ExitCode);

@@ -60,7 +60,8 @@ public sealed class TracingTests : IDisposable
     public async Task Each_call_is_logged_for_who_looks_for_faults()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
-        await using RunningServer server = await StartAsync("--log-level=debug", "--warning-apply-duration=1ns");
+        await using RunningServer server =
+            await StartAsync("--log-level=debug", "--warning-apply-duration=1ns", "--bcrypt-cost=4");
         await using var client = new EtcdClient(ClientUrl);
         await client.PutAsync("a", "secret", cancellation: cancellation);
         await client.GetAsync("a", cancellation: cancellation);
