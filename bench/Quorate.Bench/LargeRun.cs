@@ -25,10 +25,14 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
     public void Run()
     {
         Console.WriteLine($"{_objects} objects, each written twice; the load of {nodes} nodes");
-        Console.WriteLine("| step | seconds | p99 of writes, ms | ratio to quiet | errors | database, GB | own MiB |");
-        Console.WriteLine("|---|---|---|---|---|---|---|");
+        Console.WriteLine("| step | seconds | p99 of writes, ms | ratio to quiet | p99 of a bare sync, ms | errors "
+            + "| database, GB | own MiB |");
+        Console.WriteLine("|---|---|---|---|---|---|---|---|");
         Step("fill", Fill);
         var load = new KubernetesLoad(server, nodes);
+        StartCold("start after SIGKILL, cold cache", server.Kill);
+        StartCold("start after SIGTERM, cold cache", server.Stop);
+        Step("check of all pages, in the background", WaitForCheck);
         _load = load;
         Step("quiet", () => Thread.Sleep(TimeSpan.FromSeconds(Math.Clamp(2 * gigabytes, 10, 60))));
         Step("list everything", List);
@@ -43,11 +47,6 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
             Console.WriteLine("| new member: left out, the disk has no room for it |");
         }
 
-        _load = null;
-        StartCold("start after SIGKILL, cold cache", server.Kill);
-        StartCold("start after SIGTERM, cold cache", server.Stop);
-        _load = load;
-        Step("check of pages after the start", () => Thread.Sleep(TimeSpan.FromSeconds(gigabytes)));
         Step("compact", () => server.Compact(waits: true));
         Step("defragment", () => server.Ask(Requests.Defragment, new DefragmentRequest()));
     }
@@ -63,16 +62,17 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
     private void Step(string name, Action work)
     {
         var watch = Stopwatch.StartNew();
-        string writes = "| |";
+        string writes = "| | |";
         if (_load is null)
         {
             work();
         }
         else
         {
+            using var disk = new DiskProbe(server.DirectoryOf(0) + ".probe");
             Dictionary<string, double> figures = _load.During(work).ToDictionary(figure => figure.Name, figure => figure.Value);
             double p99 = figures.GetValueOrDefault("Write p99 ms");
-            writes = $"{p99:F1} | {p99 / (_quiet ??= p99):F2} | {figures["errors"]}";
+            writes = $"{p99:F1} | {p99 / (_quiet ??= p99):F2} | {disk.End():F1} | {figures["errors"]}";
         }
 
         Console.WriteLine(
@@ -92,6 +92,16 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
                 SendsEachOnce = true,
             };
             Require(puts.Run(TimeSpan.Zero).Errors == 0, "some puts have failed");
+        }
+    }
+
+    private void WaitForCheck()
+    {
+        // A member that had no stored index has checked its pages before it served, and logs no such line.
+        bool IsChecked() => File.ReadAllText(server.DirectoryOf(0) + ".log").Contains("checked all pages");
+        for (int second = 0; second < 20 * gigabytes && !IsChecked(); second++)
+        {
+            Thread.Sleep(TimeSpan.FromSeconds(1));
         }
     }
 

@@ -20,7 +20,7 @@ if (args.Length < 2)
 
 if (args[0] == "--large")
 {
-    using var large = new ServerUnderTest(args[1], members: 1);
+    using var large = new ServerUnderTest(args[1], members: 1, logLevel: "info");
     try
     {
         new LargeRun(large, args.Length > 2 ? double.Parse(args[2]) : 30, args.Length > 3 ? int.Parse(args[3]) : 5000).Run();

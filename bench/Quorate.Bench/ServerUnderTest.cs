@@ -11,13 +11,14 @@ public sealed class ServerUnderTest : IDisposable
 {
     private static int s_count;
 
-    private readonly string _program = "";
+    private readonly string _program = "", _logLevel = "";
     private readonly List<Process> _processes = [];
     private readonly bool _isOurs;
     private readonly string _directory = "";
 
-    public ServerUnderTest(string program, int members)
+    public ServerUnderTest(string program, int members, string logLevel = "error")
     {
+        _logLevel = logLevel;
         _program = program;
         _isOurs = true;
         _directory = Directory.CreateTempSubdirectory("quorate-bench-").FullName;
@@ -64,7 +65,7 @@ public sealed class ServerUnderTest : IDisposable
             "--listen-peer-urls", $"http://{address}:2380", "--initial-advertise-peer-urls", $"http://{address}:2380",
             "--initial-cluster", string.Join(',', cluster.Select((each, number) => $"m{number}=http://{each}:2380")),
             "--initial-cluster-state", state, "--quota-backend-bytes", $"{200L << 30}",
-            "--log-level", "error", "--log-outputs", $"{DirectoryOf(index)}.log",
+            "--log-level", _logLevel, "--log-outputs", $"{DirectoryOf(index)}.log",
         ]);
     }
 

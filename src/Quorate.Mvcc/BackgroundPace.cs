@@ -7,6 +7,8 @@ namespace Quorate.Mvcc;
 /// </summary>
 public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
 {
+    public const int BytesPerStep = 1 << 20;
+
     private const int PausePerStep = 2;
 
     /// <summary>How long after their last write clients still count as writing. It is also the longest pause.</summary>
@@ -16,6 +18,7 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
     private long _began = time.GetTimestamp(), _ended = time.GetTimestamp();
     private long? _written;
     private TimeSpan _pause;
+    private long _credit = 64L * BytesPerStep;
 
     /// <summary>The rest of the pause; zero or less if the next step may begin.</summary>
     public TimeSpan DueIn => _pause - time.GetElapsedTime(_ended);
@@ -41,5 +44,21 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
         bool isBusy = _written is { } written && time.GetElapsedTime(written, _ended) < s_quiet;
         _pause = TimeSpan.FromTicks(Math.Max(least.Ticks, isBusy ? Math.Min(PausePerStep * step.Ticks, s_quiet.Ticks) : 0));
         return step;
+    }
+
+    /// <summary>
+    /// For a job on the thread pool: counts bytes that it has read, and pauses after each MiB. The first 64 MiB are free, because
+    /// a short job is best over quickly.
+    /// </summary>
+    public async ValueTask CountAsync(long bytes, CancellationToken cancellation)
+    {
+        if ((_credit -= bytes) > 0)
+        {
+            return;
+        }
+
+        End();
+        await Task.Delay(_pause, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        (_credit, _began) = (BytesPerStep, time.GetTimestamp());
     }
 }

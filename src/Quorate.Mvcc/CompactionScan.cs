@@ -16,11 +16,9 @@ namespace Quorate.Mvcc;
 /// <param name="previous">The revision of the compaction before; null after a restart, when rows of the hash may be gone.</param>
 internal sealed class CompactionScan(StoreState state, long revision, long? previous)
 {
-    private const int BytesPerStep = 2 << 20;
-
     private readonly KeyIndexView _index = state.Index.Published;
     private HistoryHash? _hash;
-    private long _next;
+    private long? _next;
     private volatile bool _isComplete;
 
     public StoreState State => state;
@@ -34,23 +32,20 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
 
     public KeyHash? Hash => _hash is null ? null : new KeyHash(_hash.Value, revision, previous!.Value, 0);
 
-    /// <summary>Reads whole revisions until it has seen this many rows or two MiB. Returns the number of rows.</summary>
+    /// <summary>Reads whole revisions until it has seen this many rows or a MiB. Returns the number of rows.</summary>
     public int Step(BackendView view, int rows)
     {
         _hash ??= previous is null ? null : new HistoryHash(_index, revision, previous.Value, isOfCompaction: true);
         List<Revision> obsolete = [];
         int seen = 0;
-        long bytes = 0;
-        bool hasMore = false;
-        view.VisitRows(_next, (main, sub, isTombstone, value) =>
+        _next = view.VisitSome(_next ?? 0, rows, BackgroundPace.BytesPerStep, (main, sub, isTombstone, value) =>
         {
-            if (main > revision || (main >= _next && (seen >= rows || bytes >= BytesPerStep)))
+            if (main > revision)
             {
-                hasMore = main <= revision;
                 return false;
             }
 
-            (_next, seen, bytes) = (main + 1, seen + 1, bytes + value.Length);
+            seen++;
             _hash?.Add(main, sub, isTombstone, value);
             var row = new Revision(main, (int)sub, isTombstone);
             if (_index.Find(RowCodec.Decode(value).Key)?.KeptByCompaction(revision) != row)
@@ -65,7 +60,7 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
             Obsolete.Enqueue(obsolete);
         }
 
-        _isComplete = !hasMore;
+        _isComplete = _next is null || _next > revision;
         return seen;
     }
 }

@@ -22,15 +22,24 @@ public sealed partial class Keyspace
     /// Computes the hash of the history up to a revision, in the same way as etcd. For 0, it covers the history up to the current
     /// revision. Throws an <see cref="EtcdErrors">etcd error</see> if the revision is compacted or in the future.
     /// </summary>
-    public KeyHash HashKv(long revision)
+    public KeyHash HashKv(long revision) => HashAsync(revision, () => default).GetAwaiter().GetResult();
+
+    /// <summary>Like <see cref="HashKv"/>, but with pauses that leave room for writes, if the history is large.</summary>
+    public Task<KeyHash> HashKvAsync(long revision, TimeProvider time, CancellationToken cancellation)
+    {
+        var pace = new BackgroundPace(this, time);
+        return HashAsync(revision, () => pace.CountAsync(BackgroundPace.BytesPerStep, cancellation));
+    }
+
+    private async Task<KeyHash> HashAsync(long revision, Func<ValueTask> afterStep)
     {
         while (true)
         {
             StoreReading reading = BeginRead();
             try
             {
-                // If a compaction began in the meantime, it may have removed rows that belong to the hash. Then start again.
-                if (HashKv(revision, reading) is { } hash)
+                // Start again if a compaction has removed revisions from the index that the hash needs.
+                if (await HashAsync(revision, reading, afterStep).ConfigureAwait(false) is { } hash)
                 {
                     return hash;
                 }
@@ -42,7 +51,7 @@ public sealed partial class Keyspace
         }
     }
 
-    private static KeyHash? HashKv(long revision, in StoreReading reading)
+    private static async Task<KeyHash?> HashAsync(long revision, StoreReading reading, Func<ValueTask> afterStep)
     {
         long current = reading.Revision;
         KeyHash known = reading.State.CompactionHashes.LastOrDefault(stored => stored.HashRevision == revision);
@@ -64,10 +73,15 @@ public sealed partial class Keyspace
 
         long at = revision == 0 ? current : revision;
         var hash = new HistoryHash(reading.Root, at, compacted);
-        reading.Rows.VisitRows(0, hash.Add);
-        return reading.Compacted > at && revision > 0 ? throw EtcdErrors.Compacted
-            : reading.Compacted != compacted ? null
-            : new KeyHash(hash.Value, at, compacted, current);
+        long from = 0;
+        while (reading.Rows.VisitSome(from, int.MaxValue, BackgroundPace.BytesPerStep, hash.Add) is { } next)
+        {
+            from = next;
+            await afterStep().ConfigureAwait(false);
+        }
+
+        return reading.Compacted > Math.Max(hash.Needs, revision < 0 ? compacted : 0)
+            ? null : new KeyHash(hash.Value, at, compacted, current);
     }
 
     private void AddCompactionHash(KeyHash hash)

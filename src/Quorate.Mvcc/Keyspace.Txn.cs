@@ -86,10 +86,36 @@ public sealed partial class Keyspace
 
     private void Evaluate(TxnRequest request, List<bool> path)
     {
+        bool succeeded = true;
+        foreach (Compare compare in request.Compare.Items())
+        {
+            succeeded = succeeded && HoldsNow(compare);
+        }
+
+        path.Add(succeeded);
+        foreach (RequestOp operation in (succeeded ? request.Success : request.Failure).Items())
+        {
+            if (operation.RequestCase == RequestOp.RequestOneofCase.RequestTxn)
+            {
+                Evaluate(operation.RequestTxn, path);
+            }
+        }
+    }
+
+    private bool HoldsNow(Compare compare)
+    {
+        if (compare.RangeEnd.IsEmpty
+            && compare.Target is not (Compare.Types.CompareTarget.Value or Compare.Types.CompareTarget.Lease))
+        {
+            // The index has these numbers. Reading the row could make all writes wait for the disk.
+            return Holds(compare, Index.Find(compare.Key.Span) is { IsLive: true } key
+                ? new RowParts { Created = key.Created, Modified = key.Newest.Main, Version = key.Version } : default);
+        }
+
         BackendView view = _backend.AcquireView();
         try
         {
-            Evaluate(request, path, view);
+            return Holds(compare, Index.Working, view, _state.Revision);
         }
         finally
         {
@@ -97,22 +123,9 @@ public sealed partial class Keyspace
         }
     }
 
-    private void Evaluate(TxnRequest request, List<bool> path, BackendView view)
-    {
-        bool succeeded = request.Compare.All(compare => Holds(compare, Index.Working, view, _state.Revision));
-        path.Add(succeeded);
-        foreach (RequestOp operation in succeeded ? request.Success : request.Failure)
-        {
-            if (operation.RequestCase == RequestOp.RequestOneofCase.RequestTxn)
-            {
-                Evaluate(operation.RequestTxn, path, view);
-            }
-        }
-    }
-
     private void Check(TxnRequest request, List<bool> path, ref int place)
     {
-        foreach (RequestOp operation in path[place++] ? request.Success : request.Failure)
+        foreach (RequestOp operation in (path[place++] ? request.Success : request.Failure).Items())
         {
             switch (operation.RequestCase)
             {
@@ -150,7 +163,7 @@ public sealed partial class Keyspace
     {
         bool succeeded = path[place++];
         var response = new TxnResponse { Succeeded = succeeded };
-        foreach (RequestOp operation in succeeded ? request.Success : request.Failure)
+        foreach (RequestOp operation in (succeeded ? request.Success : request.Failure).Items())
         {
             var answer = new ResponseOp();
             switch (operation.RequestCase)
@@ -223,7 +236,11 @@ public sealed partial class Keyspace
             return false;
         }
 
-        RowParts row = revision is { } found ? RowCodec.Decode(RowOf(view, found).Span) : default;
+        return Holds(compare, revision is { } found ? RowCodec.Decode(RowOf(view, found).Span) : default);
+    }
+
+    private static bool Holds(Compare compare, RowParts row)
+    {
         bool isGiven(Compare.TargetUnionOneofCase member) => compare.TargetUnionCase == member;
         int order = compare.Target switch
         {

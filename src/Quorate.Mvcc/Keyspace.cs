@@ -17,7 +17,7 @@ public sealed partial class Keyspace
     private readonly IKeyLeases _leases;
     private StoreState _state;
     private int _sub;
-    private List<Change> _changes = [];
+    private readonly List<Change> _changes = [];
 
     /// <param name="leases">The leases, already loaded from the database. The constructor attaches the keys to them.</param>
     public Keyspace(Backend backend, IKeyLeases leases)
@@ -78,7 +78,7 @@ public sealed partial class Keyspace
     {
         foreach (byte[] key in keys)
         {
-            if (Index.Working.Find(key) is { IsLive: true })
+            if (Index.Find(key) is { IsLive: true })
             {
                 Delete(key);
             }
@@ -109,7 +109,7 @@ public sealed partial class Keyspace
             throw EtcdErrors.LeaseNotFound;
         }
 
-        if ((request.IgnoreValue || request.IgnoreLease) && Index.Working.Find(request.Key.Span) is not { IsLive: true })
+        if ((request.IgnoreValue || request.IgnoreLease) && Index.Find(request.Key.Span) is not { IsLive: true })
         {
             throw EtcdErrors.KeyNotFound;
         }
@@ -117,8 +117,7 @@ public sealed partial class Keyspace
 
     private PutResponse PutCore(PutRequest request)
     {
-        byte[] key = request.Key.ToByteArray();
-        KeyHistory history = Index.GetOrAdd(key);
+        KeyHistory history = Index.GetOrAdd(request.Key.Span);
         var response = new PutResponse();
         ReadOnlySpan<byte> value = request.Value.Span;
         long lease = request.Lease, oldLease = _leases.LeaseOf(history.Key);
@@ -186,7 +185,7 @@ public sealed partial class Keyspace
     {
         if (range.IsSingleKey)
         {
-            return Index.Working.Find(range.Start) is { IsLive: true } entry ? [entry] : [];
+            return Index.Find(range.Start) is { IsLive: true } entry ? [entry] : [];
         }
 
         return [.. Index.Working.Range(range.Start, range.Below).Where(entry => entry.IsLive)];
@@ -220,8 +219,8 @@ public sealed partial class Keyspace
         long revision = NextRevision;
         Index.Publish(revision);
         _state.Revision = revision;
-        List<Change> changes = _changes;
-        _changes = [];
+        Change[] changes = [.. _changes];
+        _changes.Clear();
         Changed?.Invoke(revision, changes);
     }
 

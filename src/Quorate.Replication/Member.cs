@@ -103,6 +103,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
         _loop = new MemberLoop(this, _inbox, node, options, _state, transport, _table, reads, _waiters, _completions, Leases, log)
         {
             Writer = _writer,
+            DatabaseSize = () => Backend.Size,
             Applier = _applier,
             IsNewCluster = !start.IsRestart && !options.JoinsExisting,
         };

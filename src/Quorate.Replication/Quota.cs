@@ -26,7 +26,7 @@ public static class Quota
     private static long CostOf(RepeatedField<RequestOp> operations)
     {
         long cost = 0;
-        foreach (RequestOp operation in operations)
+        foreach (RequestOp operation in operations.Items())
         {
             cost += operation.RequestCase switch
             {

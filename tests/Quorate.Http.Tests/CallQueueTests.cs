@@ -21,10 +21,13 @@ public sealed class CallQueueTests
                 CallQueue.Add(() => Interlocked.Increment(ref done));
             }
         })));
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         while (Volatile.Read(ref done) < Callers * Calls)
         {
             // Each waits for its turn behind what came before it.
-            await CallQueue.EnterAsync().WaitAsync(TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken);
+            await CallQueue.EnterAsync();
+            Assert.False(Thread.CurrentThread.IsThreadPoolThread);
+            limit.Token.ThrowIfCancellationRequested();
         }
     }
 }

@@ -38,7 +38,7 @@ public sealed class CompactionStepTests
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int count = 0; count < 5; count++)
         {
-            store.Put("large", new string('x', 1 << 20));
+            store.Put("large", new string('x', 1 << 19));
         }
 
         store.Keyspace.Compact(store.Keyspace.Revision);

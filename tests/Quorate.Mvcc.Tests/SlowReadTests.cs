@@ -45,6 +45,23 @@ public sealed class SlowReadTests : IDisposable
     }
 
     [Fact]
+    public void Nothing_is_copied_while_the_client_is_fast()
+    {
+        using RangeResult result = Range();
+        int before = Overwrite();
+        using IDisposable sending = result.SendSlowly(Reads(memory: Keys * Length * 2), () => Assert.Fail("ended"));
+        for (int second = 0; second < 3; second++)
+        {
+            result.Sent += 100_000_000;
+            _time.Advance(TimeSpan.FromSeconds(1));
+        }
+
+        Assert.Equal(before, Overwrite());
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.Equal(before - 1, Overwrite());
+    }
+
+    [Fact]
     public void A_response_too_large_for_memory_is_ended_when_its_client_stands_still()
     {
         SlowReads reads = Reads(memory: 1000);

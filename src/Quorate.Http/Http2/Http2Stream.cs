@@ -7,9 +7,8 @@ namespace Quorate.Server.Api.Http2;
 /// <summary>A stream of an HTTP/2 connection: one request and its response (RFC 9113 §5.1).</summary>
 internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHead head, long sendWindow) : CallStream(head)
 {
-    private readonly Lock _gate = new();
+    /// <summary>Created on first use, by the call or by its abort. A compare-and-swap decides whose source counts.</summary>
     private CancellationTokenSource? _aborted;
-    private bool _isAborted;
 
     public Http2Connection Connection => connection;
 
@@ -77,37 +76,14 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
 
     public override ITlsConnectionFeature? Tls => connection.Features.Get<ITlsConnectionFeature>();
 
-    public override CancellationToken Aborted
-    {
-        get
-        {
-            lock (_gate)
-            {
-                if (_aborted is null)
-                {
-                    _aborted = new CancellationTokenSource();
-                    if (_isAborted)
-                    {
-                        _aborted.Cancel();
-                    }
-                }
+    public override CancellationToken Aborted => AbortSource.Token;
 
-                return _aborted.Token;
-            }
-        }
-    }
+    private CancellationTokenSource AbortSource => LazyInitializer.EnsureInitialized(ref _aborted, () => new());
 
     public void Abort()
     {
-        CancellationTokenSource? aborted;
-        lock (_gate)
-        {
-            _isAborted = true;
-            aborted = _aborted;
-        }
-
         // Cancel asynchronously, because callbacks of the token could run for long on this thread.
-        _ = aborted?.CancelAsync();
+        _ = AbortSource.CancelAsync();
         Exchange?.Abort();
     }
 

@@ -35,7 +35,7 @@ internal sealed class MethodTable(Func<IMethod, CallObserver?> observe) : Servic
                 }
 
                 // Leave the thread that reads the connection, because a streaming method can take long.
-                await CallQueue.EnterAsync().ConfigureAwait(false);
+                await CallQueue.EnterAsync();
                 await handler!(requests.Current, responses, call).ConfigureAwait(false);
             }, observer));
         }

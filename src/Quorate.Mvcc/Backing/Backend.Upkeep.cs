@@ -4,7 +4,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Mvcc.Backing;
 
-/// <summary>Maintenance: checking and copying pages, returning free space, and storing the key index for the next start.</summary>
+/// <summary>Maintenance: checking and copying pages, returning free space, and storing the key index.</summary>
 public sealed partial class Backend
 {
     /// <summary>The number of pages that a step of a defragmentation moves. This takes a few milliseconds.</summary>

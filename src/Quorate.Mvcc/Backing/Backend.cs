@@ -430,9 +430,10 @@ public sealed partial class Backend : IDisposable
 
         // New revisions always go to the end of the bucket, so its pages can be filled almost completely.
         rows.FillPercent = 0.9;
+        int left = batch.RowCount;
         foreach (Batch.PendingRow row in batch.Rows)
         {
-            rows.Put(row.Key, row.Value);
+            rows.Put(row.Key, batch.ValueOf(row), --left);
         }
 
         foreach ((byte[] bucket, byte[] key, byte[]? value) in batch.Changes)

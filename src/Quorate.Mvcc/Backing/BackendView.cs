@@ -54,11 +54,11 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
     /// <param name="finder">A finder of this view; null to read a single row.</param>
     public bool TryGetRow(long main, long sub, out Row row, BoltFinder? finder = null)
     {
-        byte[]? pending = null;
+        ArraySegment<byte> pending;
         if (current.TryGetRow(main, sub, out pending) || (committing is not null
             && !IsPlanted(Bug.ReadsMissWhatIsBeingCommitted) && committing.TryGetRow(main, sub, out pending)))
         {
-            row = new Row(pending!);
+            row = new Row(pending);
             return true;
         }
 
@@ -100,6 +100,22 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
     }
 
     /// <summary>
+    /// Like <see cref="VisitRows"/>, but stops after the revision with which a number of rows or bytes is reached. Returns the
+    /// revision at which to continue; null if there are no more rows, or the function has returned false.
+    /// </summary>
+    public long? VisitSome(long from, int rows, long bytes, RowVisitor visit)
+    {
+        long? last = null, next = null;
+        VisitRows(from, (main, sub, isTombstone, value) =>
+        {
+            next = (rows <= 0 || bytes <= 0) && main > last ? main : null;
+            (last, rows, bytes) = (main, rows - 1, bytes - value.Length);
+            return next is null && visit(main, sub, isTombstone, value);
+        });
+        return next;
+    }
+
+    /// <summary>
     /// Returns the bucket that has the rows. If the database is damaged, closes the read transaction before it throws, so that
     /// the database can be closed.
     /// </summary>
@@ -120,7 +136,7 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
     {
         foreach (Batch.PendingRow row in batch.RowsFrom(from, 0))
         {
-            if (!visit(row.Main, row.Sub, row.IsTombstone, row.Value))
+            if (!visit(row.Main, row.Sub, row.IsTombstone, batch.ValueOf(row)))
             {
                 return false;
             }

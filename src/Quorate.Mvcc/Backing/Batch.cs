@@ -9,6 +9,14 @@ namespace Quorate.Mvcc.Backing;
 /// </summary>
 internal sealed class Batch
 {
+    /// <summary>
+    /// In bytes. Small rows are copied into chunks: they wait long enough to survive a garbage collection, whose time grows with
+    /// the number of objects and references.
+    /// </summary>
+    private const int ChunkSize = 64 * 1024, MaxCopied = ChunkSize / 16;
+
+    private byte[][] _chunks = new byte[8][];
+    private int _chunkCount, _openChunk, _openUsed, _openSize;
     private PendingRow[] _rows = new PendingRow[64];
     private int _rowCount;
 
@@ -35,28 +43,22 @@ internal sealed class Batch
     public void AddRow(long main, long sub, bool isTombstone, byte[] value)
     {
         RowBytes += value.Length;
-        int count = _rowCount;
-        if (count == _rows.Length)
-        {
-            var larger = new PendingRow[count * 2];
-            _rows.CopyTo(larger, 0);
-            Volatile.Write(ref _rows, larger);
-        }
-
-        _rows[count] = new PendingRow(main, sub, isTombstone, value);
-        Volatile.Write(ref _rowCount, count + 1);
+        (int chunk, int offset) = value.Length > MaxCopied ? (Add(ref _chunks, ref _chunkCount, value), 0) : Copy(value);
+        Add(ref _rows, ref _rowCount, new PendingRow(main, (int)sub, isTombstone, chunk, offset, value.Length));
     }
 
-    public bool TryGetRow(long main, long sub, out byte[]? value)
+    public ArraySegment<byte> ValueOf(in PendingRow row) => new(Volatile.Read(ref _chunks)[row.Chunk], row.Offset, row.Length);
+
+    public bool TryGetRow(long main, long sub, out ArraySegment<byte> value)
     {
         int index = LowerBound(main, sub, out PendingRow[] rows, out int count);
         if (index < count && rows[index].Main == main && rows[index].Sub == sub)
         {
-            value = rows[index].Value;
+            value = ValueOf(rows[index]);
             return true;
         }
 
-        value = null;
+        value = default;
         return false;
     }
 
@@ -91,7 +93,35 @@ internal sealed class Batch
         return low;
     }
 
-    public readonly record struct PendingRow(long Main, long Sub, bool IsTombstone, byte[] Value)
+    /// <summary>Stores an item and then publishes the new count. Returns the item's index.</summary>
+    private static int Add<T>(ref T[] items, ref int count, T item)
+    {
+        if (count == items.Length)
+        {
+            var larger = new T[count * 2];
+            items.CopyTo(larger, 0);
+            Volatile.Write(ref items, larger);
+        }
+
+        items[count] = item;
+        Volatile.Write(ref count, count + 1);
+        return count - 1;
+    }
+
+    private (int Chunk, int Offset) Copy(byte[] value)
+    {
+        if (value.Length >= _openSize - _openUsed)
+        {
+            (_openUsed, _openSize) = (0, Math.Clamp(4 * _openSize, MaxCopied, ChunkSize));
+            _openChunk = Add(ref _chunks, ref _chunkCount, GC.AllocateUninitializedArray<byte>(_openSize));
+        }
+
+        value.CopyTo(_chunks[_openChunk].AsSpan(_openUsed));
+        _openUsed += value.Length;
+        return (_openChunk, _openUsed - value.Length);
+    }
+
+    public readonly record struct PendingRow(long Main, int Sub, bool IsTombstone, int Chunk, int Offset, int Length)
     {
         public byte[] Key => RevisionKey.Encode(Main, Sub, IsTombstone);
     }

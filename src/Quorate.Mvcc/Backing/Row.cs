@@ -8,13 +8,15 @@ public readonly unsafe struct Row
 {
     private readonly byte[]? _array;
     private readonly byte* _pointer;
-    private readonly int _length;
+    private readonly int _offset, _length;
 
     public Row(byte[] bytes)
     {
         _array = bytes;
         _length = bytes.Length;
     }
+
+    public Row(ArraySegment<byte> bytes) => (_array, _offset, _length) = (bytes.Array, bytes.Offset, bytes.Count);
 
     /// <param name="mapped">Bytes in the memory mapping of the file, which the garbage collector cannot move.</param>
     public Row(ReadOnlySpan<byte> mapped)
@@ -26,5 +28,6 @@ public readonly unsafe struct Row
 
     public int Length => _length;
 
-    public ReadOnlySpan<byte> Span => _array is not null ? _array : new ReadOnlySpan<byte>(_pointer, _length);
+    public ReadOnlySpan<byte> Span =>
+        _array is not null ? _array.AsSpan(_offset, _length) : new ReadOnlySpan<byte>(_pointer, _length);
 }

@@ -24,6 +24,12 @@ internal readonly struct KeyEntry
 
     public Revision Newest => _history?.Newest ?? _run!.RevisionAt(_index);
 
+    /// <inheritdoc cref="KeyHistory.Created"/>
+    public long Created => _history?.Created ?? _run!.CreatedAt(_index);
+
+    /// <inheritdoc cref="KeyHistory.Version"/>
+    public long Version => _history?.Version ?? _run!.VersionAt(_index);
+
     /// <summary>
     /// Finds the last revision at or before a main revision. Returns false if there is none, or if it is a deletion.
     /// </summary>

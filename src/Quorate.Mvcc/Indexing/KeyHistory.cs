@@ -12,6 +12,12 @@ internal sealed class KeyHistory(byte[] key)
     private Revision[]? _later;
     private int _count;
 
+    /// <summary>
+    /// The newest main revision if it is a put with sub-revision 0, as nearly all are; otherwise 0. One atomic read of it saves
+    /// most readers a cache miss in the array.
+    /// </summary>
+    private long _newestPut;
+
     public byte[] Key => key;
 
     /// <summary>Whether the key is also in a packed run. This history then replaces the revision there.</summary>
@@ -29,9 +35,10 @@ internal sealed class KeyHistory(byte[] key)
 
     public Revision Oldest => _first;
 
-    public Revision Newest => At(_later, _count - 1);
+    public Revision Newest => _newestPut > 0 ? new Revision(_newestPut, 0, false) : At(_later, _count - 1);
 
-    public bool IsLive => _count > 0 && !Newest.IsTombstone;
+    /// <summary>Whether the newest revision is not a deletion. Only the writer may read it.</summary>
+    public bool IsLive { get; private set; }
 
     /// <summary>
     /// Helps to count the live keys. Packed runs (<see cref="PackedRun"/>) store keys compactly, and each of their keys counts
@@ -66,6 +73,8 @@ internal sealed class KeyHistory(byte[] key)
 
         Created = created;
         Version = version;
+        IsLive = !revision.IsTombstone;
+        Volatile.Write(ref _newestPut, revision is { Sub: 0, IsTombstone: false } ? revision.Main : 0);
         Volatile.Write(ref _count, count + 1);
     }
 
@@ -74,6 +83,12 @@ internal sealed class KeyHistory(byte[] key)
     /// </summary>
     public bool TryGet(long at, out Revision revision)
     {
+        if (Volatile.Read(ref _newestPut) is > 0 and long newest && newest <= at)
+        {
+            revision = new Revision(newest, 0, false);
+            return true;
+        }
+
         int index = LastNotAbove(at, out Revision[]? later);
         revision = index < 0 ? default : At(later, index);
         return index >= 0 && !revision.IsTombstone;
@@ -130,8 +145,10 @@ internal sealed class KeyHistory(byte[] key)
         {
             _first = At(later, first),
             _count = _count - first,
+            _newestPut = _newestPut,
             Created = Created,
             Version = Version,
+            IsLive = IsLive,
             IsPacked = IsPacked,
         };
         compacted._later = compacted._count > 1 ? later![first..(_count - 1)] : null;

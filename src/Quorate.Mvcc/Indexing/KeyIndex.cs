@@ -23,6 +23,7 @@ internal sealed class KeyIndex
     private const int ChangesPerStep = 64, MaxSeen = 4096, MaxPacked = 1024;
 
     private readonly int _leastChanged, _runLength;
+    private readonly RecentHistories _recent = new();
     private KeyNode _changed = new(isLeaf: true, 0);
     private PackedKeys _packed = PackedKeys.Empty;
     private KeyIndexView _published;
@@ -73,33 +74,12 @@ internal sealed class KeyIndex
         _epoch++;
     }
 
+    /// <summary>Finds a key for the writer, with the change in progress.</summary>
+    public KeyEntry? Find(ReadOnlySpan<byte> key) => _recent.Find(key) is { } history ? new KeyEntry(history) : Working.Find(key);
+
     /// <summary>Returns the history of a key, so that the writer can add a revision. Creates it if it does not exist.</summary>
-    public KeyHistory GetOrAdd(byte[] key)
-    {
-        if (_changed.Find(key) is { } found)
-        {
-            return found;
-        }
-
-        KeyHistory history;
-        if (_packed.TryFind(key, out PackedRun? run, out int index))
-        {
-            if (run!.HistoryAt(index) is { } known)
-            {
-                return known;
-            }
-
-            history = new KeyHistory(key) { IsPacked = true };
-            history.Add(run.RevisionAt(index), run.CreatedAt(index), run.VersionAt(index));
-            run.SetHistory(index, history);
-            _histories++;
-            return history;
-        }
-
-        history = new KeyHistory(key);
-        Insert(history);
-        return history;
-    }
+    public KeyHistory GetOrAdd(ReadOnlySpan<byte> key) => _recent.Find(key)
+        ?? (_changed.Find(key) is { } found ? _recent.Add(found) : UnpackOrAdd(key));
 
     /// <summary>Updates the number of live keys after a key was created (+1) or deleted (-1).</summary>
     public void CountLive(KeyHistory history, int change)
@@ -115,6 +95,7 @@ internal sealed class KeyIndex
     /// <summary>Removes the revisions of a key that a compaction does not keep, and adds them to a list.</summary>
     public void Compact(byte[] key, long at, List<Revision> removed)
     {
+        _recent.Forget(key);
         if (_changed.Find(key) is { } changed)
         {
             KeyHistory? compacted = changed.Compact(at, removed);
@@ -183,6 +164,7 @@ internal sealed class KeyIndex
 
         if (histories.Count > 0 || (old is not null && old.HistoryCount > old.Count / 8))
         {
+            _recent.ForgetAll();
             IReadOnlyList<PackedRun> merged = Merge(old, histories);
             _histories += merged.Sum(each => each.HistoryCount) - (old?.HistoryCount ?? 0);
             _packed = _packed.With(run, merged);
@@ -193,6 +175,29 @@ internal sealed class KeyIndex
         }
 
         return next;
+    }
+
+    private KeyHistory UnpackOrAdd(ReadOnlySpan<byte> key)
+    {
+        bool isPacked = _packed.TryFind(key, out PackedRun? run, out int index);
+        if (isPacked && run!.HistoryAt(index) is { } known)
+        {
+            return _recent.Add(known);
+        }
+
+        var history = new KeyHistory(key.ToArray()) { IsPacked = isPacked };
+        if (isPacked)
+        {
+            history.Add(run!.RevisionAt(index), run.CreatedAt(index), run.VersionAt(index));
+            run.SetHistory(index, history);
+            _histories++;
+        }
+        else
+        {
+            Insert(history);
+        }
+
+        return history;
     }
 
     private IReadOnlyList<PackedRun> Merge(PackedRun? run, List<KeyHistory> histories)

@@ -11,6 +11,9 @@ public sealed class SlowReads(TimeProvider time, long? memory = null)
 {
     private const long MinProgress = 1024 * 1024, MinMemory = 32 * 1024 * 1024, MaxMemory = 1024 * 1024 * 1024;
 
+    /// <summary>In bytes per second.</summary>
+    private const double FastClient = 20_000_000;
+
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1), s_copyAfter = TimeSpan.FromSeconds(2),
         s_maxStandstill = TimeSpan.FromSeconds(10);
 
@@ -81,7 +84,9 @@ public sealed class SlowReads(TimeProvider time, long? memory = null)
 
     private void Check(Entry entry)
     {
-        if (entry.Read.TryCopyRest(_memory - Volatile.Read(ref _copied)) is { } copied)
+        // A fast client soon has the rest, which is not worth the memory of a copy.
+        bool isFast = entry.Read.Sent - entry.Sent > FastClient * time.GetElapsedTime(entry.Progressed).TotalSeconds;
+        if (!isFast && entry.Read.TryCopyRest(_memory - Volatile.Read(ref _copied)) is { } copied)
         {
             lock (_lock)
             {

@@ -39,6 +39,7 @@ internal sealed class Committer : Worker
     private TaskCompletionSource? _defragmentation;
     private long _lastShrink;
     private long _lastPurge;
+    private double _loggedAtPurge;
     private long _lastCheck;
     private bool _hasPurged;
     private bool _hasFailed;
@@ -131,7 +132,11 @@ internal sealed class Committer : Worker
     protected override void Work()
     {
         CommitRequested();
-        if (!_hasPurged || _options.Time.GetElapsedTime(_lastPurge) >= s_purgeInterval)
+
+        // Deleting gigabytes at once stalls a disk, so a log that grows fast is purged after each of its files.
+        double logged = _options.Metrics.WalBytes.Value;
+        if (!_hasPurged || _options.Time.GetElapsedTime(_lastPurge) >= s_purgeInterval
+            || logged - _loggedAtPurge >= WriteAheadLog.SegmentSize)
         {
             if (!_hasPurged)
             {
@@ -139,6 +144,7 @@ internal sealed class Committer : Worker
             }
 
             _hasPurged = true;
+            _loggedAtPurge = logged;
             _lastPurge = _options.Time.GetTimestamp();
             Purge();
         }

@@ -44,7 +44,8 @@ internal sealed class ProposalRules(IMember member)
             && Any(txn, operation => operation.RequestRange is { Revision: not 0 } || operation.RequestTxn is not null);
 
     /// <summary>Whether the cluster may have members before 3.7. All later ones follow the same rules.</summary>
-    private static bool HasOldMembers(IMember member) => !member.Cluster.IsAtLeast(7) && !IsPlanted(Bug.ProposerIgnoresOldPatches);
+    private static bool HasOldMembers(IMember member) =>
+        !member.Cluster.IsAtLeast(7) && !IsPlanted(Bug.ProposerIgnoresOldPatches);
 
     /// <summary>Whether the predicate holds for any operation of a transaction, including nested transactions.</summary>
     private static bool Any(TxnRequest txn, Func<RequestOp, bool> predicate) => Any(txn.Success, predicate)

@@ -40,7 +40,7 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
 
         if (request.Txn is { } txn)
         {
-            Admit(request, costs: NeedsSpace(txn));
+            Admit(request, costs: alarms.HasNoSpace && NeedsSpace(txn));
             return keyspace.Txn(txn);
         }
 

@@ -9,6 +9,9 @@ internal sealed partial class MemberLoop
     private const int MaxSnapshotsUnderWay = 16;
     private const ulong CompactionStep = 100;
 
+    /// <summary>Entries that all members have are dropped beyond this size, however few they are.</summary>
+    private const long SpareEntryBytes = 16 << 20;
+
     private static readonly TimeSpan s_holdAfterSnapshot = TimeSpan.FromSeconds(30), s_firstPause = TimeSpan.FromSeconds(1),
         s_longestPause = TimeSpan.FromSeconds(16);
 
@@ -16,6 +19,12 @@ internal sealed partial class MemberLoop
     private readonly Dictionary<ulong, (long Since, TimeSpan Pause)> _failedSnapshots = [];
     private long _holdLogFrom;
     private bool _holdsLog;
+
+    /// <summary>The last entry that all members had at the last tick, except those that need a snapshot.</summary>
+    private ulong? _replicated;
+
+    /// <summary>Returns the size of the database in bytes.</summary>
+    public required Func<long> DatabaseSize { get; init; }
 
     /// <summary>
     /// Describes the snapshot that the core wants to send. The applier captures the state only afterwards, at this index or a
@@ -91,11 +100,42 @@ internal sealed partial class MemberLoop
             log.Compact(log.FindCompaction(_options.MaxEntryBytes / 2));
         }
 
-        bool isHeld = _snapshotsUnderWay.Count > 0 || (_holdsLog && _time.GetElapsedTime(_holdLogFrom) < s_holdAfterSnapshot);
-        if (!isHeld && log.Applied > log.CompactedIndex + _options.SnapshotCatchUpEntries + CompactionStep)
+        if (_snapshotsUnderWay.Count > 0 || (_holdsLog && _time.GetElapsedTime(_holdLogFrom) < s_holdAfterSnapshot))
         {
-            _holdsLog = false;
-            log.Compact(log.Applied - _options.SnapshotCatchUpEntries);
+            return;
         }
+
+        _holdsLog = false;
+        ulong kept = _options.SnapshotCatchUpEntries, through = log.Applied - Math.Min(kept, log.Applied);
+        if (_replicated < through && DatabaseSize() >= Math.Max(_options.MaxEntryBytes / 2, 4 * log.Bytes))
+        {
+            // A snapshot of a large database costs far more than keeping entries for a member that restarts.
+            through = _replicated.Value;
+        }
+
+        // Each compaction moves all other entries, so it waits until it removes a fair share.
+        if (through > log.CompactedIndex + Math.Max(CompactionStep, (log.LastIndex - through) / 8))
+        {
+            log.Compact(through);
+        }
+        else if (log.Bytes > SpareEntryBytes && _replicated > log.CompactedIndex)
+        {
+            log.Compact(Math.Min(_replicated.Value, log.FindCompaction(SpareEntryBytes / 2)));
+        }
+    }
+
+    /// <summary>
+    /// Finds out how far all members have the log. Only the leader knows it. A follower needs old entries only if it becomes
+    /// the leader of a member that lags, and assumes that none does while all have been connected for a while.
+    /// </summary>
+    private void UpdateReplicated()
+    {
+        RaftLog log = _node.LogEntries;
+        DateTimeOffset settled = _time.GetUtcNow() - s_holdAfterSnapshot;
+        _replicated = _node.Role == RaftRole.Leader
+            ? _node.Status().Progress.Values.Min(member =>
+                member.Next > log.CompactedIndex ? Math.Max(member.Match, log.CompactedIndex) : (ulong?)null)
+            : _node.ConfState.Voters.Concat(_node.ConfState.Learners)
+                .All(member => member == _node.Id || _transport.ActiveSince(member) <= settled) ? log.Applied : null;
     }
 }

@@ -30,6 +30,8 @@ internal sealed partial class MemberLoop
         _node.Tick();
         Reads.Retry(now: false);
         Expire();
+        UpdateReplicated();
+        CompactLog();
         Writer.WakeIfWaiting();
         _owner.HandleTick();
     }

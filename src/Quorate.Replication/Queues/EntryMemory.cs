@@ -26,7 +26,7 @@ internal static class EntryMemory
 
         if (t_chunk is null || t_used + size > ChunkSize)
         {
-            t_chunk = new byte[ChunkSize];
+            t_chunk = GC.AllocateUninitializedArray<byte>(ChunkSize);
             t_used = 0;
         }
 

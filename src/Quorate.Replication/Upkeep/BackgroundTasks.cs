@@ -12,7 +12,8 @@ namespace Quorate.Server.Operations;
 /// </summary>
 public sealed class BackgroundTasks : IAsyncDisposable
 {
-    private const long LargeQuota = 8L * 1024 * 1024 * 1024;
+    /// <summary>In bytes. Databases up to this size are measured with every operation (docs/benchmarks.md).</summary>
+    private const long LargeQuota = 32L * 1024 * 1024 * 1024;
 
     private static readonly TimeSpan s_spaceInterval = TimeSpan.FromSeconds(30), s_stallInterval = TimeSpan.FromSeconds(1);
 

@@ -212,7 +212,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
                 if (!request.RangeEnd.IsEmpty)
                 {
                     // Other callers wait for this thread to complete their reads, and reading a list may take long.
-                    await Task.Yield();
+                    await Rpc.CallQueue.EnterAsync();
                 }
             }
         }

@@ -130,7 +130,8 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
     {
         await services.CheckAdminAsync(context).ConfigureAwait(false);
         long start = Stopwatch.GetTimestamp();
-        KeyHash hash = services.Member.Keyspace.HashKv(request.Revision);
+        KeyHash hash = await services.Member.Keyspace
+            .HashKvAsync(request.Revision, services.Member.Options.Time, context.CancellationToken).ConfigureAwait(false);
         services.Member.Options.Metrics.KeyHash.ObserveSince(start);
         var response = new HashKVResponse
         {
@@ -162,8 +163,10 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         (string, object?)[] what = [("total-bytes", database.Size), ("size", ByteSize.Format(database.Size)),
             ("storage-version", version)];
         services.Log(LogLevel.Info, "sending database snapshot to client", what);
+        var pace = new BackgroundPace(services.Member.Keyspace, services.Member.Options.Time);
         while (database.Read() is { } blob)
         {
+            await pace.CountAsync(blob.Length, client.Token).ConfigureAwait(false);
             hash.AppendData(blob);
             remaining -= (ulong)blob.Length;
             var part = new SnapshotResponse

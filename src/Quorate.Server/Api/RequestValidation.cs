@@ -14,7 +14,8 @@ internal static class RequestValidation
             throw EtcdErrors.EmptyKey;
         }
 
-        if (!Enum.IsDefined(request.SortOrder) || !Enum.IsDefined(request.SortTarget))
+        if (request.SortOrder is < 0 or > RangeRequest.Types.SortOrder.Descend
+            || request.SortTarget is < 0 or > RangeRequest.Types.SortTarget.Value)
         {
             throw EtcdErrors.InvalidSortOption;
         }
@@ -62,7 +63,7 @@ internal static class RequestValidation
 
     private static bool OnlyReads(RepeatedField<RequestOp> branch, bool isSerializable)
     {
-        foreach (RequestOp operation in branch)
+        foreach (RequestOp operation in branch.Items())
         {
             if (operation.RequestRange is not { } range || (isSerializable && !range.Serializable))
             {
@@ -81,7 +82,7 @@ internal static class RequestValidation
             throw EtcdErrors.TooManyOperations;
         }
 
-        foreach (Compare compare in request.Compare)
+        foreach (Compare compare in request.Compare.Items())
         {
             if (compare.Key.IsEmpty)
             {
@@ -95,7 +96,7 @@ internal static class RequestValidation
 
     private static void CheckForm(RepeatedField<RequestOp> branch, int maxOperations, int operations)
     {
-        foreach (RequestOp operation in branch)
+        foreach (RequestOp operation in branch.Items())
         {
             switch (operation.RequestCase)
             {
@@ -120,7 +121,7 @@ internal static class RequestValidation
     private static void CheckDuplicates(RepeatedField<RequestOp> branch)
     {
         int puts = 0, others = 0;
-        foreach (RequestOp operation in branch)
+        foreach (RequestOp operation in branch.Items())
         {
             puts += operation.RequestCase == RequestOp.RequestOneofCase.RequestPut ? 1 : 0;
             others += operation.RequestCase is RequestOp.RequestOneofCase.RequestTxn
@@ -142,7 +143,7 @@ internal static class RequestValidation
     {
         puts = [];
         deletes = [];
-        foreach (RequestOp operation in branch)
+        foreach (RequestOp operation in branch.Items())
         {
             if (operation.RequestDeleteRange is { } delete)
             {
@@ -150,7 +151,7 @@ internal static class RequestValidation
             }
         }
 
-        foreach (RequestOp operation in branch)
+        foreach (RequestOp operation in branch.Items())
         {
             if (operation.RequestTxn is not { } nested)
             {
@@ -173,7 +174,7 @@ internal static class RequestValidation
             deletes.AddRange(elseDeletes);
         }
 
-        foreach (RequestOp operation in branch)
+        foreach (RequestOp operation in branch.Items())
         {
             if (operation.RequestPut is { } put && (IsDeleted(put.Key, deletes) || !puts.Add(put.Key)))
             {

@@ -170,7 +170,7 @@ public static partial class EtcdProgram
         await using (server)
         {
             Notify(log);
-            _ = StartupMemory.ReleaseAsync();
+            _ = IdleMemory.ReleaseAsync();
             await Task.WhenAny(server.Stopped, signalled.Task).ConfigureAwait(false);
             if (signalled.Task.IsCompleted)
             {

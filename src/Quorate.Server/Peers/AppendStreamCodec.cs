@@ -76,7 +76,7 @@ internal sealed class AppendStreamCodec
             case LinkHeartbeat:
                 break;
             case Entries:
-                if (!TryReadEntries(ref reader, out List<Entry> entries, out ulong commit))
+                if (!TryReadEntries(ref reader, out Entry[] entries, out ulong commit))
                 {
                     return false;
                 }
@@ -92,15 +92,16 @@ internal sealed class AppendStreamCodec
                     Entries = entries,
                     Commit = commit,
                 };
-                _index += (ulong)entries.Count;
+                _index += (ulong)entries.Length;
                 break;
             case WholeMessage:
-                if (!TryReadBytes(ref reader, out byte[] body))
+                if (!TryReadLength(ref reader, out int length))
                 {
                     return false;
                 }
 
-                message = RaftWire.DecodeMessage(body);
+                message = RaftWire.DecodeMessage(reader.UnreadSequence.Slice(0, length).ToArray());
+                reader.Advance(length);
                 SetPosition(message);
                 break;
             default:
@@ -117,7 +118,7 @@ internal sealed class AppendStreamCodec
         _index = message.Entries.Count > 0 ? message.Entries[^1].Index : message.Index;
     }
 
-    private static bool TryReadEntries(ref SequenceReader<byte> reader, out List<Entry> entries, out ulong commit)
+    private static bool TryReadEntries(ref SequenceReader<byte> reader, out Entry[] entries, out ulong commit)
     {
         entries = [];
         commit = 0;
@@ -126,42 +127,47 @@ internal sealed class AppendStreamCodec
             return false;
         }
 
+        // Find the end first: a large frame arrives in pieces, and is copied only once, into one array for all its entries.
+        SequenceReader<byte> start = reader;
         for (ulong number = 0; number < count; number++)
         {
-            if (!TryReadBytes(ref reader, out byte[] body))
+            if (!TryReadLength(ref reader, out int length))
             {
                 return false;
             }
 
-            entries.Add(RaftWire.DecodeEntry(body));
+            reader.Advance(length);
         }
 
-        return TryReadNumber(ref reader, out commit);
-    }
-
-    private static bool TryReadBytes(ref SequenceReader<byte> reader, out byte[] body)
-    {
-        body = [];
-        if (!TryReadNumber(ref reader, out ulong length))
+        int size = CheckLength((ulong)(reader.Consumed - start.Consumed));
+        if (!TryReadNumber(ref reader, out commit))
         {
             return false;
         }
 
-        if (length > MaxFrame)
+        Memory<byte> frame = GC.AllocateUninitializedArray<byte>(size);
+        start.TryCopyTo(frame.Span);
+        entries = new Entry[count];
+        foreach (ref Entry entry in entries.AsSpan())
         {
-            throw new FormatException($"a frame of {length} bytes is too long");
+            int end = 8 + (int)BinaryPrimitives.ReadUInt64BigEndian(frame.Span);
+            entry = RaftWire.DecodeEntry(frame[8..end]);
+            frame = frame[end..];
         }
 
-        if (reader.Remaining < (long)length)
-        {
-            return false;
-        }
-
-        body = new byte[length];
-        reader.TryCopyTo(body);
-        reader.Advance((long)length);
         return true;
     }
+
+    /// <summary>Reads a length. Returns false unless that many bytes follow it.</summary>
+    private static bool TryReadLength(ref SequenceReader<byte> reader, out int length)
+    {
+        bool isRead = TryReadNumber(ref reader, out ulong number);
+        length = CheckLength(number);
+        return isRead && reader.Remaining >= length;
+    }
+
+    private static int CheckLength(ulong length) =>
+        length <= MaxFrame ? (int)length : throw new FormatException($"a frame of {length} bytes is too long");
 
     private static bool TryReadNumber(ref SequenceReader<byte> reader, out ulong number)
     {

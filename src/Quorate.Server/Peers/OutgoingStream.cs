@@ -15,7 +15,8 @@ internal sealed class OutgoingStream(bool isAppendStream, Operations.Metrics.Cou
     private static readonly TimeSpan s_heartbeatInterval = TimeSpan.FromSeconds(5.0 / 3),
         s_writeTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly Channel<Message> _queue = Channel.CreateBounded<Message>(
+    /// <summary>Null stands for a heartbeat of the connection.</summary>
+    private readonly Channel<Message?> _queue = Channel.CreateBounded<Message?>(
         new BoundedChannelOptions(QueueLength) { SingleReader = true });
     private readonly CancellationTokenSource _closed = new();
 
@@ -28,30 +29,21 @@ internal sealed class OutgoingStream(bool isAppendStream, Operations.Metrics.Cou
     public async Task RunAsync(PipeWriter writer, TimeProvider time, CancellationToken aborted)
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(aborted, _closed.Token);
+        using CancellationTokenRegistration ending = ended.Token.Register(() => _queue.Writer.TryComplete());
+        using ITimer heartbeats = time.CreateTimer(_ => _queue.Writer.TryWrite(null), null, s_heartbeatInterval,
+            s_heartbeatInterval);
         var codec = new AppendStreamCodec();
         try
         {
-            while (true)
+            while (await _queue.Reader.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false))
             {
-                using (var idle = new CancellationTokenSource(s_heartbeatInterval, time))
-                using (var waiting = CancellationTokenSource.CreateLinkedTokenSource(ended.Token, idle.Token))
+                while (writer.UnflushedBytes < MaxUnflushed && _queue.Reader.TryRead(out Message? message))
                 {
-                    try
-                    {
-                        if (!await _queue.Reader.WaitToReadAsync(waiting.Token).ConfigureAwait(false))
-                        {
-                            return;
-                        }
-                    }
-                    catch (OperationCanceledException) when (!ended.IsCancellationRequested)
+                    if (message is null)
                     {
                         WriteHeartbeat(writer);
                     }
-                }
-
-                while (writer.UnflushedBytes < MaxUnflushed && _queue.Reader.TryRead(out Message? message))
-                {
-                    if (isAppendStream)
+                    else if (isAppendStream)
                     {
                         codec.Write(writer, message);
                     }

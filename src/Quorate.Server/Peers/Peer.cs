@@ -359,15 +359,7 @@ internal sealed class Peer : IAsyncDisposable
             silence.CancelAfter(_transport.ReadTimeout);
             ReadResult read = await reader.ReadAsync(silence.Token).ConfigureAwait(false);
             ReadOnlySequence<byte> bytes = read.Buffer;
-            while (isAppendStream
-                ? codec.TryRead(ref bytes, Id, _transport.Identity.Id, out Message? message)
-                : MessageStreamCodec.TryRead(ref bytes, out message))
-            {
-                if (message is not null && _transport.MayReceive(message))
-                {
-                    _transport.Handler.Receive(message);
-                }
-            }
+            Deliver(ref bytes, isAppendStream ? codec : null);
 
             _counters.ReceivedBytes.Add(read.Buffer.Length - bytes.Length);
             reader.AdvanceTo(bytes.Start, bytes.End);
@@ -376,6 +368,28 @@ internal sealed class Peer : IAsyncDisposable
             {
                 return;
             }
+        }
+    }
+
+    /// <summary>Passes all complete messages to the member, which handles them in one step.</summary>
+    private void Deliver(ref ReadOnlySequence<byte> bytes, AppendStreamCodec? appends)
+    {
+        ThreadBatch.Begin();
+        try
+        {
+            while (appends is not null
+                ? appends.TryRead(ref bytes, Id, _transport.Identity.Id, out Message? message)
+                : MessageStreamCodec.TryRead(ref bytes, out message))
+            {
+                if (message is not null && _transport.MayReceive(message))
+                {
+                    _transport.Handler.Receive(message);
+                }
+            }
+        }
+        finally
+        {
+            ThreadBatch.End();
         }
     }
 }

@@ -124,7 +124,7 @@ public sealed partial class PeerEndpoints
 
         try
         {
-            KeyHash hash = member.Keyspace.HashKv(revision);
+            KeyHash hash = await member.Keyspace.HashKvAsync(revision, transport.Time, context.RequestAborted);
             SetClusterId(context);
             await WriteJsonAsync(context, MemberJson.Object(writer =>
             {

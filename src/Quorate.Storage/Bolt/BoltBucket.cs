@@ -26,7 +26,7 @@ public sealed class BoltBucket
 
     public bool TryGet(scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
-        Page leaf = LeafOf(key);
+        Page leaf = LeafOf(key, out _, out _);
         (int index, bool exact) = leaf.Find(key);
         value = exact ? leaf.Value(index) : default;
         return exact;
@@ -34,9 +34,14 @@ public sealed class BoltBucket
 
     public BoltCursor Cursor() => new(_transaction, _root, RootId);
 
+    internal Page ChildOf(Page branch, int index) => _transaction.PageAt(branch.Child(index));
+
     /// <summary>Returns the leaf page that contains the key, if the bucket has the key.</summary>
-    internal Page LeafOf(ReadOnlySpan<byte> key)
+    /// <param name="parent">The branch above the leaf; it has no elements if the leaf is the root.</param>
+    /// <param name="child">The leaf's index in that branch.</param>
+    internal Page LeafOf(ReadOnlySpan<byte> key, out Page parent, out int child)
     {
+        (parent, child) = (default, 0);
         Page page = _root;
         for (int depth = 0; !page.IsLeaf; depth++)
         {
@@ -45,7 +50,8 @@ public sealed class BoltBucket
                 throw _transaction.Database.Damaged(page.Id, "an empty branch, or a tree that is too deep");
             }
 
-            page = _transaction.PageAt(page.Child(page.FindChild(key)));
+            (parent, child) = (page, page.FindChild(key));
+            page = ChildOf(parent, child);
         }
 
         return page;

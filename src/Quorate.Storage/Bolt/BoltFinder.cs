@@ -1,33 +1,48 @@
+using System.Buffers.Binary;
+
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
-/// Looks up a series of keys in a bucket. It is fast if neighbouring keys are requested one after the other, because it searches
-/// the last leaf page first. It is not thread-safe.
+/// Looks up a series of keys in a bucket. It is fast if neighbouring keys are requested one after the other, because it starts
+/// from the last leaf and its branch. It touches a leaf as little as it can: its keys lie between the values, so each one misses
+/// the processor's cache. It is not thread-safe.
 /// </summary>
 public sealed class BoltFinder(BoltBucket bucket)
 {
-    private Page _leaf = bucket.Root;
-
-    /// <summary>The index of the element after the last one that was found.</summary>
-    private int _next = int.MaxValue;
+    private Page _leaf, _parent;
+    private int _child;
 
     public bool TryGet(scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
-        if (_next < _leaf.Count && _leaf.Key(_next).SequenceEqual(key))
-        {
-            value = _leaf.Value(_next++);
-            return true;
-        }
+        MoveTo(key);
 
-        if (!_leaf.IsLeaf || _leaf.Count == 0 || key.SequenceCompareTo(_leaf.Key(0)) < 0
-            || key.SequenceCompareTo(_leaf.Key(_leaf.Count - 1)) > 0)
-        {
-            _leaf = bucket.LeafOf(key);
-        }
-
-        (int index, bool exact) = _leaf.Find(key);
+        // Revisions are consecutive until a compaction. So the distance from the leaf's first key is a good guess for the index.
+        ulong guess = _parent.Count == 0 ? 0 : PrefixOf(key) - PrefixOf(_parent.Key(_child));
+        (int index, bool exact) = guess < (ulong)_leaf.Count && _leaf.Key((int)guess).SequenceEqual(key)
+            ? ((int)guess, true) : _leaf.Find(key);
         value = exact ? _leaf.Value(index) : default;
-        _next = index + 1;
         return exact;
+    }
+
+    private static ulong PrefixOf(ReadOnlySpan<byte> key) => key.Length < 8 ? 0 : BinaryPrimitives.ReadUInt64BigEndian(key);
+
+    private void MoveTo(ReadOnlySpan<byte> key)
+    {
+        if (_child + 1 < _parent.Count && key.SequenceCompareTo(_parent.Key(_child)) >= 0)
+        {
+            if (key.SequenceCompareTo(_parent.Key(_child + 1)) < 0)
+            {
+                return;
+            }
+
+            // Only the branches further up know where the last child ends.
+            _child = _parent.FindChild(key);
+            if (_child + 1 < _parent.Count && (_leaf = bucket.ChildOf(_parent, _child)).IsLeaf)
+            {
+                return;
+            }
+        }
+
+        _leaf = bucket.LeafOf(key, out _parent, out _child);
     }
 }

@@ -85,7 +85,7 @@ internal sealed class BoltNode(bool isLeaf, ulong pageId, ulong pages)
         private readonly int _keyLength;
         private byte[]? _valueArray;
         private byte* _valuePointer;
-        private int _valueLength;
+        private int _valueOffset, _valueLength;
 
         public Item(byte[] key)
         {
@@ -109,16 +109,13 @@ internal sealed class BoltNode(bool isLeaf, ulong pageId, ulong pages)
         public readonly ReadOnlySpan<byte> Key => _keyArray is not null ? _keyArray
             : new ReadOnlySpan<byte>(_keyPointer, _keyLength);
 
-        public readonly ReadOnlySpan<byte> Value => _valueArray is not null ? _valueArray
+        public readonly ReadOnlySpan<byte> Value => _valueArray is not null ? _valueArray.AsSpan(_valueOffset, _valueLength)
             : new ReadOnlySpan<byte>(_valuePointer, _valueLength);
 
         public readonly int Size => Page.ElementSize + _keyLength + _valueLength;
 
-        public void SetValue(byte[] value)
-        {
-            _valueArray = value;
-            _valueLength = value.Length;
-        }
+        public void SetValue(ArraySegment<byte> value) =>
+            (_valueArray, _valueOffset, _valueLength) = (value.Array, value.Offset, value.Count);
 
         /// <param name="value">Bytes in the memory mapping. They are not copied.</param>
         public void SetMappedValue(ReadOnlySpan<byte> value)

@@ -24,7 +24,10 @@ public sealed class BoltWriteBucket
     /// </summary>
     public double FillPercent { get; set; } = 0.5;
 
-    public void Put(byte[] key, byte[] value)
+    public void Put(byte[] key, byte[] value) => Put(key, value, following: 0);
+
+    /// <param name="following">The number of keys that will be put right after this one, so that room is made only once.</param>
+    public void Put(byte[] key, ArraySegment<byte> value, int following)
     {
         if (key.Length is 0 or > MaxKeySize)
         {
@@ -43,6 +46,7 @@ public sealed class BoltWriteBucket
         {
             var item = new BoltNode.Item(key);
             item.SetValue(value);
+            leaf.Items.EnsureCapacity(leaf.Items.Count + 1 + following);
             leaf.Items.Insert(index, item);
         }
     }

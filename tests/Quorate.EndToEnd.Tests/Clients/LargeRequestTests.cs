@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Grpc.Core;
 using Grpc.Net.Client;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
@@ -30,7 +29,7 @@ public sealed class LargeRequestTests
             await Task.WhenAll(Enumerable.Range(0, 6).Select(async number =>
             {
                 var put = new PutRequest { Key = ByteString.CopyFromUtf8($"{url}/{number}"), Value = ByteString.CopyFrom(value) };
-                Metadata encoding = number % 2 == 0 ? [] : [new("grpc-internal-encoding-request", "gzip")];
+                Grpc.Core.Metadata encoding = number % 2 == 0 ? [] : [new("grpc-internal-encoding-request", "gzip")];
                 await keys.PutAsync(put, encoding, Connection.Within(60));
                 RangeResponse read = await keys.RangeAsync(new RangeRequest { Key = put.Key }, encoding, Connection.Within(60));
                 Assert.True(put.Value == Assert.Single(read.Kvs).Value);

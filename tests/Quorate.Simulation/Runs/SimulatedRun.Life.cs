@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Clients;
@@ -102,7 +103,15 @@ public sealed partial class SimulatedRun
         machine.StaysDown = true;
         machine.Crash(CrashLoss.None);
         Write(client);
-        Write(client);
+
+        // Together these exceed the memory for entries, so the leader drops the ones that the machine needs.
+        for (int count = 0; count < 4; count++)
+        {
+            string text = $"{machine.Number}/{count}".PadRight((int)Settings.EntryBytes / 3);
+            var put = new PutRequest { Key = ByteString.CopyFromUtf8("ballast"), Value = ByteString.CopyFromUtf8(text) };
+            Ask(member => member.ProposeAsync(new InternalRaftRequest { Put = put }, CancellationToken.None).AsTask());
+        }
+
         machine.StaysDown = false;
         machine.StartIfDown();
         _cluster.RunUntil(() => machine.IsServing && machine.Member!.Keyspace.Revision == _cluster.Truth.Last, s_step);

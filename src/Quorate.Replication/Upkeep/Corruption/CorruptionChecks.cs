@@ -23,7 +23,7 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
     public async Task CheckInitiallyAsync(CancellationToken cancellation)
     {
         Log(LogLevel.Info, "starting initial corruption check");
-        KeyHash own = member.Keyspace.HashKv(0);
+        KeyHash own = await member.Keyspace.HashKvAsync(0, member.Options.Time, cancellation).ConfigureAwait(false);
         int mismatches = 0;
         foreach (ClusterMember peer in Others())
         {
@@ -73,7 +73,7 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
             return;
         }
 
-        KeyHash first = member.Keyspace.HashKv(0);
+        KeyHash first = await member.Keyspace.HashKvAsync(0, member.Options.Time, cancellation).ConfigureAwait(false);
         var answers = new List<(ClusterMember Peer, KeyHash Hash)>();
         foreach (ClusterMember peer in Others())
         {
@@ -84,7 +84,7 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
         }
 
         await member.ReadBarrierAsync(cancellation).ConfigureAwait(false);
-        KeyHash second = member.Keyspace.HashKv(0);
+        KeyHash second = await member.Keyspace.HashKvAsync(0, member.Options.Time, cancellation).ConfigureAwait(false);
         if (second.HashRevision == first.HashRevision && second.CompactRevision == first.CompactRevision
             && second.Hash != first.Hash)
         {
@@ -216,7 +216,10 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
 
     private async Task<KeyHash?> AskAsync(ClusterMember peer, long revision, CancellationToken cancellation)
     {
-        using var limit = new CancellationTokenSource(member.Options.RequestTimeout, member.Options.Time);
+        // The peer may have to read its whole history, at this many bytes per second or more.
+        const long SlowestHash = 20_000_000;
+        TimeSpan reading = TimeSpan.FromSeconds(member.Backend.Size / SlowestHash);
+        using var limit = new CancellationTokenSource(member.Options.RequestTimeout + reading, member.Options.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellation);
         try
         {

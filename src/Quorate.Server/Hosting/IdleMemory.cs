@@ -4,32 +4,61 @@ using System.Runtime.InteropServices;
 namespace Quorate.Server.Hosting;
 
 /// <summary>
-/// Gives back the memory that only the start needed, so that an idle member is as small as Go's: garbage, and the pages of the
-/// program's files that ran once.
+/// Gives back the memory that only the start or a burst of requests needed: garbage, which nothing else collects in an idle
+/// process, and the pages of the program's files that ran once.
 /// </summary>
-internal static partial class StartupMemory
+internal static partial class IdleMemory
 {
     /// <summary>In bytes. Beyond it, the collection would delay requests, and the gain would not matter.</summary>
-    private const long MostManaged = 32 << 20;
+    private const long MostManaged = 64 << 20;
 
     private const int DontNeed = 4;
 
-    private static readonly TimeSpan s_delay = TimeSpan.FromSeconds(2);
+    /// <summary>In bytes: the allocations per interval of an idle member, and the growth that is worth a collection.</summary>
+    private const long IdleAllocations = 2 << 20, Growth = 48 << 20;
 
-    /// <summary>Waits until the start is over, then releases once.</summary>
+    private static readonly TimeSpan s_delay = TimeSpan.FromSeconds(2), s_interval = TimeSpan.FromSeconds(10);
+    private static int s_isRunning;
+
+    /// <summary>Releases once after the start, then whenever the process has grown and is idle.</summary>
     public static async Task ReleaseAsync()
     {
-        await Task.Delay(s_delay).ConfigureAwait(false);
-        if (GC.GetTotalMemory(forceFullCollection: false) > MostManaged)
+        if (Interlocked.Exchange(ref s_isRunning, 1) != 0)
         {
             return;
         }
 
-        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-        if (OperatingSystem.IsLinux() && !RuntimeFeature.IsDynamicCodeSupported)
+        await Task.Delay(s_delay).ConfigureAwait(false);
+        if (TryCompact() && OperatingSystem.IsLinux() && !RuntimeFeature.IsDynamicCodeSupported)
         {
             ReleaseFilePages();
         }
+
+        for (long settled = 0; ;)
+        {
+            long allocated = GC.GetTotalAllocatedBytes();
+            await Task.Delay(s_interval).ConfigureAwait(false);
+            if (GC.GetTotalAllocatedBytes() - allocated < IdleAllocations && Committed > settled + Growth)
+            {
+                // A collection in the background shows how much is alive without stopping anything.
+                GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+                await Task.Delay(s_delay).ConfigureAwait(false);
+                settled = TryCompact() ? GC.GetTotalMemory(forceFullCollection: false) : Committed;
+            }
+        }
+    }
+
+    private static long Committed => GC.GetGCMemoryInfo().TotalCommittedBytes;
+
+    private static bool TryCompact()
+    {
+        bool isSmall = GC.GetTotalMemory(forceFullCollection: false) <= MostManaged;
+        if (isSmall)
+        {
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        }
+
+        return isSmall;
     }
 
     /// <summary>

@@ -1,0 +1,38 @@
+using System.IO.Hashing;
+
+namespace Quorate.Mvcc.Indexing;
+
+/// <summary>
+/// The writer's cache of the histories that it has used lately, by a hash of their keys. Most writes change a key again, and a
+/// search of the index misses the processor's cache at every step. A new history replaces the one in its slot.
+/// </summary>
+internal sealed class RecentHistories
+{
+    private const int MinSlots = 256, MaxSlots = 64 * 1024;
+
+    private (KeyHistory? History, long Generation)[] _slots = new (KeyHistory?, long)[MinSlots];
+    private long _generation;
+    private int _added;
+
+    public KeyHistory? Find(ReadOnlySpan<byte> key) =>
+        _slots[SlotOf(key)] is ({ } history, long generation) && generation == _generation && key.SequenceEqual(history.Key)
+            ? history : null;
+
+    public KeyHistory Add(KeyHistory history)
+    {
+        if (_slots.Length < MaxSlots && ++_added > _slots.Length)
+        {
+            _slots = new (KeyHistory?, long)[4 * _slots.Length];
+        }
+
+        _slots[SlotOf(history.Key)] = (history, _generation);
+        return history;
+    }
+
+    /// <summary>Forgets the history of a key, because the index replaces or drops it.</summary>
+    public void Forget(ReadOnlySpan<byte> key) => _slots[SlotOf(key)] = default;
+
+    public void ForgetAll() => _generation++;
+
+    private int SlotOf(ReadOnlySpan<byte> key) => (int)XxHash3.HashToUInt64(key) & (_slots.Length - 1);
+}

@@ -1,0 +1,55 @@
+namespace Quorate.Server.Tests.Replication;
+
+/// <summary>How much of the log stays in memory depends on who needs it, and on what a snapshot would cost.</summary>
+public sealed class LogRetentionTests
+{
+    private readonly VirtualCluster _cluster = new("a", "b", "c");
+
+    [Theory]
+    [InlineData(1, 1)]
+    [InlineData(300_000, 0)]
+    public void A_member_that_was_away_needs_no_snapshot_if_the_database_is_large(int valueSize, int snapshots)
+    {
+        Start(maxEntryBytes: 2_000_000);
+        Write(10, valueSize);
+        Write(300, 1);
+        _cluster.RunFor(TimeSpan.FromSeconds(1));
+        VirtualMember away = _cluster.Machines.First(machine => machine != _cluster.Leader);
+        int received = 0;
+        away.SnapshotCame = _ => received++;
+        away.IsConnected = false;
+        Write(300, 1);
+        _cluster.Put(_cluster.Leader, "last", "1");
+        away.IsConnected = true;
+        _cluster.Until(() => VirtualCluster.Peek(away, "last") == "1");
+        Assert.Equal(snapshots, received);
+    }
+
+    [Fact]
+    public void Large_entries_that_all_members_have_leave_the_memory()
+    {
+        Start(maxEntryBytes: 512 << 20);
+        Write(20, 1_000_000);
+        _cluster.RunFor(TimeSpan.FromMinutes(1));
+        Assert.All(_cluster.Machines, machine => Assert.InRange(machine.Running.Loop.Node.LogEntries.Bytes, 1, 16 << 20));
+    }
+
+    private void Start(long maxEntryBytes)
+    {
+        foreach (VirtualMember machine in _cluster.Machines)
+        {
+            machine.Adjust = options => options with { MaxEntryBytes = maxEntryBytes, SnapshotCatchUpEntries = 10 };
+            machine.Start();
+        }
+
+        _cluster.Until(() => _cluster.Machines.TrueForAll(machine => machine.Running.IsReady));
+    }
+
+    private void Write(int count, int valueSize)
+    {
+        for (int number = 0; number < count; number++)
+        {
+            _cluster.Put(_cluster.Leader, "key", new string('v', valueSize));
+        }
+    }
+}
