@@ -108,7 +108,7 @@ public sealed partial class AuthStore
         UserAddOptions options = request.Options ?? new UserAddOptions();
         PutUser(view, new User
         {
-            Name = ByteString.CopyFromUtf8(request.Name),
+            Name = ForeignText.Encode(request.Name),
             Password = options.NoPassword ? ByteString.Empty : HashOf(request.Password, request.HashedPassword),
             Options = options.Clone(),
         });
@@ -214,7 +214,7 @@ public sealed partial class AuthStore
             throw EtcdErrors.RoleExists;
         }
 
-        PutRole(view, new Role { Name = ByteString.CopyFromUtf8(request.Name) });
+        PutRole(view, new Role { Name = ForeignText.Encode(request.Name) });
         return new AuthRoleAddResponse();
     }
 
@@ -260,7 +260,7 @@ public sealed partial class AuthStore
                 User user = old.Clone();
                 user.Roles.Remove(request.Role);
                 users[name] = user;
-                _backend.Put(Buckets.AuthUsers, user.Name.ToByteArray(), user.ToByteArray());
+                _backend.Put(Buckets.AuthUsers, user.Name.ToByteArray(), ForeignText.Restore(user));
             }
         }
 
@@ -335,22 +335,23 @@ public sealed partial class AuthStore
         }
 
         return new AuthView(enabled, revision,
-            _backend.ReadAll(Buckets.AuthUsers).Select(pair => User.Parser.ParseFrom(pair.Value))
-                .ToDictionary(user => user.Name.ToStringUtf8()),
+            _backend.ReadAll(Buckets.AuthUsers)
+                .Select(pair => User.Parser.ParseFrom(ForeignText.Substitute(pair.Value, User.Descriptor)))
+                .ToDictionary(user => ForeignText.Decode(user.Name.Span)),
             _backend.ReadAll(Buckets.AuthRoles).Select(pair => Role.Parser.ParseFrom(pair.Value))
-                .ToDictionary(role => role.Name.ToStringUtf8()));
+                .ToDictionary(role => ForeignText.Decode(role.Name.Span)));
     }
 
     private void PutUser(AuthView view, User user)
     {
-        _backend.Put(Buckets.AuthUsers, user.Name.ToByteArray(), user.ToByteArray());
-        Change(view with { Users = new Dictionary<string, User>(view.Users) { [user.Name.ToStringUtf8()] = user } });
+        _backend.Put(Buckets.AuthUsers, user.Name.ToByteArray(), ForeignText.Restore(user));
+        Change(view with { Users = new Dictionary<string, User>(view.Users) { [ForeignText.Decode(user.Name.Span)] = user } });
     }
 
     private void PutRole(AuthView view, Role role)
     {
         _backend.Put(Buckets.AuthRoles, role.Name.ToByteArray(), role.ToByteArray());
-        Change(view with { Roles = new Dictionary<string, Role>(view.Roles) { [role.Name.ToStringUtf8()] = role } });
+        Change(view with { Roles = new Dictionary<string, Role>(view.Roles) { [ForeignText.Decode(role.Name.Span)] = role } });
     }
 
     /// <summary>Increases the revision, which invalidates tokens that contain an older one.</summary>
@@ -371,7 +372,7 @@ public sealed partial class AuthStore
 
     private static void SetSorted(Google.Protobuf.Collections.RepeatedField<string> field, IEnumerable<string> values)
     {
-        string[] sorted = [.. values.Order(StringComparer.Ordinal)];
+        string[] sorted = [.. values.OrderBy(value => ForeignText.Encode(value).ToByteArray(), ByteOrder.Instance)];
         field.Clear();
         field.AddRange(sorted);
     }

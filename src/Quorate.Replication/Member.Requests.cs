@@ -1,4 +1,6 @@
 using Google.Protobuf;
+using Grpc.Core;
+using Quorate.Auth;
 using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Server.Operations;
@@ -61,6 +63,12 @@ public sealed partial class Member
             || _table.Bytes >= Options.MaxEntryBytes / 2)
         {
             throw EtcdErrors.TooManyRequests;
+        }
+
+        if (request is { Put: null, Txn: null } ? ForeignText.IsIn(request) : ForeignText.IsIn(request.Header?.Username))
+        {
+            // Members of etcd would take the substitutes for another name, and 3.7 cannot read the original.
+            throw new EtcdException(StatusCode.InvalidArgument, "etcdserver: the name of a user or role is not valid UTF-8");
         }
 
         ulong id = _ids.Next();

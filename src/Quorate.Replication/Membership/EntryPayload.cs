@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using Google.Protobuf;
+using Quorate.Auth;
 using Quorate.Protocol;
 using Quorate.Protocol.Membership;
 using Quorate.Server.Membership;
@@ -88,7 +89,7 @@ internal static class EntryPayload
 
     /// <summary>
     /// Parses a v3 request; returns null if it is malformed. Messages may be nested deeper than the protobuf library allows by
-    /// default, because etcd accepts transactions nested up to --max-txn-ops.
+    /// default, because etcd accepts transactions nested up to --max-txn-ops, and names need not be UTF-8.
     /// </summary>
     public static InternalRaftRequest? Parse(ReadOnlyMemory<byte> data)
     {
@@ -100,7 +101,7 @@ internal static class EntryPayload
         {
             try
             {
-                using var stream = new MemoryStream(data.ToArray());
+                using var stream = new MemoryStream(ForeignText.Substitute(data.ToArray(), InternalRaftRequest.Descriptor));
                 return InternalRaftRequest.Parser.ParseFrom(CodedInputStream.CreateWithLimits(stream, int.MaxValue, MaxDepth));
             }
             catch (InvalidProtocolBufferException)

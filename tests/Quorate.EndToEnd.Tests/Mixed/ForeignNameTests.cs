@@ -1,0 +1,38 @@
+using Quorate.EndToEnd.Tests.Processes;
+using Quorate.Storage.Schema;
+
+namespace Quorate.EndToEnd.Tests.Mixed;
+
+public sealed class ForeignNameTests
+{
+    /// <summary>A terminal with Latin-1 sends such names, and etcd up to 3.6 accepts them.</summary>
+    [Fact]
+    public async Task Names_that_are_not_UTF8_leave_the_same_in_members_of_both_kinds()
+    {
+        await using TestCluster cluster = await MixedClusters.StartAsync("3.5", Host.Loopbacks(2),
+            [Programs.Go("3.5", "etcd"), Programs.Etcd], "--bcrypt-cost=4");
+        ClusterMember ours = cluster.Members[1];
+        await TypeAsync("""
+            c user add $'j\xfcrgen:p'; c user add $'j\xf6rgen:p'; c user add root:p; c user grant-role root root
+            for role in $'b\xfcro' $'b\xa4' bü b😀 bＡ; do c role add $role; c user grant-role $'j\xfcrgen' $role; done
+            c role grant-permission $'b\xfcro' readwrite key
+            """);
+        await ours.Program!.StopAsync();
+        ours.Restart();
+        await cluster.HealthyAsync();
+        await TypeAsync("""
+            c auth enable; c --user $'j\xfcrgen:p' put key allowed; ! c --user $'j\xf6rgen:p' put key denied
+            c --user root:p auth disable; c user delete $'j\xf6rgen'
+            """);
+
+        Assert.Equal("key\nallowed\n", await Ctl.To(ours).RunAsync("get", "key"));
+        string listed = (await Ctl.To(ours).RunAsync("user", "list")).Split('\n')[0];
+        Assert.Contains("not valid UTF-8", (await Ctl.To(ours).TryAsync("user", "delete", listed)).Error);
+        BucketContents[] contents = await Task.WhenAll(cluster.Members.Select(BucketContents.OfAsync));
+        Assert.All([Buckets.Auth, Buckets.AuthUsers, Buckets.AuthRoles, Buckets.Key],
+            bucket => Assert.Equal(contents[0][bucket], contents[1][bucket]));
+
+        Task TypeAsync(string lines) => Command.OutputAsync("bash", ["-ec",
+            $"c() {{ {Programs.Go("3.5", "etcdctl")} --endpoints={cluster.Members[0].Host.ClientUrl} \"$@\"; }}\n{lines}"]);
+    }
+}
