@@ -54,7 +54,13 @@ internal sealed class HttpListeners(ListenerSockets sockets)
                 category?.StartsWith(HandshakeLog.Category, StringComparison.Ordinal) == true);
         }
 
-        builder.Services.Configure<SocketTransportOptions>(transport => transport.CreateBoundListenSocket = sockets.Detach);
+        builder.Services.Configure<SocketTransportOptions>(transport =>
+        {
+            transport.CreateBoundListenSocket = sockets.Detach;
+
+            // The thread that encodes a raft message also sends it, which saves a hand-over on the way of every write.
+            transport.UnsafePreferInlineScheduling = kind == ListenerKind.Peer;
+        });
         builder.Services.AddSingleton(services => new SocketTransportFactory(
             services.GetRequiredService<IOptions<SocketTransportOptions>>(), services.GetRequiredService<ILoggerFactory>()));
         builder.Services.AddSingleton<IConnectionListenerFactory>(services =>

@@ -19,11 +19,17 @@ internal sealed partial class Http2Connection
 
     private const int DefaultWindow = 65_535, MaxFrame = 16_384, FrameHeader = 9, FirstInput = 4096, MaxInput = 64 * 1024;
 
+    /// <summary>
+    /// After this many frames without waiting, the connection queues behind the other work of the thread pool. Otherwise a client
+    /// that never stops sending would keep a thread for itself.
+    /// </summary>
+    private const int FramesPerTurn = 160;
+
     private readonly IByteChannel _channel;
     private readonly Http2Server _server;
     private readonly ConnectionContext _context;
     private byte[] _input = new byte[FirstInput];
-    private int _start, _end;
+    private int _start, _end, _framesInTurn;
     private bool _hasSettings;
 
     public Http2Connection(ConnectionContext context, IByteChannel channel, Http2Server server)
@@ -57,6 +63,12 @@ internal sealed partial class Http2Connection
             {
                 bool isAll = ProcessFrames();
                 await WaitForRoomAsync().ConfigureAwait(false);
+                if (_framesInTurn == FramesPerTurn)
+                {
+                    _framesInTurn = 0;
+                    await Task.Yield();
+                }
+
                 isOpen = isAll ? await ReceiveAsync().ConfigureAwait(false) : await WaitForWorkAsync().ConfigureAwait(false);
             }
         }
@@ -119,7 +131,9 @@ internal sealed partial class Http2Connection
             Array.Resize(ref _input, Math.Min(_input.Length * 4, MaxInput));
         }
 
-        int count = await _channel.ReceiveAsync(_input.AsMemory(_end)).ConfigureAwait(false);
+        ValueTask<int> receiving = _channel.ReceiveAsync(_input.AsMemory(_end));
+        _framesInTurn = receiving.IsCompleted ? _framesInTurn : 0;
+        int count = await receiving.ConfigureAwait(false);
         _end += count;
         _lastReceivedAt = Environment.TickCount64;
         return count > 0;
@@ -127,7 +141,7 @@ internal sealed partial class Http2Connection
 
     /// <summary>
     /// Processes all complete frames in the input buffer. Responses that are ready at once are sent together. Returns false if a
-    /// new request must wait until others have finished.
+    /// new request must wait until others have finished, or the connection's turn is over.
     /// </summary>
     private bool ProcessFrames()
     {
@@ -150,13 +164,14 @@ internal sealed partial class Http2Connection
 
                 var type = (FrameType)frame[3];
                 uint stream = BinaryPrimitives.ReadUInt32BigEndian(frame[5..]) & int.MaxValue;
-                if (type == FrameType.Headers && stream > _lastStream && IsBusy)
+                if (_framesInTurn == FramesPerTurn || (type == FrameType.Headers && stream > _lastStream && IsBusy))
                 {
                     return false;
                 }
 
                 Process(type, (FrameFlags)frame[4], stream, frame.Slice(FrameHeader, length));
                 _start += FrameHeader + length;
+                _framesInTurn++;
             }
 
             return true;

@@ -90,11 +90,11 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         }
     }
 
-    /// <summary>Stops tracking commits for a copy that nobody has needed for long, or whose receiver was removed.</summary>
+    /// <summary>Stops tracking commits for a copy that has made no progress for long, or whose receiver was removed.</summary>
     public async Task ExpireAsync()
     {
         await _turn.WaitAsync().ConfigureAwait(false);
-        if (peer.Gone.IsCancellationRequested || _time.GetElapsedTime(Volatile.Read(ref _needed)) >= Lifetime)
+        if (peer.Gone.IsCancellationRequested || (_session is { } session && _time.GetElapsedTime(session.Active) >= Lifetime))
         {
             EndSession();
         }
@@ -107,9 +107,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         await _turn.WaitAsync().ConfigureAwait(false);
         try
         {
-            Session session = _session ??= new Session(backend.BeginIncrementalCopy(),
-                new TransferProgress(transport, peer.Id, isSending: true),
-                _time.CreateTimer(state => _ = ExpireAsync(), null, Lifetime, Lifetime));
+            Session session = _session ??= BeginSession();
 
             // The loop stops asking when the receiver is silent or this member no longer leads.
             for (bool isProbe = true; _time.GetElapsedTime(Volatile.Read(ref _needed)) < s_recent; isProbe = false)
@@ -156,9 +154,10 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
                 await body.WriteAsync(session.Part, limit.Token).ConfigureAwait(false);
             }
         }).ConfigureAwait(false);
-        if (status == HttpStatusCode.NotFound)
+        if (status is >= HttpStatusCode.Ambiguous and < HttpStatusCode.InternalServerError and not HttpStatusCode.Conflict)
         {
-            // Members of etcd and of Quorate 0.1.0 do not have the path.
+            // Members of etcd and of Quorate 0.1.0 do not have the path, and a proxy between members may refuse it.
+            EndSession();
             return false;
         }
 
@@ -196,14 +195,24 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         if (response.StatusCode == HttpStatusCode.NoContent)
         {
             session.Pages.Confirm();
+            session.Active = _time.GetTimestamp();
         }
-        else if (response.StatusCode is HttpStatusCode.Conflict or HttpStatusCode.NotFound)
+        else if (response.StatusCode == HttpStatusCode.Conflict)
         {
             // The receiver does not have the file of this copy.
             EndSession();
         }
 
         return response.StatusCode;
+    }
+
+    private Session BeginSession()
+    {
+        ITimer expiry = _time.CreateTimer(state => _ = ExpireAsync(), null, Lifetime, Lifetime);
+        return new Session(backend.BeginIncrementalCopy(), new TransferProgress(transport, peer.Id, isSending: true), expiry)
+        {
+            Active = _time.GetTimestamp(),
+        };
     }
 
     private void EndSession()
@@ -224,6 +233,9 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         public ReadOnlyMemory<byte> Part => Buffer.GetBuffer().AsMemory(0, (int)Buffer.Length);
 
         public long Requests { get; set; }
+
+        /// <summary>The timestamp of the last confirmation, or of the beginning.</summary>
+        public long Active { get; set; }
 
         /// <summary>The number of bytes that the receiver has confirmed.</summary>
         public long Done { get; set; }
