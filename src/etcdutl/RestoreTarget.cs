@@ -66,7 +66,17 @@ internal sealed class RestoreTarget : IDisposable
     public void Complete()
     {
         s_files.Move(Unfinished, $"{_data}/member");
-        s_files.SyncDirectory(_data);
+        try
+        {
+            s_files.SyncDirectory(_data);
+        }
+        catch (IOException)
+        {
+            // The restore is reported as failed, so it must not stand in the way of the next attempt.
+            s_files.Move($"{_data}/member", Unfinished);
+            throw;
+        }
+
         _isComplete = true;
     }
 

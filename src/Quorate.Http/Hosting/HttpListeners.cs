@@ -64,7 +64,7 @@ internal sealed class HttpListeners(ListenerSockets sockets)
         builder.Services.AddSingleton(services => new SocketTransportFactory(
             services.GetRequiredService<IOptions<SocketTransportOptions>>(), services.GetRequiredService<ILoggerFactory>()));
         builder.Services.AddSingleton<IConnectionListenerFactory>(services =>
-            services.GetRequiredService<SocketTransportFactory>());
+            new RetryingListenerFactory(services.GetRequiredService<SocketTransportFactory>()));
         builder.Services.AddSingleton<IConnectionListenerFactory>(services =>
             new SplitListenerFactory(sockets, new SocketConnectionContextFactory(new SocketConnectionFactoryOptions(),
                 services.GetRequiredService<ILogger<SocketConnectionContextFactory>>()), _limit,

@@ -80,11 +80,10 @@ internal sealed class SplitListenerFactory(ListenerSockets sockets, SocketConnec
                     // The server is shutting down.
                     break;
                 }
-                catch (SocketException)
+                catch (Exception error) when (error is SocketException or OutOfMemoryException)
                 {
-                    // Either the client has already disconnected, or the process has no file descriptors left. Try again after a
-                    // moment.
-                    await Task.Delay(TimeSpan.FromMilliseconds(10)).ConfigureAwait(false);
+                    // The client has already disconnected, or the system has no room for another socket.
+                    await Task.Delay(RetryingListenerFactory.Pause).ConfigureAwait(false);
                 }
             }
 
@@ -126,7 +125,8 @@ internal sealed class SplitListenerFactory(ListenerSockets sockets, SocketConnec
                     await connection.DisposeAsync().ConfigureAwait(false);
                 }
             }
-            catch (Exception error) when (error is OperationCanceledException or IOException or SocketException)
+            catch (Exception error) when (error is OperationCanceledException or IOException or SocketException
+                or OutOfMemoryException)
             {
                 socket.Dispose();
                 _limit.Leave();
