@@ -189,7 +189,9 @@ internal sealed class Checkpoint(IFileSystem files, string path)
         }
 
         _committed = id;
-        if (id != 0 && id == _id)
+
+        // A new file has already taken the place of the previous one.
+        if (id != 0 && id == _id && Volatile.Read(ref _draft) is null)
         {
             Delete(PathOf(1 - _place));
         }
