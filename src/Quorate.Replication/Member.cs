@@ -66,8 +66,10 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
         _alarms = new AlarmStore(Backend);
         var requests = new RequestApplier(Backend, Keyspace, Leases, Auth, _alarms, _cluster,
             log)
-        { OwnVersion = options.CompatVersion,
-        CheckedParts = options.CheckedParts, };
+        {
+            OwnVersion = options.CompatVersion,
+            CheckedParts = options.CheckedParts,
+        };
         var node = new RaftNode(
             new RaftOptions
             {
