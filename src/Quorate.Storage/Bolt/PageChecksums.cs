@@ -1,5 +1,5 @@
-using System.Numerics;
 using System.Runtime.CompilerServices;
+using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Bolt;
 
@@ -131,28 +131,5 @@ internal sealed unsafe class PageChecksums
 
     private static uint MarkOf(ulong id) => Mark ^ (uint)(id * 0x9e37_79b1);
 
-    /// <summary>
-    /// Computes four interleaved CRC-32C checksums, each over every fourth word, and combines them. A single one would be slower,
-    /// because each of its steps waits for the previous one.
-    /// </summary>
-    private static uint Checksum(byte* start, long length)
-    {
-        uint a = 1, b = 2, c = 3, d = 4;
-        var word = (ulong*)start;
-        ulong* end = word + (length / sizeof(ulong)), last = end - 3;
-        for (; word < last; word += 4)
-        {
-            a = BitOperations.Crc32C(a, word[0]);
-            b = BitOperations.Crc32C(b, word[1]);
-            c = BitOperations.Crc32C(c, word[2]);
-            d = BitOperations.Crc32C(d, word[3]);
-        }
-
-        for (; word < end; word++)
-        {
-            a = BitOperations.Crc32C(a, *word);
-        }
-
-        return BitOperations.Crc32C(BitOperations.Crc32C(a, b | ((ulong)c << 32)), d);
-    }
+    private static uint Checksum(byte* start, long length) => Crc32C.Interleaved(new ReadOnlySpan<byte>(start, (int)length));
 }

@@ -1,5 +1,8 @@
 using System.Buffers.Binary;
 using System.Numerics;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace Quorate.Storage.Files;
 
@@ -7,23 +10,73 @@ namespace Quorate.Storage.Files;
 /// CRC-32 with Castagnoli's polynomial, which etcd uses for all its files. The initial value and the final XOR are all ones (spec
 /// 05).
 /// </summary>
+/// <remarks>
+/// A native executable learns only when it runs whether the processor has the CRC instruction. <see cref="BitOperations"/> would
+/// ask at every word, which takes longer than the instruction. So the loops here ask once, and are compiled for both answers.
+/// </remarks>
 public static class Crc32C
 {
-    /// <summary>Continues a checksum with more bytes: Update(Update(0, x), y) is the checksum of x followed by y.</summary>
-    public static uint Update(uint checksum, ReadOnlySpan<byte> bytes)
+    private interface IStep
     {
-        uint state = ~checksum;
-        while (bytes.Length >= sizeof(ulong))
+        static abstract uint Add(uint state, ulong word);
+    }
+
+    /// <summary>Continues a checksum with more bytes: Update(Update(0, x), y) is the checksum of x followed by y.</summary>
+    public static uint Update(uint checksum, ReadOnlySpan<byte> bytes) =>
+        ~(Sse42.X64.IsSupported ? Update<Instruction>(~checksum, bytes) : Update<Portable>(~checksum, bytes));
+
+    /// <summary>
+    /// Computes four interleaved checksums, each over every fourth word, and combines them. A single one would be slower,
+    /// because each of its steps waits for the previous one. The length must be a multiple of 8 bytes.
+    /// </summary>
+    internal static uint Interleaved(ReadOnlySpan<byte> bytes) =>
+        Sse42.X64.IsSupported ? Interleaved<Instruction>(bytes) : Interleaved<Portable>(bytes);
+
+    private static uint Update<TStep>(uint state, ReadOnlySpan<byte> bytes)
+        where TStep : struct, IStep
+    {
+        foreach (ulong word in MemoryMarshal.Cast<byte, ulong>(bytes))
         {
-            state = BitOperations.Crc32C(state, BinaryPrimitives.ReadUInt64LittleEndian(bytes));
-            bytes = bytes[sizeof(ulong)..];
+            state = TStep.Add(state, BitConverter.IsLittleEndian ? word : BinaryPrimitives.ReverseEndianness(word));
         }
 
-        foreach (byte next in bytes)
+        foreach (byte next in bytes[^(bytes.Length % sizeof(ulong))..])
         {
             state = BitOperations.Crc32C(state, next);
         }
 
-        return ~state;
+        return state;
+    }
+
+    private static uint Interleaved<TStep>(ReadOnlySpan<byte> bytes)
+        where TStep : struct, IStep
+    {
+        uint a = 1, b = 2, c = 3, d = 4;
+        ReadOnlySpan<ulong> words = MemoryMarshal.Cast<byte, ulong>(bytes);
+        for (; words.Length >= 4; words = words[4..])
+        {
+            a = TStep.Add(a, words[0]);
+            b = TStep.Add(b, words[1]);
+            c = TStep.Add(c, words[2]);
+            d = TStep.Add(d, words[3]);
+        }
+
+        foreach (ulong word in words)
+        {
+            a = TStep.Add(a, word);
+        }
+
+        return BitOperations.Crc32C(TStep.Add(a, b | ((ulong)c << 32)), d);
+    }
+
+    private readonly struct Instruction : IStep
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        public static uint Add(uint state, ulong word) => (uint)Sse42.X64.Crc32(state, word);
+    }
+
+    private readonly struct Portable : IStep
+    {
+        public static uint Add(uint state, ulong word) => BitOperations.Crc32C(state, word);
     }
 }
