@@ -22,6 +22,14 @@ internal sealed class WalBuffer
 
     public bool IsEmpty => _length == 0;
 
+    /// <summary>Returns the records, followed by a number of zeros.</summary>
+    public ReadOnlySpan<byte> WithZeros(int count)
+    {
+        Reserve(count);
+        _bytes.AsSpan(_length, count).Clear();
+        return _bytes.AsSpan(0, _length + count);
+    }
+
     public void Clear()
     {
         _length = 0;

@@ -12,12 +12,21 @@ public sealed partial class WriteAheadLog : IDisposable
     /// <summary>The default size of a segment in bytes.</summary>
     public const long SegmentSize = 64_000_000;
 
+    /// <summary>
+    /// Zeros are written ahead for this many batches, but not more than this many bytes. For larger batches than an eighth of
+    /// that, writing every byte twice would cost more than it saves.
+    /// </summary>
+    private const int BatchesAhead = 32, MaxAhead = 512 * 1024;
+
     private readonly IFileSystem _files;
     private readonly string _directory;
     private readonly byte[] _metadata;
     private readonly List<(WalSegmentName Name, IFile File)> _segments;
     private readonly WalBuffer _buffer = new();
     private long _offset;
+
+    /// <summary>The end of what was written to the current segment, zeros included.</summary>
+    private long _filled;
     private HardState _state;
     private ulong _lastIndex;
 
@@ -170,12 +179,21 @@ public sealed partial class WriteAheadLog : IDisposable
     {
         if (_buffer.Written.Length > 0)
         {
-            Current.Write(_offset, _buffer.Written);
+            ReadOnlySpan<byte> bytes = _buffer.WithZeros(ZerosAfter(_buffer.Written.Length));
+            Current.Write(_offset, bytes);
+            _filled = Math.Max(_filled, _offset + bytes.Length);
             _offset += _buffer.Written.Length;
             Written += _buffer.Written.Length;
             _buffer.Clear();
         }
     }
+
+    /// <summary>
+    /// The number of zeros to write after a batch. The first write to a reserved block changes the file's metadata, which the
+    /// sync has to write as well, and that doubles its time. With zeros ahead, one sync pays this for many.
+    /// </summary>
+    private int ZerosAfter(int batch) => _offset + batch <= _filled || batch > MaxAhead / 8 || UnsafeNoSync ? 0
+        : (int)Math.Clamp(SegmentLimit - _offset - batch, 0, Math.Min(BatchesAhead * batch, MaxAhead));
 
     private void SyncCurrent()
     {
@@ -207,7 +225,7 @@ public sealed partial class WriteAheadLog : IDisposable
                 _buffer.Add(WalRecordType.State, RaftWire.Encode(_state));
             }
 
-            _offset = _buffer.Written.Length;
+            _offset = _filled = _buffer.Written.Length;
             next.Write(0, _buffer.Written);
             _buffer.Clear();
             next.Sync();
