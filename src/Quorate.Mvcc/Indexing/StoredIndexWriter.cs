@@ -10,7 +10,7 @@ namespace Quorate.Mvcc.Indexing;
 /// </summary>
 internal sealed class StoredIndexWriter : IDisposable
 {
-    private const int BlockSize = 512 * 1024, SyncedAtOnce = 4 * 1024 * 1024;
+    private const int BlockSize = 512 * 1024, SyncedAtOnce = 1024 * 1024;
 
     private readonly IFile _file;
     private readonly long _revision;

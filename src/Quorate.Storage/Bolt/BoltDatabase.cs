@@ -14,6 +14,9 @@ namespace Quorate.Storage.Bolt;
 /// </remarks>
 public sealed unsafe partial class BoltDatabase : IDisposable
 {
+    /// <summary>Writes of this many bytes go to the disk while the commit is still being encoded.</summary>
+    private const int EarlyWriteback = 128 * 1024;
+
     private readonly IFileSystem _files;
     private readonly IFile _file;
     private readonly BoltOptions _options;
@@ -77,6 +80,9 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     private ulong _borrowed;
     private ulong _highWaterAtOpening;
 
+    /// <summary>The high-water mark in the older meta page; null until the first commit.</summary>
+    private ulong? _previousHighWater;
+
     /// <summary>The <see cref="BoltWriteTransaction.CheckpointId"/> of the newest state.</summary>
     public UInt128 CheckpointId => _meta.CheckpointId;
 
@@ -85,6 +91,30 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// all, pages that were free when the database was opened count as used and are not reused.
     /// </summary>
     public bool IsSearching => Volatile.Read(ref _search) is not null;
+
+    /// <summary>The bytes at the end of the file that <see cref="Truncate"/> would cut off; 0 if they are not worth it.</summary>
+    internal long Surplus
+    {
+        get
+        {
+            if (_previousHighWater is not { } highWater || _hasFailed)
+            {
+                return 0;
+            }
+
+            lock (_readersLock)
+            {
+                highWater = Math.Max(highWater, _meta.HighWater);
+                foreach ((_, ulong ofReader) in _readers.Values)
+                {
+                    highWater = Math.Max(highWater, ofReader);
+                }
+            }
+
+            long surplus = _fileLength - ((long)highWater * PageSize) - _options.GrowthStep;
+            return surplus > _options.GrowthStep ? surplus : 0;
+        }
+    }
 
     internal byte* Mapping => _mapping.Pointer;
 
@@ -270,6 +300,11 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
 
         _file.Write(offset, pages);
+        if (pages.Length >= EarlyWriteback && !_options.UnsafeNoSync)
+        {
+            _file.StartWriteback(offset, pages.Length);
+        }
+
         _seals.Forget(first, pages.Length / PageSize);
     }
 
@@ -300,37 +335,31 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
 
         Committing?.Invoke(changes);
-        BoltMeta before = _meta;
+        _previousHighWater = _meta.HighWater;
         lock (_readersLock)
         {
             _meta = next;
         }
 
         Publish();
-        Truncate(before);
+        Truncate();
     }
 
     /// <summary>
-    /// Truncates the file after the last page that is still needed. Needed are the states of both meta pages and those of all
-    /// open readers.
+    /// Cuts a piece off the end of the file if it is much longer than needed, and returns false if it is not. Needed are the
+    /// states of both meta pages and those of all open readers. Only the writing thread may call it.
     /// </summary>
-    private void Truncate(BoltMeta before)
+    internal bool Truncate()
     {
-        ulong highWater = Math.Max(before.HighWater, _meta.HighWater);
-        lock (_readersLock)
+        if (Surplus is not (> 0 and long surplus))
         {
-            foreach ((_, ulong ofReader) in _readers.Values)
-            {
-                highWater = Math.Max(highWater, ofReader);
-            }
+            return false;
         }
 
-        long length = ((long)highWater * PageSize) + _options.GrowthStep;
-        if (_fileLength > length + _options.GrowthStep)
-        {
-            _file.SetLength(length);
-            _fileLength = length;
-        }
+        long length = _fileLength - Math.Min(surplus, DeletedFiles.Piece);
+        _file.SetLength(length);
+        _fileLength = length;
+        return true;
     }
 
     private void Publish()

@@ -43,18 +43,23 @@ public sealed class BoltShrinker(BoltDatabase database)
         long free = FreePages;
         _unreclaimable = Math.Min(_unreclaimable, free);
         bool mustReturn = !database.IsSearching && database.Borrowed > 0;
-        return _moves.Count > 0
+        return _moves.Count > 0 || database.Surplus > 0
             || free > Math.Max(_unreclaimable + Slack, mustReturn ? 0 : database.Size / database.PageSize / 8);
     }
 
     private long FreePages => (database.Size - database.SizeInUse) / database.PageSize;
 
     /// <summary>
-    /// Moves up to <paramref name="pages"/> pages in one transaction. Returns false if several plans in a row have not shortened
-    /// the file.
+    /// Moves up to <paramref name="pages"/> pages in one transaction, or cuts a piece off the free end of the file. Returns false
+    /// if several plans in a row have not shortened the file.
     /// </summary>
     public bool Step(int pages)
     {
+        if (database.Truncate())
+        {
+            return true;
+        }
+
         if (_moves.Count == 0 && !PlanMoves())
         {
             return false;

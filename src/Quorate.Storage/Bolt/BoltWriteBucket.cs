@@ -54,16 +54,21 @@ public sealed class BoltWriteBucket
     /// <summary>Deletes a key. Does nothing if the key does not exist.</summary>
     public void Delete(ReadOnlySpan<byte> key)
     {
-        BoltNode leaf = LeafOf(key, out List<BoltNode>? path);
+        BoltNode leaf = LeafOf(key);
         (int index, bool exact) = leaf.Find(key);
-        if (exact)
+        if (!exact)
         {
-            leaf.Items.RemoveAt(index);
-            foreach (BoltNode node in path)
-            {
-                node.HasShrunk = true;
-            }
+            return;
         }
+
+        // A second descent costs less than a list of the path: a compaction deletes millions of keys.
+        for (BoltNode node = _root; !node.IsLeaf; node = _transaction.ChildOf(node, node.FindChild(key)))
+        {
+            node.HasShrunk = true;
+        }
+
+        leaf.Items.RemoveAt(index);
+        leaf.HasShrunk = true;
     }
 
     /// <summary>
@@ -166,17 +171,6 @@ public sealed class BoltWriteBucket
         }
 
         return node;
-    }
-
-    private BoltNode LeafOf(ReadOnlySpan<byte> key, out List<BoltNode> path)
-    {
-        path = [_root];
-        while (!path[^1].IsLeaf)
-        {
-            path.Add(_transaction.ChildOf(path[^1], path[^1].FindChild(key)));
-        }
-
-        return path[^1];
     }
 
     private void FreeAll(BoltNode node)

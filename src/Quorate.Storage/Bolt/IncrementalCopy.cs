@@ -62,6 +62,10 @@ public sealed class IncrementalCopy : IDisposable
                 try
                 {
                     target.Write(offset, piece.Span);
+                    if (piece.Length == StoredAtOnce)
+                    {
+                        target.StartWriteback(offset, piece.Length);
+                    }
                 }
                 catch (IOException error)
                 {

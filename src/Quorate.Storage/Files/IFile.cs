@@ -29,6 +29,14 @@ public interface IFile : IDisposable
     void Sync();
 
     /// <summary>
+    /// Begins to write a part of the file to the disk, without waiting, and without making it durable. A later <see cref="Sync"/>
+    /// then does not occupy the disk with everything at once.
+    /// </summary>
+    void StartWriteback(long offset, long length)
+    {
+    }
+
+    /// <summary>
     /// Tries to take an exclusive advisory lock. Returns false at once if another process holds it.
     /// <see cref="IDisposable.Dispose"/> releases the lock.
     /// </summary>
@@ -36,7 +44,7 @@ public interface IFile : IDisposable
 
     /// <summary>
     /// Maps the first <paramref name="length"/> bytes of the file into memory, read-only and shared, so that later writes to the
-    /// file are visible in the mapping. The length may exceed the file's.
+    /// file are visible in the mapping. The length may exceed the file's. Dispose the mapping before the file.
     /// </summary>
     IFileMapping Map(long length);
 }

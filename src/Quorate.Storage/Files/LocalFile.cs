@@ -7,9 +7,12 @@ internal sealed class LocalFile : IFile
 {
     private readonly SafeFileHandle _handle;
     private readonly List<LockKind> _locks = [];
+    private readonly bool _isWritable;
+    private int _isDisposed;
 
-    private LocalFile(string path, SafeFileHandle handle)
+    private LocalFile(string path, SafeFileHandle handle, bool isWritable)
     {
+        _isWritable = isWritable;
         Path = path;
         _handle = handle;
     }
@@ -37,7 +40,7 @@ internal sealed class LocalFile : IFile
             File.SetUnixFileMode(handle, UnixFileMode.UserRead | UnixFileMode.UserWrite);
         }
 
-        return new LocalFile(path, handle);
+        return new LocalFile(path, handle, isWritable: mode != OpenMode.Read);
     }
 
     public int Read(long offset, Span<byte> buffer)
@@ -82,6 +85,14 @@ internal sealed class LocalFile : IFile
         }
     }
 
+    public void StartWriteback(long offset, long length)
+    {
+        if (OperatingSystem.IsLinux())
+        {
+            Posix.StartWriteback(_handle, offset, length);
+        }
+    }
+
     public bool TryLock(LockKind kind)
     {
         if (OperatingSystem.IsWindows())
@@ -104,7 +115,7 @@ internal sealed class LocalFile : IFile
 
     public void Dispose()
     {
-        if (!_handle.IsClosed)
+        if (Interlocked.Exchange(ref _isDisposed, 1) == 0)
         {
             // Unlock explicitly. Closing the file may not release the lock: a child process between fork and exec can hold a copy
             // of the descriptor.
@@ -113,7 +124,14 @@ internal sealed class LocalFile : IFile
                 Posix.Unlock(_handle, kind);
             }
 
-            _handle.Dispose();
+            if (_isWritable)
+            {
+                DeletedFiles.Close(_handle);
+            }
+            else
+            {
+                _handle.Dispose();
+            }
         }
     }
 }

@@ -34,7 +34,12 @@ public sealed class LocalFileSystem : IFileSystem
         }
     }
 
-    public void Delete(string path) => File.Delete(path);
+    public void Delete(string path)
+    {
+        // While the file is open, it keeps its space. Closing it returns that slowly.
+        using LocalFile? large = OpenIfLarge(path);
+        File.Delete(path);
+    }
 
     public void DeleteDirectory(string path) => Directory.Delete(path, recursive: true);
 
@@ -59,4 +64,18 @@ public sealed class LocalFileSystem : IFileSystem
     }
 
     public long FreeSpace(string path) => new DriveInfo(Path.GetFullPath(path)).AvailableFreeSpace;
+
+    private static LocalFile? OpenIfLarge(string path)
+    {
+        try
+        {
+            return new FileInfo(path) is { Exists: true, Length: > DeletedFiles.Small } ? LocalFile.Open(path, OpenMode.ReadWrite)
+                : null;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // It can be deleted all the same.
+            return null;
+        }
+    }
 }

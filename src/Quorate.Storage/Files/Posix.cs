@@ -56,6 +56,31 @@ internal static unsafe partial class Posix
         return error == NoSpace ? throw new IOException("no space left on device") : error == 0;
     }
 
+    /// <summary>Lets Linux begin to write a part of a file. An error is ignored here: the next sync reports it.</summary>
+    public static void StartWriteback(SafeFileHandle handle, long offset, long length)
+    {
+        const uint Write = 2;
+        _ = sync_file_range(handle, offset, length, Write);
+    }
+
+    /// <summary>
+    /// Returns the size in bytes of a file that has no name and is open nowhere else; null for any other file, and if Linux
+    /// does not say.
+    /// </summary>
+    public static long? SizeOfOrphan(SafeFileHandle handle)
+    {
+        const int EmptyPath = 0x1000, SetLease = 1024;
+        const uint LinksAndSize = 0x4 | 0x200;
+        if (statx(handle, "", EmptyPath, LinksAndSize, out FileStatus status) != 0
+            || (status.Known & LinksAndSize) != LinksAndSize || status.Links > 0)
+        {
+            return null;
+        }
+
+        // Only the one opener of a file is granted a write lease.
+        return fcntl(handle, SetLease, WriteLock) == 0 && fcntl(handle, SetLease, ReleaseLock) == 0 ? status.Size : null;
+    }
+
     public static bool TryLock(SafeFileHandle handle, string path, LockKind kind)
     {
         int result = kind == LockKind.Whole ? flock(handle, LockExclusive | LockNonBlocking) : RecordLock(handle, WriteLock);
@@ -121,6 +146,29 @@ internal static unsafe partial class Posix
         public long Length;
         public int Process;
     }
+
+    /// <summary>The C structure "statx", which is the same on all processors.</summary>
+    [StructLayout(LayoutKind.Explicit, Size = 256)]
+    private struct FileStatus
+    {
+        [FieldOffset(0)]
+        public uint Known;
+
+        [FieldOffset(16)]
+        public uint Links;
+
+        [FieldOffset(40)]
+        public long Size;
+    }
+
+    [LibraryImport("libc", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int statx(SafeFileHandle handle, string path, int flags, uint wanted, out FileStatus status);
+
+    [LibraryImport("libc")]
+    private static partial int sync_file_range(SafeFileHandle handle, long offset, long length, uint flags);
+
+    [LibraryImport("libc")]
+    private static partial int fcntl(SafeFileHandle handle, int command, nint argument);
 
     [LibraryImport("libc", SetLastError = true)]
     private static partial int fdatasync(SafeFileHandle handle);

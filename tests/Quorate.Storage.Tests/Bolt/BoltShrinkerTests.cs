@@ -9,6 +9,23 @@ public sealed class BoltShrinkerTests
 {
     private static readonly BoltOptions s_options = new() { InitialMapSize = 1 << 28, GrowthStep = 1 << 16, UnsafeNoSync = true };
 
+    [Fact]
+    public void A_free_end_of_the_file_is_cut_off_in_pieces()
+    {
+        using var directory = new TemporaryDirectory();
+        using BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options);
+        Write(database, bucket => bucket.Put(Key(0), new byte[20 << 20]));
+        List<long> lengths = [new FileInfo(directory["db"]).Length];
+        Write(database, bucket => bucket.Clear());
+        for (var shrinker = new BoltShrinker(database); shrinker.StepThoroughly(256);)
+        {
+            lengths.Add(new FileInfo(directory["db"]).Length);
+        }
+
+        Assert.All(lengths.Zip(lengths.Skip(1)), step => Assert.InRange(step.First - step.Second, -(1 << 20), 1 << 20));
+        Assert.InRange(lengths[^1], 0, 1 << 20);
+    }
+
     [Theory]
     [InlineData(256, 256)]
     [InlineData(10, 3_000)]
