@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
+using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Storage.Bolt;
 
@@ -90,7 +91,7 @@ public sealed partial class Keyspace
         }
         else
         {
-            ReadMany(root, view, at, current, request, result);
+            ReadMany(reading, at, request, result);
         }
 
         if (!request.CountOnly)
@@ -101,39 +102,45 @@ public sealed partial class Keyspace
         return result;
     }
 
-    private static void ReadMany(KeyIndexView root, BackendView view, long at, long current, RangeRequest request,
-        RangeResult result)
+    private static void ReadMany(in StoreReading reading, long at, RangeRequest request, RangeResult result)
     {
-        long wanted = request.CountOnly ? 0 : request.Limit > 0 && !NeedsAll(request) ? request.Limit + 1 : long.MaxValue;
+        KeyIndexView root = reading.Root;
+        long wanted = request.CountOnly ? 0
+            : request.Limit is > 0 and < long.MaxValue && !NeedsAll(request) ? request.Limit + 1
+            : long.MaxValue;
         var range = new KeyRange(request.Key.ToByteArray(), request.RangeEnd.ToByteArray());
 
         // The index knows the number of live keys in a range without visiting them. This works only for the current revision, and
         // only if the index has not changed since.
-        bool isCounted = at == current && root.Since <= current;
-        if (isCounted && wanted > 0)
-        {
-            result.Rows.Capacity = (int)Math.Min(wanted, root.CountLive(range.Start, range.Below, at));
-        }
+        long? count = at == reading.Revision && root.Since <= at ? root.CountLive(range.Start, range.Below, at) : null;
+        result.Rows.Capacity = (int)Math.Clamp(wanted, 0, count ?? 0);
 
+        // A transaction can read a revision that it is still changing.
+        PageCounts? pages = wanted is > 0 and < long.MaxValue && at <= reading.State.Revision ? reading.State.PageCounts : null;
+        byte[]? firstOfNextPage = null;
         long found = 0;
-        var rows = new RowFetcher(view, result.Rows, RowOf);
+        var rows = new RowFetcher(reading.Rows, result.Rows, RowOf);
         foreach (KeyEntry history in root.Range(range.Start, range.Below))
         {
-            if (isCounted && found == wanted)
+            if (count is not null && found == wanted)
             {
-                rows.Flush();
-                result.Count = root.CountLive(range.Start, range.Below, at);
-                return;
+                break;
             }
 
             if (history.TryGet(at, out Revision revision) && found++ < wanted)
             {
                 rows.Add(revision);
+                count ??= found == 1 ? pages?.Find(at, history.Key, range.Below) : null;
+                firstOfNextPage = found == wanted ? history.Key : null;
             }
         }
 
         rows.Flush();
-        result.Count = found;
+        result.Count = count is { } known && found == wanted ? known : found;
+        if (firstOfNextPage is not null)
+        {
+            pages?.Add(at, firstOfNextPage, range.Below, result.Count - request.Limit);
+        }
     }
 
     private static bool NeedsAll(RangeRequest request) =>

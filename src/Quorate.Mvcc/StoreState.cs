@@ -19,6 +19,8 @@ internal sealed class StoreState(KeyIndex index)
     private BackendView? _kept;
     private bool _isEnding;
 
+    public Reading.PageCounts PageCounts { get; } = new();
+
     public KeyIndex Index => index;
 
     public long Revision

@@ -14,7 +14,8 @@ public sealed class RangeTests
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(1500)]
-    public void Rows_are_listed_by_key_in_whatever_order_they_were_written(int limit)
+    [InlineData(long.MaxValue)]
+    public void Rows_are_listed_by_key_in_whatever_order_they_were_written(long limit)
     {
         const int Keys = 3000;
         using Backend backend = Backend.Open(new SimulatedDisk(1).Mount(), "/db");
@@ -39,7 +40,64 @@ public sealed class RangeTests
             Limit = limit
         });
         Assert.Equal(Keys, result.Count);
-        Assert.Equal(Enumerable.Range(0, limit == 0 ? Keys : limit).Select(number => $"{number:d4}"),
+        Assert.Equal(Enumerable.Range(0, limit == 0 ? Keys : (int)Math.Min(limit, Keys)).Select(number => $"{number:d4}"),
             result.ToResponse().Kvs.Select(pair => pair.Key == pair.Value ? pair.Key.ToStringUtf8() : "wrong"));
+    }
+
+    [Fact]
+    public void The_pages_of_a_list_know_how_many_keys_are_left_without_counting_them_again()
+    {
+        const int Keys = 1000, Page = 70;
+        using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
+        for (int number = 0; number < Keys; number++)
+        {
+            store.Put($"k{number:d4}", "");
+        }
+
+        var random = new Random(1);
+        long revision = store.Keyspace.Revision;
+        string from = "k";
+        for (int left = Keys; left > 0; left -= Page)
+        {
+            RangeResponse page = store.Read(from, "l", revision, Page);
+            Assert.Equal((left, left > Page, $"k{Keys - left:d4}"), (page.Count, page.More, page.Kvs[0].Key.ToStringUtf8()));
+            from = page.Kvs[^1].Key.ToStringUtf8() + '\0';
+            if (left > Keys / 2)
+            {
+                Assert.Equal(left - Page, KnownCount(store, revision, $"k{Keys - left + Page:d4}", "l"));
+            }
+
+            // Lists with another end or of another revision have counts of their own.
+            store.Put($"k{random.Next(Keys):d4}-new", "");
+            store.Keyspace.DeleteRange(new DeleteRangeRequest { Key = TestStore.Bytes($"k{random.Next(Keys):d4}") });
+            foreach ((string end, long at) in ((string, long)[])[("k0900", revision), ("\0", revision), ("l", revision + 1)])
+            {
+                Assert.Equal(store.Read(from, end, at).Kvs.Count, store.Read(from, end, at, Page).Count);
+            }
+        }
+    }
+
+    [Fact]
+    public void A_page_that_a_transaction_reads_between_its_changes_leaves_no_count()
+    {
+        using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
+        for (int number = 0; number < 500; number++)
+        {
+            store.Put($"k{number:d4}", "");
+        }
+
+        static RequestOp Put(string key) => new() { RequestPut = new PutRequest { Key = TestStore.Bytes(key) } };
+        var page = new RangeRequest { Key = TestStore.Bytes("k"), RangeEnd = TestStore.Bytes("l"), Limit = 1 };
+        store.Keyspace.Txn(new TxnRequest { Success = { Put("kx"), new RequestOp { RequestRange = page }, Put("ky") } });
+        long revision = store.Keyspace.Revision;
+        store.Put("kz", "");
+        Assert.Equal(501, store.Read("k0001", "l", revision, 1).Count);
+    }
+
+    private static long? KnownCount(TestStore store, long revision, string first, string end)
+    {
+        StoreReading reading = store.Keyspace.BeginRead();
+        reading.Rows.Release();
+        return reading.State.PageCounts.Find(revision, TestStore.Bytes(first).ToByteArray(), TestStore.Bytes(end).ToByteArray());
     }
 }
