@@ -170,6 +170,28 @@ public sealed class CheckpointTests
         Assert.Equal(used, found);
     }
 
+    [Fact]
+    public void The_first_commit_after_a_start_keeps_an_index_that_is_being_written()
+    {
+        SimulatedDisk disk = NewDisk();
+        Fill(disk);
+        using (var store = new TestStore(disk.Mount(), Database, Index))
+        {
+            store.Put("key", "value");
+            store.Keyspace.BeginCheckpoint();
+            Assert.True(store.Backend.Freeze());
+            while (store.Backend.StepCheckpoint())
+            {
+            }
+
+            // This commit still names the old file.
+            store.Backend.CommitFrozen();
+            store.Backend.Commit();
+        }
+
+        AssertStarts(disk, isQuick: true);
+    }
+
     private static SimulatedDisk NewDisk()
     {
         var disk = new SimulatedDisk(1);

@@ -126,6 +126,9 @@ public sealed partial class Backend
     public bool NeedsCheckpoint(long least, bool isLast = false) =>
         _checkpoint?.IsWorthwhile(Size, least, isLast ? 8 : 1) ?? false;
 
+    /// <summary>Whether a compaction at a revision may make the checkpoint useless. Only the applier may call it.</summary>
+    public bool IsCheckpointOlderThan(long revision) => _checkpoint?.IsOlderThan(revision) ?? false;
+
     /// <summary>
     /// Writes the next part of a checkpoint. Returns false if there is nothing left to do. The committer calls it.
     /// </summary>

@@ -122,6 +122,9 @@ internal sealed class Checkpoint(IFileSystem files, string path)
     public bool IsWorthwhile(long size, long least, int weight) => Volatile.Read(ref _draft) is null
         && (_id == 0 ? size : _rows) * weight >= Math.Max(least, _id == 0 ? 0 : 2 * _length);
 
+    /// <summary>Whether a compaction at a revision may invalidate the file, and no newer one is being written.</summary>
+    public bool IsOlderThan(long revision) => Volatile.Read(ref _draft) is null && _id != 0 && _revision < revision;
+
     /// <summary>Begins a new file, which <see cref="Step"/> writes. The applier calls it between two log entries.</summary>
     public void Begin(long revision, KeyIndexView view, IKeyLeases leases)
     {

@@ -11,6 +11,11 @@ internal sealed partial class Applier
     /// <summary>The size of rows at which a batch is committed, and the number of batches at which the applier waits.</summary>
     private const int BatchBytes = 4 << 20, ManyBatches = 10;
 
+    /// <summary>
+    /// With this many times the usual number of bytes, the index is stored after this part of the usual interval.
+    /// </summary>
+    private const int UrgentCheckpoint = 4, UrgentInterval = 30;
+
     private readonly List<Action<CapturedState>> _captures = [];
     private ulong _snapshotIndex;
     private bool _mustSnapshot;
@@ -41,8 +46,13 @@ internal sealed partial class Applier
     /// <summary>Lets the committer store the key index, if the next start would have to read many rows without it.</summary>
     private void CheckpointIfDue()
     {
-        if (_backend.NeedsCheckpoint(_options.CheckpointBytes)
-            && (_lastCheckpoint is not { } last || _time.GetElapsedTime(last) >= _options.CheckpointInterval))
+        // A start after a crash has to be quick even if much was written, or compacted, within the usual interval.
+        long many = UrgentCheckpoint * _options.CheckpointBytes;
+        bool isUrgent = _backend.NeedsCheckpoint(many)
+            || (_backend.Size >= many && _backend.IsCheckpointOlderThan(_keyspace.CompactedRevision));
+        TimeSpan interval = isUrgent ? _options.CheckpointInterval / UrgentInterval : _options.CheckpointInterval;
+        if ((isUrgent || _backend.NeedsCheckpoint(_options.CheckpointBytes))
+            && (_lastCheckpoint is not { } last || _time.GetElapsedTime(last) >= interval))
         {
             _lastCheckpoint = _time.GetTimestamp();
             _keyspace.BeginCheckpoint();

@@ -1,0 +1,59 @@
+using Quorate.Protocol;
+using Quorate.Simulation.Disks;
+
+namespace Quorate.Server.Tests.Replication;
+
+/// <summary>A start after a crash finds a recent key index, even if the last one was stored only seconds before.</summary>
+public sealed class QuickStartTests
+{
+    private const int CheckpointBytes = 100_000;
+
+    private readonly VirtualCluster _cluster = new("a");
+    private readonly VirtualMember _machine;
+
+    public QuickStartTests()
+    {
+        _machine = _cluster[0];
+        _machine.Adjust = options => options with { CheckpointBytes = CheckpointBytes };
+        _machine.Start();
+        _cluster.Until(() => _machine.Running.IsReady);
+        Write("first", 5 * CheckpointBytes);
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+    }
+
+    [Fact]
+    public void After_a_burst_of_writes()
+    {
+        Write("second", 5 * CheckpointBytes);
+        long written = _machine.Running.Keyspace.Revision;
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        Assert.False(_machine.Running.Backend.NeedsCheckpoint(CheckpointBytes));
+        Assert.True(StartsWithIndex());
+        Assert.Equal(written, _machine.Running.Keyspace.Revision);
+    }
+
+    [Fact]
+    public void After_a_compaction_of_newer_rows_than_the_index_has()
+    {
+        _cluster.Put(_machine, "key", "1");
+        _cluster.Put(_machine, "key", "2");
+        var compaction = new CompactionRequest { Revision = _machine.Running.Keyspace.Revision };
+        _cluster.Wait(_machine.Running.ProposeAsync(new InternalRaftRequest { Compaction = compaction }, default).AsTask());
+        _cluster.RunFor(TimeSpan.FromSeconds(1));
+        Assert.True(StartsWithIndex());
+        Assert.Equal("2", _cluster.Get(_machine, "key"));
+    }
+
+    private void Write(string key, int size) => _cluster.Put(_machine, key, new string('v', size));
+
+    /// <summary>Only a start with the index leaves pages to be checked later.</summary>
+    private bool StartsWithIndex()
+    {
+        _machine.Crash(CrashLoss.All);
+        _machine.MayRun = loop => loop != "committer";
+        _machine.Start();
+        bool hasIndex = _machine.Running.Backend.HasUncheckedPages;
+        _machine.MayRun = null;
+        return hasIndex;
+    }
+}
