@@ -14,7 +14,7 @@ listen-peer-urls: http://localhost:2380
 listen-client-urls: http://localhost:2379
 # Listeners for plain HTTP alone; those above then serve gRPC alone.
 listen-client-http-urls: ""
-# Bytes that the database may have before writes are refused; 0 for 2 GiB, negative for no limit.
+# Bytes that the database may have before writes are refused; 0 for a quarter of the disk (2 to 8 GiB), negative for no limit.
 quota-backend-bytes: 0
 
 # ---- Cluster ----

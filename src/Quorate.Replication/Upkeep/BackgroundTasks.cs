@@ -12,9 +12,6 @@ namespace Quorate.Server.Operations;
 /// </summary>
 public sealed class BackgroundTasks : IAsyncDisposable
 {
-    /// <summary>In bytes. Databases up to this size are measured with every operation (docs/benchmarks.md).</summary>
-    private const long LargeQuota = 32L * 1024 * 1024 * 1024;
-
     private static readonly TimeSpan s_spaceInterval = TimeSpan.FromSeconds(30), s_stallInterval = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _ending = new();
@@ -27,13 +24,6 @@ public sealed class BackgroundTasks : IAsyncDisposable
     {
         _member = member;
         TimeProvider time = member.Options.Time;
-        if (member.Options.QuotaBackendBytes > LargeQuota)
-        {
-            Log(LogLevel.Warn, "quota exceeds the maximum value", ("quota-name", "v3-applier"),
-                ("quota-size-bytes", member.Options.QuotaBackendBytes),
-                ("quota-maximum-size-bytes", LargeQuota));
-        }
-
         var target = new MemberCompaction(member);
         if (options.Retention.Period > TimeSpan.Zero)
         {

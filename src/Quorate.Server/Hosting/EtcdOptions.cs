@@ -34,6 +34,9 @@ public sealed partial class EtcdOptions
 
     public string DataDirectory => Text("data-dir") is { Length: > 0 } directory ? directory : $"{Name}.etcd";
 
+    /// <summary>The quota of the database in bytes; negative for none.</summary>
+    internal long QuotaBytes => Integer("quota-backend-bytes") is not 0 and long given ? given : DefaultQuota.For(DataDirectory);
+
     public Version CompatVersion => Version.Parse(Text("compat-version"));
 
     public IReadOnlyList<EtcdUrl> PeerListenUrls => Urls("listen-peer-urls");

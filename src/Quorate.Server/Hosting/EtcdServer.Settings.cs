@@ -39,7 +39,7 @@ public sealed partial class EtcdServer
         MaxLearners = (int)options.Integer("max-learners"),
         SnapshotCount = options.Integer("snapshot-count") is > 0 and long count ? (ulong)count : 10_000,
         SnapshotCatchUpEntries = options.Integer("snapshot-catchup-entries") is > 0 and long catchUp ? (ulong)catchUp : 5_000,
-        QuotaBackendBytes = options.Integer("quota-backend-bytes"),
+        QuotaBackendBytes = options.QuotaBytes,
         MaxRequestBytes = (int)options.Integer("max-request-bytes"),
         MaxSnapshots = (int)options.Integer("max-snapshots"),
         MaxWals = (int)options.Integer("max-wals"),

@@ -50,7 +50,9 @@ public sealed class EtcdServerOptions
     /// </summary>
     public TimeSpan? ElectionTimeout { get; set; }
 
-    /// <summary>The size of the database in bytes at which writes are refused; null for 2 GiB.</summary>
+    /// <summary>
+    /// The size of the database in bytes at which writes are refused; null for a quarter of the disk, from 2 to 8 GiB.
+    /// </summary>
     public long? QuotaBytes { get; set; }
 
     /// <summary>Other flags of etcd, by their names without leading hyphens. They override the properties.</summary>

@@ -6,8 +6,10 @@ namespace Quorate.Server.Hosting;
 /// <summary>Logs settings that the server adjusts, and settings that are not recommended (spec 06 §4, §13).</summary>
 internal static class SettingNotes
 {
-    private const long RecommendedRequest = 10 * 1024 * 1024, DefaultQuota = 2L * 1024 * 1024 * 1024,
-        HighestQuota = 8L * 1024 * 1024 * 1024;
+    private const long RecommendedRequest = 10 * 1024 * 1024;
+
+    /// <summary>In bytes. Databases up to this size are measured with every operation (docs/benchmarks.md).</summary>
+    private const long HighestQuota = 32L * 1024 * 1024 * 1024;
 
     private static readonly TimeSpan s_leastTimeout = TimeSpan.FromSeconds(5), s_leastInterval = TimeSpan.FromMilliseconds(100);
 
@@ -50,7 +52,7 @@ internal static class SettingNotes
                 + "--cors with a list keeps other origins out");
         }
 
-        LogQuota(options.Integer("quota-backend-bytes"), log);
+        LogQuota(options.Integer("quota-backend-bytes"), options.QuotaBytes, log);
         if (options.Integer("snapshot-count") == 0)
         {
             log.Info("updating snapshot-count to default", ("given-snapshot-count", 0), ("updated-snapshot-count", 10_000));
@@ -63,7 +65,7 @@ internal static class SettingNotes
         }
     }
 
-    private static void LogQuota(long given, EtcdLog log)
+    private static void LogQuota(long given, long quota, EtcdLog log)
     {
         const string Name = "v3-applier";
         if (given < 0)
@@ -72,7 +74,6 @@ internal static class SettingNotes
             return;
         }
 
-        long quota = given == 0 ? DefaultQuota : given;
         if (quota > HighestQuota)
         {
             log.Warn("quota exceeds the maximum value", ("quota-name", Name), ("quota-size-bytes", quota),

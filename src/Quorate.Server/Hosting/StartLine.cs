@@ -44,8 +44,7 @@ internal static class StartLine
             ("initial-cluster", isInitialized ? "" : options.InitialCluster),
             ("initial-cluster-state", options.Text("initial-cluster-state")),
             ("initial-cluster-token", isInitialized ? "" : options.Text("initial-cluster-token")),
-            ("quota-backend-bytes", options.Integer("quota-backend-bytes") is 0
-                ? 2L * 1024 * 1024 * 1024 : options.Integer("quota-backend-bytes")),
+            ("quota-backend-bytes", options.QuotaBytes),
             .. Plain(options, "max-request-bytes", "max-concurrent-streams", "pre-vote"),
             ("feature-gates", options.Gates.ToString()),
             ("initial-corrupt-check", false),

@@ -1,0 +1,43 @@
+using Quorate.Server.Hosting;
+using Quorate.Server.Tests.Security;
+
+namespace Quorate.Server.Tests.Hosting;
+
+/// <summary>The default quota, and the warning about a large one.</summary>
+public sealed class QuotaTests
+{
+    private const long GiB = 1 << 30;
+
+    [Theory]
+    [InlineData(1, 2)]
+    [InlineData(8, 2)]
+    [InlineData(20, 5)]
+    [InlineData(1000, 8)]
+    public void The_default_is_a_quarter_of_the_disk_within_limits(long disk, long quota) =>
+        Assert.Equal(quota * GiB, DefaultQuota.ForDisk(disk * GiB));
+
+    [Fact]
+    public void A_directory_that_does_not_exist_yet_has_the_disk_of_its_parent() => Assert.Equal(
+        DefaultQuota.ForDisk(new DriveInfo(Path.GetTempPath()).TotalSize),
+        DefaultQuota.For(Path.Combine(Path.GetTempPath(), Guid.NewGuid().ToString(), "data")));
+
+    [Theory]
+    [InlineData(32, 0)]
+    [InlineData(33, 1)]
+    public async Task Only_a_quota_beyond_the_measured_size_is_warned_about(long quota, int warnings)
+    {
+        DirectoryInfo directory = Directory.CreateTempSubdirectory("quorate-quota-");
+        try
+        {
+            await using RunningServer server =
+                await RunningServer.StartAsync(directory.FullName, Place.Find(), "--auto-tls", "--peer-auto-tls",
+                    $"--quota-backend-bytes={quota * GiB}");
+            await server.Log.LineAsync("enabled backend quota", $"{quota * GiB}");
+            Assert.Equal(warnings, server.Log.Text.Split("quota exceeds the maximum value").Length - 1);
+        }
+        finally
+        {
+            directory.Delete(recursive: true);
+        }
+    }
+}
