@@ -6,6 +6,9 @@ namespace Quorate.Raft;
 /// <summary>Log replication, heartbeats and snapshots (Raft §5.3, §7; spec 08 §8 to §10).</summary>
 public sealed partial class RaftNode
 {
+    /// <summary>The last append that this member has accepted as a follower: the leader's term, and its last index.</summary>
+    private (ulong Term, ulong Index) _acknowledged;
+
     /// <summary>
     /// Returns the snapshot to send to a member that needs entries from before the log. It must not be older than
     /// <see cref="RaftLog.CompactedIndex"/>. Returns null if no snapshot is ready; the core asks again with the next message that
@@ -189,7 +192,14 @@ public sealed partial class RaftNode
 
         _log.Merge(message.Entries);
         ulong last = previous + (ulong)message.Entries.Count;
+        bool onlyCommits = message.Entries.Count == 0 && Math.Min(message.Commit, last) > _log.Committed;
         _log.CommitTo(Math.Min(message.Commit, last));
+        if (_options.OmitsRepeatedResponses && onlyCommits && _acknowledged == (_term, last))
+        {
+            return;
+        }
+
+        _acknowledged = (_term, last);
         SendAfter(new Message
         {
             Type = MessageType.AppResp,

@@ -65,6 +65,13 @@ public sealed record RaftOptions
     /// </summary>
     public bool StopsAtOwnRemoval { get; init; }
 
+    /// <summary>
+    /// Makes a follower leave out the response to an append that only brings a higher commit index, if it would repeat the last
+    /// response. Under light load, this saves a quarter of all messages. If that last response was lost, the leader sends another
+    /// append after the next heartbeat; that one brings nothing new, and is answered.
+    /// </summary>
+    public bool OmitsRepeatedResponses { get; init; }
+
     /// <summary>The index of the last entry that the host had applied before the start.</summary>
     public ulong Applied { get; init; }
 

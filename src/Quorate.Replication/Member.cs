@@ -78,6 +78,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
                 PreVote = options.PreVote,
                 HandsOverWhenStalled = true,
                 StopsAtOwnRemoval = true,
+                OmitsRepeatedResponses = true,
                 MaxInflightMessages = options.MaxInflightMessages,
                 MaxInflightBytes = (ulong)Math.Max(options.MaxEntryBytes / 4, 1 << 20),
                 Applied = start.Applied,

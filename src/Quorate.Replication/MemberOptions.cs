@@ -60,6 +60,13 @@ public sealed record MemberOptions
     public long MaxEntryBytes { get; init; } =
         Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8, 64L << 20, 512L << 20);
 
+    /// <summary>
+    /// Limit on log entries in the memory of a follower that applies them more slowly than they arrive, in bytes. It should be
+    /// above <see cref="MaxEntryBytes"/>: a follower that drops more than the leader keeps needs a snapshot. The default is a
+    /// third of the available memory.
+    /// </summary>
+    public long MaxBacklogBytes { get; init; } = Math.Max(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 3, 64L << 20);
+
     /// <summary>The storage quota in bytes; 0 for etcd's default of 2 GiB, a negative number for no quota.</summary>
     public long QuotaBackendBytes { get; init; }
 
@@ -96,7 +103,7 @@ public sealed record MemberOptions
 
     /// <summary>
     /// The key index is stored again when a start would have to read more than this many bytes of rows, but at most once per
-    /// <see cref="CheckpointInterval"/>.
+    /// <see cref="CheckpointInterval"/>, unless it would be several times as many.
     /// </summary>
     public long CheckpointBytes { get; init; } = 64L * 1024 * 1024;
 

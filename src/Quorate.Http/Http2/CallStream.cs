@@ -35,6 +35,9 @@ internal abstract class CallStream(RequestHead head)
     /// <summary>Cancelled when the client cancels the request or disconnects.</summary>
     public abstract CancellationToken Aborted { get; }
 
+    /// <summary>Whether <see cref="Aborted"/> is cancelled.</summary>
+    public virtual bool IsAborted => Aborted.IsCancellationRequested;
+
     public abstract EndPoint? RemoteEndPoint { get; }
 
     /// <summary>The client's certificate and other TLS data; null without TLS.</summary>

@@ -78,6 +78,8 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
 
     public override CancellationToken Aborted => AbortSource.Token;
 
+    public override bool IsAborted => Volatile.Read(ref _aborted) is { IsCancellationRequested: true };
+
     private CancellationTokenSource AbortSource => LazyInitializer.EnsureInitialized(ref _aborted, () => new());
 
     public void Abort()

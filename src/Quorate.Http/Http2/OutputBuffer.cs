@@ -37,7 +37,9 @@ internal sealed class OutputBuffer
 
     public static void Return(byte[] bytes)
     {
-        if (bytes.Length > 0)
+        // The pool would keep dozens of large arrays for hours after a burst of large messages.
+        const int MaxPooled = 256 * 1024;
+        if (bytes.Length is > 0 and <= MaxPooled)
         {
             ArrayPool<byte>.Shared.Return(bytes);
         }

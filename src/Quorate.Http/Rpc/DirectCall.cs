@@ -13,8 +13,8 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
     private readonly string _path;
     private readonly CallObserver _observer;
     private readonly CallHead _head;
-    private readonly CancellationTokenSource? _ended;
     private readonly DateTime _deadline = DateTime.MaxValue;
+    private CancellationTokenSource? _ended;
     private HttpContext? _http;
     private Dictionary<object, object>? _state;
     private Metadata? _headers;
@@ -29,11 +29,6 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
         if (_head.Timeout is { } timeout)
         {
             _deadline = DateTime.UtcNow + timeout;
-            if (timeout > TimeSpan.Zero)
-            {
-                _ended = CancellationTokenSource.CreateLinkedTokenSource(stream.Aborted);
-                _ended.CancelAfter(timeout);
-            }
         }
     }
 
@@ -53,6 +48,12 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
 
     /// <summary>The trace span of the call; null if it is not traced.</summary>
     public Activity? Span { get; private set; }
+
+    /// <summary>Whether the client has cancelled the call, or its deadline has passed.</summary>
+    public bool IsCancelled => Stream.IsAborted || TimeLeft <= TimeSpan.Zero;
+
+    /// <summary>The time until the deadline; null if there is none.</summary>
+    private TimeSpan? TimeLeft => _head.Timeout - Stopwatch.GetElapsedTime(Start);
 
     public HttpContext Http => _http ??= Stream.CreateContext();
 
@@ -153,7 +154,8 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
 
     protected override DateTime DeadlineCore => _deadline;
 
-    protected override CancellationToken CancellationTokenCore => _ended?.Token ?? Stream.Aborted;
+    protected override CancellationToken CancellationTokenCore =>
+        _head.Timeout is null ? Stream.Aborted : (Volatile.Read(ref _ended) ?? StartTimer()).Token;
 
     protected override Metadata ResponseTrailersCore => [];
 
@@ -200,6 +202,20 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
 
     protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) =>
         throw new NotSupportedException();
+
+    /// <summary>Creates the source that the deadline cancels. Most calls end without anyone asking for their token.</summary>
+    private CancellationTokenSource StartTimer()
+    {
+        var source = CancellationTokenSource.CreateLinkedTokenSource(Stream.Aborted);
+        source.CancelAfter(TimeSpan.FromTicks(Math.Max(TimeLeft!.Value.Ticks, 0)));
+        if (Interlocked.CompareExchange(ref _ended, source, null) is not { } first)
+        {
+            return source;
+        }
+
+        source.Dispose();
+        return first;
+    }
 
     /// <summary>Decodes base64 with or without padding; null if it is malformed.</summary>
     private static byte[]? TryDecode(string text)

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Quorate.Auth;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
@@ -25,7 +24,7 @@ internal sealed partial class Applier : Worker
     /// <summary>From this cluster version on, no member proposes entries of the v2 API.</summary>
     private static readonly Version s_firstVersionWithoutV2 = new(3, 6);
 
-    private readonly ConcurrentQueue<object> _queue = new();
+    private readonly WorkQueue<object> _queue = new();
     private readonly List<PendingCall> _finished = [];
     private readonly MemberOptions _options;
     private readonly Backend _backend;

@@ -9,8 +9,13 @@ internal sealed partial class MemberLoop
     private const int MaxSnapshotsUnderWay = 16;
     private const ulong CompactionStep = 100;
 
-    /// <summary>Entries that all members have are dropped beyond this size, however few they are.</summary>
-    private const long SpareEntryBytes = 16 << 20;
+    /// <summary>
+    /// Entries that all members have are dropped beyond this size in bytes, however few they are. The second applies after a
+    /// while without new entries.
+    /// </summary>
+    private const long SpareEntryBytes = 16 << 20, IdleEntryBytes = 2 << 20;
+
+    private static readonly TimeSpan s_idleLog = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan s_holdAfterSnapshot = TimeSpan.FromSeconds(30), s_firstPause = TimeSpan.FromSeconds(1),
         s_longestPause = TimeSpan.FromSeconds(16);
@@ -20,11 +25,18 @@ internal sealed partial class MemberLoop
     private long _holdLogFrom;
     private bool _holdsLog;
 
+    /// <summary>The last index of the log, and the tick at which it was first seen.</summary>
+    private (ulong Index, long Since) _logEnd;
+
     /// <summary>The last entry that all members had at the last tick, except those that need a snapshot.</summary>
     private ulong? _replicated;
 
     /// <summary>Returns the size of the database in bytes.</summary>
     public required Func<long> DatabaseSize { get; init; }
+
+    private long SpareBytes =>
+        _logEnd.Index == _node.LogEntries.LastIndex && _time.GetElapsedTime(_logEnd.Since, _lastTick) >= s_idleLog
+            ? IdleEntryBytes : SpareEntryBytes;
 
     /// <summary>
     /// Describes the snapshot that the core wants to send. The applier captures the state only afterwards, at this index or a
@@ -118,9 +130,9 @@ internal sealed partial class MemberLoop
         {
             log.Compact(through);
         }
-        else if (log.Bytes > SpareEntryBytes && _replicated > log.CompactedIndex)
+        else if (log.Bytes > SpareBytes && _replicated > log.CompactedIndex)
         {
-            log.Compact(Math.Min(_replicated.Value, log.FindCompaction(SpareEntryBytes / 2)));
+            log.Compact(Math.Min(_replicated.Value, log.FindCompaction(SpareBytes / 2)));
         }
     }
 
@@ -131,6 +143,7 @@ internal sealed partial class MemberLoop
     private void UpdateReplicated()
     {
         RaftLog log = _node.LogEntries;
+        _logEnd = _logEnd.Index == log.LastIndex ? _logEnd : (log.LastIndex, _lastTick);
         DateTimeOffset settled = _time.GetUtcNow() - s_holdAfterSnapshot;
         _replicated = _node.Role == RaftRole.Leader
             ? _node.Status().Progress.Values.Min(member =>

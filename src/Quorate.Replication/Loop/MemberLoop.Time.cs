@@ -177,7 +177,7 @@ internal sealed partial class MemberLoop
     {
         foreach (PendingProposal proposal in _table.All)
         {
-            Exception? error = proposal.Cancellation.IsCancellationRequested
+            Exception? error = proposal.Cancellation.IsCancellationRequested || proposal.Proposer is { IsCancelled: true }
                 ? new OperationCanceledException(proposal.Cancellation)
                 : _time.GetElapsedTime(proposal.Started) >= _options.RequestTimeout
                 && (proposal.Type == EntryType.Normal || proposal.WasProposed)

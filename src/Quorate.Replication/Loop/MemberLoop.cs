@@ -17,7 +17,7 @@ internal sealed partial class MemberLoop : Worker
         MaxForwardedBytes = 512 * 1024, MaxProposedBytes = 16 * 1024 * 1024;
 
     private readonly ConcurrentQueue<PendingProposal> _proposals = new();
-    private readonly ConcurrentQueue<PendingProposal> _configurationProposals = new();
+    private readonly WorkQueue<PendingProposal> _configurationProposals = new();
     private readonly ConcurrentQueue<Message> _messages = new();
     private readonly Inbox _inbox;
     private readonly ILoopOwner _owner;
@@ -75,7 +75,15 @@ internal sealed partial class MemberLoop : Worker
 
     public void Propose(PendingProposal proposal)
     {
-        (proposal.Type == EntryType.Normal ? _proposals : _configurationProposals).Enqueue(proposal);
+        if (proposal.Type == EntryType.Normal)
+        {
+            _proposals.Enqueue(proposal);
+        }
+        else
+        {
+            _configurationProposals.Enqueue(proposal);
+        }
+
         Wake();
     }
 
@@ -171,12 +179,20 @@ internal sealed partial class MemberLoop : Worker
     {
         for (int count = 0; count < MaxMessagesInStep && _messages.TryDequeue(out Message? message); count++)
         {
-            if (message.Type != MessageType.Prop || !TryHold(message))
+            if (message.Type == MessageType.Prop ? !TryHold(message) : HasRoomFor(message))
             {
                 _node.Step(message);
             }
         }
     }
+
+    /// <summary>
+    /// Whether a message fits into memory. A follower acknowledges entries without applying them, so while it installs a large
+    /// snapshot, nothing else slows the leader down. The leader repeats what is dropped. Entries are only dropped while the
+    /// applier has work that makes room: earlier entries may need later ones to be committed.
+    /// </summary>
+    private bool HasRoomFor(Message message) => message is not { Type: MessageType.App, Entries.Count: > 0 }
+        || _node.LogEntries.Bytes <= _options.MaxBacklogBytes || _node.LogEntries.Applied >= _node.LogEntries.Committed;
 
     /// <summary>
     /// Whether the core accepts proposals and there is room for them: a leader keeps everything in memory that it has proposed
@@ -196,9 +212,8 @@ internal sealed partial class MemberLoop : Worker
             bool leads = _node.Role == RaftRole.Leader;
             long bytes = 0, most = leads ? MaxProposedBytes : MaxForwardedBytes;
             int taken = 0;
-            while (_batch.Count < MaxEntriesInProposal && bytes < most && _proposals.TryPeek(out PendingProposal? next))
+            while (_batch.Count < MaxEntriesInProposal && bytes < most && _proposals.TryDequeue(out PendingProposal? next))
             {
-                _proposals.TryDequeue(out _);
                 taken++;
                 if (next.OnlyInTerm != 0 && (!leads || _node.Term != next.OnlyInTerm))
                 {

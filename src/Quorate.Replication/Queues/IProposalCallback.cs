@@ -4,6 +4,11 @@ namespace Quorate.Server.Replication;
 public interface IProposalCallback
 {
     /// <summary>
+    /// Whether the caller has stopped waiting. The member's loop asks at each tick, which saves the call a token and a timer.
+    /// </summary>
+    bool IsCancelled => false;
+
+    /// <summary>
     /// Called once: on the thread of the member's loop or of the applier if a few short answers are ready, otherwise on a pool
     /// thread. It must not block.
     /// </summary>

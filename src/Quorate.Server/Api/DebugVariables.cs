@@ -28,6 +28,7 @@ internal static class DebugVariables
         writer.WriteNumber("TotalAlloc", GC.GetTotalAllocatedBytes());
         writer.WriteNumber("HeapSys", memory.TotalCommittedBytes);
         writer.WriteNumber("NumGC", GC.CollectionCount(0));
+        writer.WriteNumber("PauseTotalNs", (long)GC.GetTotalPauseDuration().TotalNanoseconds);
         writer.WriteEndObject();
         writer.WriteStartObject("raft.status");
         writer.WriteString("id", status.Id.ToString("x"));

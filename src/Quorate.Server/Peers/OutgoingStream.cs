@@ -1,16 +1,20 @@
 using System.IO.Pipelines;
 using System.Threading.Channels;
 using Quorate.Raft;
+using Quorate.Server.Replication;
 
 namespace Quorate.Server.Peers;
 
 /// <summary>
 /// A stream that a peer has opened to receive this member's messages. If its queue is full, further messages are refused.
 /// </summary>
-internal sealed class OutgoingStream(bool isAppendStream, Operations.Metrics.Counter sentBytes) : IDisposable
+internal sealed class OutgoingStream : IDisposable
 {
     private const int QueueLength = 4096;
     private const int MaxUnflushed = 256 * 1024;
+
+    /// <summary>So many messages, with so many bytes of entries, are sent in about the time that waking a thread takes.</summary>
+    private const int FewMessages = 8, MaxOnCaller = 64 * 1024;
 
     private static readonly TimeSpan s_heartbeatInterval = TimeSpan.FromSeconds(5.0 / 3),
         s_writeTimeout = TimeSpan.FromSeconds(5);
@@ -18,9 +22,47 @@ internal sealed class OutgoingStream(bool isAppendStream, Operations.Metrics.Cou
     /// <summary>Null stands for a heartbeat of the connection.</summary>
     private readonly Channel<Message?> _queue = Channel.CreateBounded<Message?>(
         new BoundedChannelOptions(QueueLength) { SingleReader = true });
-    private readonly CancellationTokenSource _closed = new();
 
-    public bool TrySend(Message message) => _queue.Writer.TryWrite(message);
+    /// <summary>
+    /// If <see cref="RunAsync"/> waits for it, the thread that signals continues it until it has to wait again.
+    /// </summary>
+    private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(
+        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite, AllowSynchronousContinuations = true });
+
+    private readonly CancellationTokenSource _closed = new();
+    private readonly Operations.Metrics.Counter _sentBytes;
+    private readonly Action _sendHere;
+    private readonly bool _isAppendStream;
+
+    public OutgoingStream(bool isAppendStream, Operations.Metrics.Counter sentBytes)
+    {
+        _isAppendStream = isAppendStream;
+        _sentBytes = sentBytes;
+        _sendHere = () => _signal.Writer.TryWrite(true);
+    }
+
+    /// <summary>
+    /// Queues a message. A small one leaves on the calling thread at the end of its step (<see cref="ThreadBatch"/>), as far as
+    /// the socket takes it at once.
+    /// </summary>
+    public bool TrySend(Message message)
+    {
+        if (!_queue.Writer.TryWrite(message))
+        {
+            return false;
+        }
+
+        if (_queue.Reader.Count <= FewMessages && IsSmall(message))
+        {
+            ThreadBatch.Do(_sendHere);
+        }
+        else
+        {
+            SendOnPool();
+        }
+
+        return true;
+    }
 
     /// <summary>
     /// Writes messages until the peer disconnects or opens a new stream instead. Throws a <see cref="TimeoutException"/> if the
@@ -29,31 +71,25 @@ internal sealed class OutgoingStream(bool isAppendStream, Operations.Metrics.Cou
     public async Task RunAsync(PipeWriter writer, TimeProvider time, CancellationToken aborted)
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(aborted, _closed.Token);
-        using CancellationTokenRegistration ending = ended.Token.Register(() => _queue.Writer.TryComplete());
-        using ITimer heartbeats = time.CreateTimer(_ => _queue.Writer.TryWrite(null), null, s_heartbeatInterval,
-            s_heartbeatInterval);
+        using CancellationTokenRegistration ending = ended.Token.Register(Complete);
+        using ITimer heartbeats = time.CreateTimer(_ => SendHeartbeat(), null, s_heartbeatInterval, s_heartbeatInterval);
         var codec = new AppendStreamCodec();
         try
         {
-            while (await _queue.Reader.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false))
+            while (_queue.Reader.Count > 0 || !ended.IsCancellationRequested)
             {
-                while (writer.UnflushedBytes < MaxUnflushed && _queue.Reader.TryRead(out Message? message))
+                if (_queue.Reader.Count == 0)
                 {
-                    if (message is null)
-                    {
-                        WriteHeartbeat(writer);
-                    }
-                    else if (isAppendStream)
-                    {
-                        codec.Write(writer, message);
-                    }
-                    else
-                    {
-                        MessageStreamCodec.Write(writer, message);
-                    }
+                    await _signal.Reader.ReadAsync(CancellationToken.None).ConfigureAwait(false);
+                    continue;
                 }
 
-                sentBytes.Add(writer.UnflushedBytes);
+                while (writer.UnflushedBytes < MaxUnflushed && _queue.Reader.TryRead(out Message? message))
+                {
+                    Write(writer, codec, message);
+                }
+
+                _sentBytes.Add(writer.UnflushedBytes);
                 ValueTask<FlushResult> flushing = writer.FlushAsync(ended.Token);
                 FlushResult flushed = flushing.IsCompletedSuccessfully
                     ? flushing.Result
@@ -84,15 +120,47 @@ internal sealed class OutgoingStream(bool isAppendStream, Operations.Metrics.Cou
         _closed.Cancel();
     }
 
-    private void WriteHeartbeat(PipeWriter writer)
+    private static bool IsSmall(Message message)
     {
-        if (isAppendStream)
+        long size = 0;
+        for (int index = 0; index < message.Entries.Count; index++)
         {
-            AppendStreamCodec.WriteHeartbeat(writer);
+            size += message.Entries[index].Data.Length;
         }
-        else
+
+        return size <= MaxOnCaller;
+    }
+
+    private void SendOnPool() => ThreadPool.UnsafeQueueUserWorkItem(send => send(), _sendHere, preferLocal: false);
+
+    private void SendHeartbeat()
+    {
+        _queue.Writer.TryWrite(null);
+        _sendHere();
+    }
+
+    private void Complete()
+    {
+        _queue.Writer.TryComplete();
+        SendOnPool();
+    }
+
+    private void Write(PipeWriter writer, AppendStreamCodec codec, Message? message)
+    {
+        switch (message, _isAppendStream)
         {
-            MessageStreamCodec.WriteHeartbeat(writer);
+            case (null, true):
+                AppendStreamCodec.WriteHeartbeat(writer);
+                break;
+            case (null, false):
+                MessageStreamCodec.WriteHeartbeat(writer);
+                break;
+            case (_, true):
+                codec.Write(writer, message);
+                break;
+            default:
+                MessageStreamCodec.Write(writer, message);
+                break;
         }
     }
 }

@@ -30,15 +30,37 @@ public sealed class LogRetentionTests
     {
         Start(maxEntryBytes: 512 << 20);
         Write(20, 1_000_000);
+        Assert.InRange(_cluster.Leader.Running.Loop.Node.LogEntries.Bytes, 4 << 20, 21 << 20);
         _cluster.RunFor(TimeSpan.FromMinutes(1));
-        Assert.All(_cluster.Machines, machine => Assert.InRange(machine.Running.Loop.Node.LogEntries.Bytes, 1, 16 << 20));
+        Assert.All(_cluster.Machines, machine => Assert.InRange(machine.Running.Loop.Node.LogEntries.Bytes, 1, 2 << 20));
     }
 
-    private void Start(long maxEntryBytes)
+    [Fact]
+    public void A_follower_that_cannot_apply_takes_only_what_fits_and_gets_the_rest_later()
+    {
+        const int Backlog = 500_000, ValueSize = 100_000;
+        Start(maxEntryBytes: 512 << 20, Backlog);
+        VirtualMember slow = _cluster.Machines.First(machine => machine != _cluster.Leader);
+        slow.MayRun = loop => loop != "applier";
+        Write(20, ValueSize);
+        _cluster.Put(_cluster.Leader, "last", "1");
+        _cluster.RunFor(TimeSpan.FromSeconds(3));
+        Assert.InRange(slow.Running.Loop.Node.LogEntries.Bytes, Backlog, Backlog + (2 * ValueSize));
+        Assert.Equal(_cluster.Leader.Running.Id, slow.Running.LeaderId);
+        slow.MayRun = null;
+        _cluster.Until(() => VirtualCluster.Peek(slow, "last") == "1");
+    }
+
+    private void Start(long maxEntryBytes, long maxBacklogBytes = long.MaxValue)
     {
         foreach (VirtualMember machine in _cluster.Machines)
         {
-            machine.Adjust = options => options with { MaxEntryBytes = maxEntryBytes, SnapshotCatchUpEntries = 10 };
+            machine.Adjust = options => options with
+            {
+                MaxEntryBytes = maxEntryBytes,
+                MaxBacklogBytes = maxBacklogBytes,
+                SnapshotCatchUpEntries = 10,
+            };
             machine.Start();
         }
 

@@ -38,6 +38,32 @@ public sealed class StallTests
     }
 
     [Fact]
+    public async Task A_put_that_waits_for_the_disk_ends_at_its_deadline()
+    {
+        var files = new HangingFiles();
+
+        // The member's own time limit lies beyond that of the test.
+        await using TestServer server = await TestServer.StartAsync(options => options with
+        {
+            Files = files,
+            UnsafeNoSync = false,
+            ElectionTimeout = TimeSpan.FromHours(1),
+        });
+        files.Hang();
+        try
+        {
+            using var client = new Http2.FrameClient(server.Connect("h2"));
+            var put = new PutRequest { Key = ByteString.CopyFromUtf8("k") };
+            client.Call(1, "/etcdserverpb.KV/Put", put, ("grpc-timeout", "10m"));
+            Assert.EndsWith("grpc-status: 4, grpc-message: context deadline exceeded", client.ReadToFields().Fields);
+        }
+        finally
+        {
+            files.Recover();
+        }
+    }
+
+    [Fact]
     public async Task A_log_that_nobody_reads_makes_the_member_unready_but_not_dead()
     {
         TimeSpan duration = TimeSpan.Zero;

@@ -28,7 +28,7 @@ internal sealed class ProposalMethod<TRequest, TResponse>(string path, MessageRe
             {
                 if (prepare(request, call) is { } proposal)
                 {
-                    context.Member.Propose(proposal, new Callback(this, proposal, call), call.CancellationToken);
+                    context.Member.Propose(proposal, new Callback(this, proposal, call), CancellationToken.None);
                     return;
                 }
             }
@@ -87,6 +87,8 @@ internal sealed class ProposalMethod<TRequest, TResponse>(string path, MessageRe
     private sealed class Callback(ProposalMethod<TRequest, TResponse> method, InternalRaftRequest request, DirectCall call)
         : IProposalCallback
     {
+        public bool IsCancelled => call.IsCancelled;
+
         public void Done(object? response, Exception? error) => method.Finish(request, call, response, error);
     }
 }

@@ -1,0 +1,40 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace Quorate.Server.Replication;
+
+/// <summary>
+/// A thread-safe queue whose first item can be looked at. A <c>ConcurrentQueue</c> does not release its items after that: they
+/// stay in a chain of segments that survives the next garbage collection, with everything that they refer to.
+/// </summary>
+internal sealed class WorkQueue<T>
+{
+    private readonly Lock _lock = new();
+    private readonly Queue<T> _items = [];
+
+    /// <summary>The number of items; other threads may change it at any time.</summary>
+    public int Count => _items.Count;
+
+    public void Enqueue(T item)
+    {
+        lock (_lock)
+        {
+            _items.Enqueue(item);
+        }
+    }
+
+    public bool TryPeek([MaybeNullWhen(false)] out T item)
+    {
+        lock (_lock)
+        {
+            return _items.TryPeek(out item);
+        }
+    }
+
+    public bool TryDequeue([MaybeNullWhen(false)] out T item)
+    {
+        lock (_lock)
+        {
+            return _items.TryDequeue(out item);
+        }
+    }
+}

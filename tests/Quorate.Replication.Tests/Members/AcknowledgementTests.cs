@@ -1,0 +1,34 @@
+using Quorate.Raft;
+
+namespace Quorate.Server.Tests.Replication;
+
+/// <summary>A follower does not answer an append that only says what is committed.</summary>
+public sealed class AcknowledgementTests
+{
+    private readonly VirtualCluster _cluster = VirtualCluster.Started("a", "b", "c");
+
+    [Fact]
+    public void A_put_is_acknowledged_once()
+    {
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        VirtualMember follower = _cluster.Machines.First(machine => machine != _cluster.Leader);
+        follower.Sent.Clear();
+        _cluster.Put(_cluster.Leader, "key", "1");
+        Assert.Equal("1", VirtualCluster.Peek(follower, "key"));
+        Assert.Single(follower.Sent, message => message.Type == MessageType.AppResp);
+    }
+
+    [Fact]
+    public void A_lost_acknowledgement_is_repeated_after_a_heartbeat()
+    {
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        ulong follower = _cluster.Machines.First(machine => machine != _cluster.Leader).Running.Id;
+        _cluster.Loses = message => message.Type == MessageType.AppResp && message.From == follower;
+        _cluster.Put(_cluster.Leader, "key", "1");
+        RaftNode leader = _cluster.Leader.Running.Loop.Node;
+        Assert.True(leader.Status().Progress[follower].Match < leader.LogEntries.LastIndex);
+        _cluster.Loses = null;
+        _cluster.RunFor(TimeSpan.FromMilliseconds(200));
+        Assert.Equal(leader.LogEntries.LastIndex, leader.Status().Progress[follower].Match);
+    }
+}
