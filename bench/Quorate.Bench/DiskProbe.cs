@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 
 namespace Quorate.Bench;
@@ -7,7 +8,7 @@ namespace Quorate.Bench;
 /// Writes and syncs a few bytes fifty times a second. No write of a server on the same disk can be faster, so this shows how much
 /// of its latency is the disk's. As with the load, a sync that is late counts from the time at which it was due.
 /// </summary>
-public sealed class DiskProbe : IDisposable
+public sealed partial class DiskProbe : IDisposable
 {
     private const double IntervalMilliseconds = 20;
 
@@ -16,6 +17,25 @@ public sealed class DiskProbe : IDisposable
     private volatile bool _isOver;
 
     public DiskProbe(string path) => _probing = Task.Factory.StartNew(() => Run(path), TaskCreationOptions.LongRunning);
+
+    /// <summary>The median time in milliseconds to append a put's bytes to a log and sync them. Deletes the file.</summary>
+    public static double MedianAppend(string path, TimeSpan duration)
+    {
+        const int Reserved = 64_000_000;
+        using SafeFileHandle file = File.OpenHandle(path, FileMode.Create, FileAccess.Write, options: FileOptions.DeleteOnClose);
+        RandomAccess.SetLength(file, Reserved);
+        byte[] record = new byte[350];
+        List<double> times = [];
+        for (var watch = Stopwatch.StartNew(); watch.Elapsed < duration;)
+        {
+            long start = Stopwatch.GetTimestamp();
+            RandomAccess.Write(file, record, (long)times.Count * record.Length % Reserved);
+            times.Add(fdatasync(file) == 0 ? Stopwatch.GetElapsedTime(start).TotalMilliseconds
+                : throw new IOException($"fdatasync {path} has failed"));
+        }
+
+        return times.Order().ElementAt(times.Count / 2);
+    }
 
     /// <summary>Stops, and returns the 99th percentile in milliseconds.</summary>
     public double End()
@@ -29,6 +49,9 @@ public sealed class DiskProbe : IDisposable
         _isOver = true;
         _probing.Wait();
     }
+
+    [LibraryImport("libc")]
+    private static partial int fdatasync(SafeFileHandle file);
 
     private void Run(string path)
     {

@@ -14,6 +14,7 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
     /// <summary>In bytes: a value, and the pages that it needs.</summary>
     private const int ObjectSize = 15_000, StoredSize = 16_384;
     private const int PageOfList = 500;
+    private const string Quiet = "quiet";
 
     /// <summary>A prime. Stepping through the objects by it updates them in another order than they were created.</summary>
     private const long Stride = 1_000_000_007;
@@ -32,9 +33,9 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
         var load = new KubernetesLoad(server, nodes);
         StartCold("start after SIGKILL, cold cache", server.Kill);
         StartCold("start after SIGTERM, cold cache", server.Stop);
-        Step("check of all pages, in the background", WaitForCheck);
         _load = load;
-        Step("quiet", () => Thread.Sleep(TimeSpan.FromSeconds(Math.Clamp(2 * gigabytes, 10, 60))));
+        Step("check of all pages, in the background", WaitForCheck);
+        Step(Quiet, () => Thread.Sleep(TimeSpan.FromSeconds(Math.Clamp(2 * gigabytes, 10, 60))));
         Step("list everything", List);
         Step("hash of the history", () => server.Ask(Requests.HashKv, new HashKVRequest()));
         Step("snapshot save", Save);
@@ -72,7 +73,8 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
             using var disk = new DiskProbe(server.DirectoryOf(0) + ".probe");
             Dictionary<string, double> figures = _load.During(work).ToDictionary(figure => figure.Name, figure => figure.Value);
             double p99 = figures.GetValueOrDefault("Write p99 ms");
-            writes = $"{p99:F1} | {p99 / (_quiet ??= p99):F2} | {disk.End():F1} | {figures["errors"]}";
+            _quiet = name == Quiet ? p99 : _quiet;
+            writes = $"{p99:F1} | {p99 / _quiet:F2} | {disk.End():F1} | {figures["errors"]}";
         }
 
         Console.WriteLine(

@@ -35,7 +35,7 @@ public sealed class LeanConnection : IDisposable
     public LeanConnection(string host, int port, string method)
     {
         _socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        _socket.ReceiveTimeout = (int)TimeSpan.FromHours(1).TotalMilliseconds;
+        Patience = TimeSpan.FromHours(1);
         _socket.Connect(host, port);
         _firstHeaders = EncodeHeaders(method, $"{host}:{port}");
         Queue("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8);
@@ -43,6 +43,12 @@ public sealed class LeanConnection : IDisposable
         Queue([0, 0, 12, Settings, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 4, 0x3f, 0xff, 0xff, 0xff]);
         Queue([0, 0, 4, 8, 0, 0, 0, 0, 0, 0x3f, 0xff, 0x00, 0x00]);
         Flush();
+    }
+
+    /// <summary>How long the server may neither send nor receive before that is a <see cref="SocketException"/>.</summary>
+    public TimeSpan Patience
+    {
+        init => _socket.ReceiveTimeout = _socket.SendTimeout = (int)value.TotalMilliseconds;
     }
 
     /// <summary>

@@ -10,8 +10,7 @@ const string Usage = """
     """;
 string[] defaults = ["put", "range", "serializable", "txn", "list1000", "list10000"];
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
-Row kubernetes = KubernetesLoad.Row(args.Length > 5 && args[0] != "--attach" ? int.Parse(args[5]) : 0);
-Row[] known = [.. Rows.All, kubernetes];
+Row[] known = [.. Rows.All, .. KubernetesRows.For(args.Length > 5 && args[0] != "--attach" ? int.Parse(args[5]) : 0)];
 if (args.Length < 2)
 {
     Console.Error.WriteLine($"{Usage}\nrows: {string.Join(' ', known.Select(row => row.Name))}");
@@ -23,7 +22,7 @@ if (args[0] == "--large")
     using var large = new ServerUnderTest(args[1], members: 1, logLevel: "info");
     try
     {
-        new LargeRun(large, args.Length > 2 ? double.Parse(args[2]) : 30, args.Length > 3 ? int.Parse(args[3]) : 5000).Run();
+        new LargeRun(large, args.Length > 2 ? double.Parse(args[2]) : 30, args.Length > 3 ? int.Parse(args[3]) : 2000).Run();
         return 0;
     }
     catch (Exception error)
@@ -41,7 +40,8 @@ if (names.FirstOrDefault(name => name != "all" && known.All(row => row.Name != n
     return 2;
 }
 
-Row[] rows = [.. known.Where(row => (names.Contains("all") && row.Name is not ("kubernetes" or "keys10m"))
+Row[] rows = [.. known.Where(row => (names.Contains("all") && row.Name is not ("kubernetes" or "kubernetes-kinds" or "keys10m"))
+   
     || names.Contains(row.Name))];
 var duration = TimeSpan.FromSeconds(args.Length > 3 ? double.Parse(args[3]) : 5);
 if (args[0] == "--attach")
@@ -56,7 +56,19 @@ if (args[0] == "--attach")
 }
 
 int members = args.Length > 2 ? int.Parse(args[2]) : 1;
-Dictionary<string, Figure[]> theirs = Measure(args[0]), ours = Measure(args[1]);
+Dictionary<string, Figure[]> theirs = [], ours = [];
+try
+{
+    MeasureInRounds([.. rows.Where(row => row.Group == Group.Common)]);
+    Measure(args[0], theirs);
+    Measure(args[1], ours);
+}
+catch (Exception error) when (error is IOException or System.ComponentModel.Win32Exception)
+{
+    Console.Error.WriteLine(error.Message);
+    return 1;
+}
+
 Console.WriteLine($"{members} member(s), {duration.TotalSeconds} s a row");
 Console.WriteLine("| row | figure | Go etcd | Quorate | ratio |\n|---|---|---|---|---|");
 foreach (Row row in rows)
@@ -71,41 +83,46 @@ foreach (Row row in rows)
 
 return 0;
 
-Dictionary<string, Figure[]> Measure(string program)
+// The speed of a shared machine changes within seconds. So the two servers take short turns, and the middle round counts.
+void MeasureInRounds(Row[] common)
 {
-    var figures = new Dictionary<string, Figure[]>();
-    foreach (IGrouping<Group, Row> group in rows.GroupBy(row => row.Group))
+    const int Rounds = 5;
+    if (common.Length == 0)
     {
-        ServerUnderTest? server = null;
+        return;
+    }
+
+    using ServerUnderTest their = new(args[0], members), our = new(args[1], members);
+    Rows.Fill(their);
+    Rows.Fill(our);
+    TimeSpan turn = duration / Rounds;
+    foreach (Row row in common)
+    {
+        (Figure[] Theirs, Figure[] Ours)[] rounds =
+            [.. Enumerable.Range(0, Rounds).Select(_ => (row.Measure(their, turn), row.Measure(our, turn)))];
+        theirs[row.Name] = Figure.Medians(rounds.SelectMany(round => round.Theirs));
+        ours[row.Name] = Figure.Medians(rounds.SelectMany(round => round.Ours));
+        Console.Error.WriteLine(row.Name);
+    }
+}
+
+void Measure(string program, Dictionary<string, Figure[]> figures)
+{
+    // Rows of a million keys share their server; each of the others has its own.
+    foreach (IGrouping<string, Row> group in rows.Where(row => row.Group != Group.Common)
+        .GroupBy(row => row.Group == Group.Own ? row.Name : ""))
+    {
+        using var server = new ServerUnderTest(program, members);
+        if (group.First() is { Group: Group.Million, Name: not "keys1m" })
+        {
+            Rows.All.First(row => row.Name == "keys1m").Measure(server, duration);
+        }
+
         foreach (Row row in group)
         {
-            if (server is null || group.Key == Group.Own)
-            {
-                server?.Dispose();
-                server = new ServerUnderTest(program, members);
-                Prepare(server, row);
-            }
-
             figures[row.Name] = row.Measure(server, duration);
             Console.Error.WriteLine($"{program} {row.Name}");
         }
-
-        server?.Dispose();
-    }
-
-    return figures;
-}
-
-// What the first rows need: warm code and the keys that are read, or a million of them.
-void Prepare(ServerUnderTest server, Row first)
-{
-    if (first.Group == Group.Common)
-    {
-        Rows.All[0].Measure(server, TimeSpan.FromSeconds(3));
-    }
-    else if (first.Group == Group.Million && first.Name != "keys1m")
-    {
-        Rows.All.First(row => row.Name == "keys1m").Measure(server, duration);
     }
 }
 

@@ -9,6 +9,8 @@ public static class Rows
 {
     private const int Million = 1_000_000;
 
+    private static readonly TimeSpan s_settling = TimeSpan.FromSeconds(30);
+
     public static readonly IReadOnlyList<Row> All =
     [
         new("put", Group.Common, Unary(Requests.Put, Requests.Each(number => Requests.PutOf(number)))),
@@ -25,8 +27,7 @@ public static class Rows
             Unary(Requests.Range, Requests.Each(number => Requests.RangeOf(number, false)), connections: 1, streams: 1)),
         new("range-few", Group.Common, Unary(Requests.Range, Requests.Each(number => Requests.RangeOf(number, false)),
             connections: 1)),
-        new("put-alone", Group.Common, Unary(Requests.Put, Requests.Each(number => Requests.PutOf(number)), connections: 1,
-            streams: 1)),
+        new("put-alone", Group.Common, PutAlone),
         new("put-many", Group.Common, Unary(Requests.Put, Requests.Each(number => Requests.PutOf(number)), connections: 500,
             streams: 2)),
         new("keepalive", Group.Common, (server, duration) =>
@@ -45,6 +46,8 @@ public static class Rows
             Thread.Sleep(duration);
             return [new("ms", server.StartTime.TotalMilliseconds), new("RSS MiB when idle", server.ResidentMiB())];
         }),
+        new("values-small", Group.Own, MemoryAfter(valueSize: 100)),
+        new("values-large", Group.Own, MemoryAfter(valueSize: 1_000_000)),
         new("watchers100k", Group.Own, Watchers(Million / 10)),
         new("watchers1m", Group.Own, Watchers(Million)),
         new("leases100k", Group.Own, Leases(Million / 10)),
@@ -63,6 +66,46 @@ public static class Rows
             new Disturbance(server, Requests.Defragment, _ => new DefragmentRequest()))),
         new("start1m", Group.Million, Restart),
     ];
+
+    /// <summary>Warms a server up, and writes the keys that the common rows read.</summary>
+    public static void Fill(ServerUnderTest server)
+    {
+        byte[][] puts = Requests.Each(number => Requests.PutOf(number));
+        new UnaryLoad(server, Requests.Put, puts) { SendsEachOnce = true }.Run(TimeSpan.Zero);
+        new UnaryLoad(server, Requests.Put, puts).Run(TimeSpan.FromSeconds(2));
+    }
+
+    /// <summary>
+    /// One client that waits for each answer, beside the least that this takes: a sync, and a call without work.
+    /// </summary>
+    private static Figure[] PutAlone(ServerUnderTest server, TimeSpan duration)
+    {
+        Sample Alone(string method, byte[][] messages, TimeSpan time) =>
+            new UnaryLoad(server, method, messages) { Connections = 1, Streams = 1 }.Run(time);
+
+        Sample puts = Alone(Requests.Put, Requests.Each(number => Requests.PutOf(number)), duration);
+        byte[] read = Requests.RangeOf(0, isSerializable: true).ToByteArray();
+        double call = Alone(Requests.Range, [read], duration / 4).Percentile(0.5);
+        double sync = DiskProbe.MedianAppend(Path.GetTempFileName(), duration / 4);
+        return
+        [
+            .. puts.Figures, new("fdatasync p50 ms", sync), new("bare call p50 ms", call),
+            new("put / (fdatasync + call)", puts.Percentile(0.5) / (sync + call)),
+        ];
+    }
+
+    /// <summary>The memory after a thousand puts, and after the server has been idle for long enough to give some back.</summary>
+    private static Func<ServerUnderTest, TimeSpan, Figure[]> MemoryAfter(int valueSize) => (server, _) =>
+    {
+        new UnaryLoad(server, Requests.Put, 1000, number => Requests.PutOf(number, valueSize).ToByteArray())
+        {
+            SendsEachOnce = true,
+            Streams = 1,
+        }.Run(TimeSpan.Zero);
+        double loaded = server.OwnMiB();
+        Thread.Sleep(s_settling);
+        return [new("own MiB", loaded), new("own MiB when idle", server.OwnMiB())];
+    };
 
     private static Func<ServerUnderTest, TimeSpan, Figure[]> Unary(string method, byte[][] messages, int connections = 16,
         int streams = 16) =>

@@ -16,8 +16,8 @@ public sealed class KubernetesLoad
     /// <summary>In seconds. API servers keep events for an hour; here they must expire during a run.</summary>
     private const int EventLifetime = 5;
 
-    /// <summary>From here on, users notice: an API server gives up a lease renewal soon after.</summary>
-    private const double MostMilliseconds = 100;
+    /// <summary>A server that is silent for so long has failed the run.</summary>
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
 
     private readonly ServerUnderTest _server;
     private readonly NodeShare[] _shares;
@@ -31,38 +31,6 @@ public sealed class KubernetesLoad
         RunSharesAsync((share, connection) => share.Fill(connection)).Wait();
     }
 
-    /// <summary>The row for a number of nodes, or for the largest number that fits.</summary>
-    /// <param name="nodes">0 to double the number from 2,000 on until requests are late, then halve the gap twice.</param>
-    public static Row Row(int nodes) => new("kubernetes", Group.Own, (server, duration) =>
-    {
-        if (nodes > 0)
-        {
-            return new KubernetesLoad(server, nodes).Run(duration);
-        }
-
-        Figure[] best = [];
-        int fits = 0, fails = 0;
-        for (int refinements = 0; refinements <= 2; refinements += fails > 0 ? 1 : 0)
-        {
-            int count = fails > 0 ? (fits + fails) / 2 : Math.Max(2 * fits, 2000);
-            server.Reset();
-            Figure[] figures = new KubernetesLoad(server, count).Run(duration);
-            double slowest = figures.Where(figure => figure.Name.EndsWith("p99 ms", StringComparison.Ordinal)
-                && figure.Name != "List p99 ms").Max(figure => figure.Value);
-            Console.Error.WriteLine($"{count} nodes: p99 of writes up to {slowest:F0} ms");
-            if (slowest <= MostMilliseconds && figures.Contains(new Figure("errors", 0)))
-            {
-                (fits, best) = (count, [new Figure("nodes that fit", count), .. figures]);
-            }
-            else
-            {
-                fails = count;
-            }
-        }
-
-        return best;
-    });
-
     /// <summary>Measures for a time, with a compaction in the middle; API servers compact every 5 minutes.</summary>
     public Figure[] Run(TimeSpan duration) => During(() =>
     {
@@ -72,14 +40,18 @@ public sealed class KubernetesLoad
     });
 
     /// <summary>Measures for as long as some other work takes.</summary>
-    public Figure[] During(Action work)
+    /// <param name="only">
+    /// The one kind of request to send, at <see cref="NodeShare.RateAlone"/>; null for all at their rates.
+    /// </param>
+    public Figure[] During(Action work, RequestKind? only = null)
     {
         using var watches = new ClusterWatches(_server);
         using var ended = new CancellationTokenSource();
         TimeSpan cpu = _server.CpuTime();
         var watch = Stopwatch.StartNew();
-        Task<List<double>> listing = Task.Factory.StartNew(() => ListAndGrant(ended.Token), TaskCreationOptions.LongRunning);
-        Task writing = RunSharesAsync((share, connection) => share.Run(connection, ended.Token));
+        Task<List<double>> listing =
+            Task.Factory.StartNew(() => ListAndGrant(lists: only is null, ended.Token), TaskCreationOptions.LongRunning);
+        Task writing = RunSharesAsync((share, connection) => share.Run(connection, only, ended.Token));
         try
         {
             work();
@@ -98,9 +70,28 @@ public sealed class KubernetesLoad
             .. kinds.SelectMany(kind => Figures(kind.ToString(), LatenciesOf(kind), seconds)),
             .. Figures("List", listing.Result, seconds), new("errors", _shares.Sum(share => share.Errors)),
             new("events/s to watchers", watches.Received / seconds),
-            new("CPU %", (_server.CpuTime() - cpu).TotalSeconds / seconds * 100), new("own MiB", _server.OwnMiB()),
+            .. Costs(cpu, seconds),
         ];
     }
+
+    /// <summary>Reads pages of pods without a pause, and nothing else.</summary>
+    public Figure[] ListAlone(TimeSpan duration)
+    {
+        using var pages = new PodPages(_server, s_patience);
+        TimeSpan cpu = _server.CpuTime();
+        var watch = Stopwatch.StartNew();
+        List<double> latencies = [];
+        while (watch.Elapsed < duration)
+        {
+            latencies.Add(pages.ReadNext());
+        }
+
+        double seconds = watch.Elapsed.TotalSeconds;
+        return [.. Figures("List", latencies, seconds), .. Costs(cpu, seconds)];
+    }
+
+    private Figure[] Costs(TimeSpan cpuBefore, double seconds) =>
+        [new("CPU %", (_server.CpuTime() - cpuBefore).TotalSeconds / seconds * 100), new("own MiB", _server.OwnMiB())];
 
     private static Figure[] Figures(string kind, IEnumerable<double> latencies, double seconds) =>
         latencies.Order().ToArray() is { Length: > 0 } sorted
@@ -117,23 +108,27 @@ public sealed class KubernetesLoad
         Task.Factory.StartNew(() =>
         {
             using var connection =
-                new LeanConnection(_server.Addresses[share.Number % _server.Addresses.Count], 2379, Requests.Txn);
+                new LeanConnection(_server.Addresses[share.Number % _server.Addresses.Count], 2379, Requests.Txn)
+            {
+                Patience = s_patience,
+            };
             run(share, connection);
         }, TaskCreationOptions.LongRunning)));
 
-    /// <summary>Each second, grants the lease for the next events, and lists a page of 500 pods as controllers do.</summary>
-    private List<double> ListAndGrant(CancellationToken ended)
+    /// <summary>Each second, grants the lease for the next events, and reads the next page of pods.</summary>
+    private List<double> ListAndGrant(bool lists, CancellationToken ended)
     {
-        using var connection = new LeanConnection(_server.Addresses[0], 2379, Requests.Range);
+        using var pages = new PodPages(_server, s_patience);
         List<double> latencies = [];
         do
         {
             byte[]? granted =
                 ServerUnderTest.Ask(_server.Addresses[0], Requests.Grant, new LeaseGrantRequest { TTL = EventLifetime });
             Array.ForEach(_shares, share => share.EventLease = LeaseGrantResponse.Parser.ParseFrom(granted ?? []).ID);
-            long start = Stopwatch.GetTimestamp();
-            connection.Ask(new RangeRequest { Key = NodeShare.Pods, RangeEnd = Requests.EndOf(NodeShare.Pods), Limit = 500 });
-            latencies.Add(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
+            if (lists)
+            {
+                latencies.Add(pages.ReadNext());
+            }
         }
         while (!ended.WaitHandle.WaitOne(TimeSpan.FromSeconds(1)));
         Array.ForEach(_shares, share => share.EventLease = 0);

@@ -8,6 +8,9 @@ namespace Quorate.Bench.Kubernetes;
 /// <summary>A share of the nodes with their pods, whose changes one connection sends.</summary>
 public sealed class NodeShare
 {
+    /// <summary>Requests a second of a share that sends only one kind.</summary>
+    public const double RateAlone = 50;
+
     /// <summary>Seconds between the renewals of a lease, and of the status of a node.</summary>
     private const double LeaseInterval = 10, StatusInterval = 300;
 
@@ -70,19 +73,25 @@ public sealed class NodeShare
     }
 
     /// <summary>Sends each change when it is due, until it is ended.</summary>
-    public void Run(LeanConnection connection, CancellationToken ended)
+    /// <param name="only">The one kind to send, at <see cref="RateAlone"/>; null for all.</param>
+    public void Run(LeanConnection connection, RequestKind? only, CancellationToken ended)
     {
         Array.ForEach(_latencies, latencies => latencies.Clear());
         Errors = 0;
-        (double Rate, Action<long> Send)[] kinds =
+        (RequestKind Kind, double Rate, Action<long> Send)[] kinds =
         [
-            (_nodes / LeaseInterval,
+            (RequestKind.LeaseRenewal, _nodes / LeaseInterval,
                 due => Put(connection, RequestKind.LeaseRenewal, Key(s_leases, _renewals++ % _nodes), s_lease, due)),
-            (_nodes / StatusInterval,
+            (RequestKind.NodeStatus, _nodes / StatusInterval,
                 due => Put(connection, RequestKind.NodeStatus, Key(s_nodes, _statuses++ % _nodes), s_node, due)),
-            (_nodes / NodesPerPod * 4, due => ChangePod(connection, _podSteps++ % 4, due)),
-            (_nodes / NodesPerPod, due => Put(connection, RequestKind.Event, Key(s_events, _events++), s_event, due)),
+            (RequestKind.PodChange, _nodes / NodesPerPod * 4, due => ChangePod(connection, _podSteps++ % 4, due)),
+            (RequestKind.Event, _nodes / NodesPerPod,
+                due => Put(connection, RequestKind.Event, Key(s_events, _events++), s_event, due)),
         ];
+        if (only is not null)
+        {
+            kinds = [kinds.Single(kind => kind.Kind == only) with { Rate = RateAlone }];
+        }
 
         // Nodes do not agree on a moment, so each series begins at a random point of its interval.
         var random = new Random(Number);
