@@ -9,8 +9,11 @@ namespace Quorate.Bench;
 /// Fills a member with objects of 15 KB, half live and half history, and does to it what operators do, under the load of a
 /// Kubernetes cluster. It prints a line for each step, and throws if one fails.
 /// </summary>
-public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes)
+public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes, IReadOnlyList<string> tasks)
 {
+    /// <summary>What can be done after the starts, in the usual order.</summary>
+    public static readonly IReadOnlyList<string> Tasks = ["list", "hash", "save", "member", "compact", "defragment"];
+
     /// <summary>In bytes: a value, and the pages that it needs.</summary>
     private const int ObjectSize = 15_000, StoredSize = 16_384;
     private const int PageOfList = 500;
@@ -36,20 +39,38 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
         _load = load;
         Step("check of all pages, in the background", WaitForCheck);
         Step(Quiet, () => Thread.Sleep(TimeSpan.FromSeconds(Math.Clamp(2 * gigabytes, 10, 60))));
-        Step("list everything", List);
-        Step("hash of the history", () => server.Ask(Requests.HashKv, new HashKVRequest()));
-        Step("snapshot save", Save);
-        if (new DriveInfo(server.DirectoryOf(0)).AvailableFreeSpace > 1.1 * server.Status().DbSize)
+        foreach (string task in tasks)
         {
-            AddMember();
+            RunTask(task);
         }
-        else
-        {
-            Console.WriteLine("| new member: left out, the disk has no room for it |");
-        }
+    }
 
-        Step("compact", () => server.Compact(waits: true));
-        Step("defragment", () => server.Ask(Requests.Defragment, new DefragmentRequest()));
+    private void RunTask(string task)
+    {
+        switch (task)
+        {
+            case "list":
+                Step("list everything", List);
+                break;
+            case "hash":
+                Step("hash of the history", () => server.Ask(Requests.HashKv, new HashKVRequest()));
+                break;
+            case "save":
+                Step("snapshot save", Save);
+                break;
+            case "member" when new DriveInfo(server.DirectoryOf(0)).AvailableFreeSpace > 1.1 * server.Status().DbSize:
+                AddMember();
+                break;
+            case "member":
+                Console.WriteLine("| new member: left out, the disk has no room for it |");
+                break;
+            case "compact":
+                Step("compact", () => server.Compact(waits: true));
+                break;
+            case "defragment":
+                Step("defragment", () => server.Ask(Requests.Defragment, new DefragmentRequest()));
+                break;
+        }
     }
 
     private static void Require(bool holds, string otherwise)
@@ -129,7 +150,10 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
         Require(connection.Ask(new SnapshotRequest()) > used, "the snapshot is incomplete");
     }
 
-    /// <summary>Adds a learner, waits until it serves all objects, and removes it again.</summary>
+    /// <summary>
+    /// Adds a learner, waits until it serves all objects, and removes it again. Its files stay to the end: deleting them would
+    /// hold up the disk during the next task.
+    /// </summary>
     private void AddMember()
     {
         string[] cluster = [server.Addresses[0], server.Addresses[0] + "0"];
@@ -152,7 +176,6 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
         }
 
         server.Ask(Requests.MemberRemove, new MemberRemoveRequest { ID = id });
-        Directory.Delete(server.DirectoryOf(1), recursive: true);
     }
 
     private void StartCold(string name, Action stop)

@@ -6,7 +6,7 @@ using Quorate.Bench.Kubernetes;
 const string Usage = """
     usage: Quorate.Bench GO_ETCD OUR_ETCD [MEMBERS [SECONDS [ROWS [NODES]]]]
            Quorate.Bench --attach ADDRESS PROCESS_ID [SECONDS [ROWS]]
-           Quorate.Bench --large ETCD [GIGABYTES [NODES]]
+           Quorate.Bench --large ETCD [GIGABYTES [NODES [TASKS]]]
     """;
 string[] defaults = ["put", "range", "serializable", "txn", "list1000", "list10000"];
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
@@ -19,10 +19,18 @@ if (args.Length < 2)
 
 if (args[0] == "--large")
 {
+    IReadOnlyList<string> tasks = args.Length > 4 ? args[4].Split(',') : LargeRun.Tasks;
+    if (tasks.Except(LargeRun.Tasks).FirstOrDefault() is { } task)
+    {
+        Console.Error.WriteLine($"no such task: {task}; there are {string.Join(',', LargeRun.Tasks)}");
+        return 2;
+    }
+
     using var large = new ServerUnderTest(args[1], members: 1, logLevel: "info");
     try
     {
-        new LargeRun(large, args.Length > 2 ? double.Parse(args[2]) : 30, args.Length > 3 ? int.Parse(args[3]) : 2000).Run();
+        new LargeRun(large, args.Length > 2 ? double.Parse(args[2]) : 30, args.Length > 3 ? int.Parse(args[3]) : 2000,
+            tasks).Run();
         return 0;
     }
     catch (Exception error)
