@@ -10,7 +10,7 @@ namespace Quorate.EndToEnd.Tests.Clients.Kubernetes;
 /// </summary>
 public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
 {
-    private const int DefaultPods = 300;
+    private const int DefaultPods = 1000;
 
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-kubernetes-").FullName;
 
