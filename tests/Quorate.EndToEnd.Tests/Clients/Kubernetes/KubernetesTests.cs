@@ -44,6 +44,8 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
             await members[0].StartAsync();
             await AssertSameAsync(plane, ctl, 2 * pods);
 
+            members.ForEach(member => output.WriteLine($"{member.Name} with {2 * pods} pods: {MemoryOf(member)}"));
+
             // Another one is lost for good. Its replacement has an address that the API server does not know.
             await members[1].DisposeAsync();
             string lost = (await ctl.RunAsync("member", "list")).Split('\n').Single(line => line.Contains(", m2, ",
@@ -77,6 +79,9 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
             }
         }
     }
+
+    private static string MemoryOf(ManifestMember member) => string.Join(' ', File.ReadLines($"/proc/{member.Program!.Id}/status")
+        .Where(line => line.Split(':')[0] is "VmRSS" or "RssAnon"));
 
     private string[] Certificates =>
     [

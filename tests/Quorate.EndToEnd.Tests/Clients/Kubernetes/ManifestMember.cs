@@ -1,4 +1,3 @@
-using System.Net;
 using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Clients.Kubernetes;
@@ -7,7 +6,8 @@ namespace Quorate.EndToEnd.Tests.Clients.Kubernetes;
 /// A member that runs with the flags and certificates of the manifest that kubeadm writes. Only addresses and places of files
 /// are the test's own.
 /// </summary>
-internal sealed class ManifestMember(string name, Host host, string folder, string program, string[] flags) : IAsyncDisposable
+internal sealed class ManifestMember(string name, Host host, string folder, string program, string[] flags, string[] probes)
+    : IAsyncDisposable
 {
     /// <summary>kubeadm refuses loopback addresses, so it gets this one.</summary>
     private const string Written = "192.168.10.109";
@@ -54,7 +54,9 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
             StringComparison.Ordinal)).Select(line => line[2..].Replace("https://127.0.0.1:2379,", "", StringComparison.Ordinal)
                 .Replace(Written, host.Address, StringComparison.Ordinal).Replace("127.0.0.1", host.Address, StringComparison.Ordinal))];
         Assert.Contains("--client-cert-auth=true", flags);
-        return new ManifestMember(name, host, own, program, flags);
+        string[] probes = [.. manifest.Output.Split("httpGet:").Skip(1).Select(probe => probe.Split("path: ")[1].Split('\n')[0])];
+        Assert.Contains("/livez", probes);
+        return new ManifestMember(name, host, own, program, flags, probes);
     }
 
     /// <summary>Lets the next start join the members there are, as "kubeadm join" writes it.</summary>
@@ -64,7 +66,7 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
         $"--initial-cluster={string.Join(',', members.Append(this).Select(member => member.PeerEntry))}",
     ];
 
-    /// <summary>Starts the member, and waits until the probe of the manifest succeeds.</summary>
+    /// <summary>Starts the member, and waits until all probes of the manifest succeed.</summary>
     public async Task StartAsync()
     {
         Program = RunningProgram.Start(program, _flags);
@@ -73,8 +75,8 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
             {
                 try
                 {
-                    using HttpResponseMessage answer = await http.GetAsync(new Uri($"http://{host.Address}:2381/readyz"));
-                    return answer.StatusCode == HttpStatusCode.OK;
+                    await Task.WhenAll(probes.Select(path => http.GetStringAsync(new Uri($"http://{host.Address}:2381{path}"))));
+                    return true;
                 }
                 catch (HttpRequestException)
                 {
