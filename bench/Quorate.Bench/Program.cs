@@ -49,7 +49,7 @@ if (names.FirstOrDefault(name => name != "all" && known.All(row => row.Name != n
 }
 
 Row[] rows = [.. known.Where(row => (names.Contains("all") && row.Name is not ("kubernetes" or "kubernetes-kinds" or "keys10m"))
-   
+
     || names.Contains(row.Name))];
 var duration = TimeSpan.FromSeconds(args.Length > 3 ? double.Parse(args[3]) : 5);
 if (args[0] == "--attach")

@@ -109,9 +109,9 @@ public sealed class KubernetesLoad
         {
             using var connection =
                 new LeanConnection(_server.Addresses[share.Number % _server.Addresses.Count], 2379, Requests.Txn)
-            {
-                Patience = s_patience,
-            };
+                {
+                    Patience = s_patience,
+                };
             run(share, connection);
         }, TaskCreationOptions.LongRunning)));
 
