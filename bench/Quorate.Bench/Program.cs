@@ -48,9 +48,8 @@ if (names.FirstOrDefault(name => name != "all" && known.All(row => row.Name != n
     return 2;
 }
 
-Row[] rows = [.. known.Where(row => (names.Contains("all") && row.Name is not ("kubernetes" or "kubernetes-kinds" or "keys10m"))
-
-    || names.Contains(row.Name))];
+string[] onlyByName = ["kubernetes", "kubernetes-kinds", "keys10m"];
+Row[] rows = [.. known.Where(row => names.Contains(row.Name) || (names.Contains("all") && !onlyByName.Contains(row.Name)))];
 var duration = TimeSpan.FromSeconds(args.Length > 3 ? double.Parse(args[3]) : 5);
 if (args[0] == "--attach")
 {
