@@ -83,6 +83,9 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// <summary>The high-water mark in the older meta page; null until the first commit.</summary>
     private ulong? _previousHighWater;
 
+    /// <summary>Whether a part of the surplus was cut off, so that the rest follows even if it is small.</summary>
+    private bool _isTruncating;
+
     /// <summary>The <see cref="BoltWriteTransaction.CheckpointId"/> of the newest state.</summary>
     public UInt128 CheckpointId => _meta.CheckpointId;
 
@@ -112,7 +115,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
             }
 
             long surplus = _fileLength - ((long)highWater * PageSize) - _options.GrowthStep;
-            return surplus > _options.GrowthStep ? surplus : 0;
+            return surplus > (_isTruncating ? 0 : _options.GrowthStep) ? surplus : 0;
         }
     }
 
@@ -351,7 +354,9 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// </summary>
     internal bool Truncate()
     {
-        if (Surplus is not (> 0 and long surplus))
+        long surplus = Surplus;
+        _isTruncating = surplus > DeletedFiles.Piece;
+        if (surplus == 0)
         {
             return false;
         }

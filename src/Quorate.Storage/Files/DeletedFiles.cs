@@ -5,7 +5,7 @@ namespace Quorate.Storage.Files;
 
 /// <summary>
 /// Returns the space of large deleted files to the file system piece by piece, on a thread of its own. Freeing it at once stops a
-/// disk that is told about free blocks (TRIM) for half a millisecond per MB, and every sync of the log waits behind that.
+/// disk with TRIM for half a millisecond per MB, and every sync of the log waits behind that.
 /// </summary>
 internal static class DeletedFiles
 {

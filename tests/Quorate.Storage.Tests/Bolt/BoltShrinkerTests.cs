@@ -13,7 +13,9 @@ public sealed class BoltShrinkerTests
     public void A_free_end_of_the_file_is_cut_off_in_pieces()
     {
         using var directory = new TemporaryDirectory();
-        using BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options);
+        const int GrowthStep = 4 << 20;
+        using BoltDatabase database =
+            BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options with { GrowthStep = GrowthStep });
         Write(database, bucket => bucket.Put(Key(0), new byte[20 << 20]));
         List<long> lengths = [new FileInfo(directory["db"]).Length];
         Write(database, bucket => bucket.Clear());
@@ -23,7 +25,7 @@ public sealed class BoltShrinkerTests
         }
 
         Assert.All(lengths.Zip(lengths.Skip(1)), step => Assert.InRange(step.First - step.Second, -(1 << 20), 1 << 20));
-        Assert.InRange(lengths[^1], 0, 1 << 20);
+        Assert.InRange(lengths[^1], 0, GrowthStep + (1 << 20));
     }
 
     [Theory]
