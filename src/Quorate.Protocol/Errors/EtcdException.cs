@@ -24,4 +24,13 @@ public class EtcdException(StatusCode code, string message, Exception? innerExce
     /// tell. False for reads, and for writes that were certainly not applied.
     /// </summary>
     public bool MayHaveHappened { get; init; }
+
+    /// <summary>
+    /// The cause in plain words and what to do about it, if the member says more than etcd's text; otherwise null. It is meant
+    /// for people, and its wording may change.
+    /// </summary>
+    public string? Advice { get; init; }
+
+    /// <summary>The gRPC trailer in which a member sends <see cref="Advice"/>, as UTF-8.</summary>
+    public const string AdviceTrailer = "quorate-advice-bin";
 }

@@ -9,6 +9,9 @@ public sealed record ClusterMember(ulong Id, IReadOnlyList<string> PeerUrls, str
 {
     public bool IsStarted => Name.Length > 0;
 
+    /// <summary>Whether the member has run in its cluster. Initial members have a name before that, but no client URLs.</summary>
+    internal bool HasPublished => ClientUrls.Count > 0;
+
     /// <summary>The id as in headers, logs and keys: hexadecimal without leading zeros.</summary>
     public string HexId => Id.ToString("x");
 

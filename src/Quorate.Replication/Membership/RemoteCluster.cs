@@ -4,4 +4,21 @@ namespace Quorate.Server.Membership;
 /// <param name="AppliedIndex">
 /// The last index that the reporting member has applied; null from etcd's members, which omit it.
 /// </param>
-public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember> Members, ulong? AppliedIndex = null);
+public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember> Members, ulong? AppliedIndex = null)
+{
+    /// <summary>The history of the reporting member; null if it has none.</summary>
+    internal History? History { get; init; }
+
+    /// <summary>
+    /// What the reporting member knows about the member that asked, also from entries that it has not applied. Null if it does
+    /// not say: etcd's members never do.
+    /// </summary>
+    internal Standing? StandingOfAsker { get; init; }
+
+    /// <summary>Whether the reporting member knows that the member which asked has run before.</summary>
+    internal bool HasSeenStart(ulong asker) => StandingOfAsker == Standing.Started
+        || Members.Any(member => member.Id == asker && member.HasPublished);
+
+    /// <summary>Whether the reporting member belongs to a cluster with this id and history, as far as one can tell.</summary>
+    internal bool IsOf(ulong clusterId, History? history) => ClusterId == clusterId && !History.Differ(History, history);
+}

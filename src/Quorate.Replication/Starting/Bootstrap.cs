@@ -17,6 +17,7 @@ namespace Quorate.Server.Replication;
 internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport transport, MemberLog log)
 {
     private readonly IFileSystem _files = options.Files;
+    private readonly HistoryFile _history = new(options.Files, $"{options.DataDirectory}/member");
     private bool _loggedWait;
 
     public async Task<Bootstrapped> RunAsync(CancellationToken cancellation)
@@ -27,6 +28,11 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         SyncDirectories(isRestart);
         var snapshots = new SnapshotFiles(_files, options.SnapshotDirectory);
         snapshots.RemoveLeftovers();
+        if (isRestart && !options.ForceNewCluster && _history.Read().Conflict is { } conflict)
+        {
+            throw Refusals.SecondFounding(conflict);
+        }
+
         return isRestart
             ? await FinishFirstStartAsync(await RestartAsync(snapshots, cancellation).ConfigureAwait(false), cancellation)
                 .ConfigureAwait(false)
@@ -59,7 +65,7 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
         Backend backend = OpenFirstDatabase();
         (HardState state, Entry[] entries) = FirstEntries(members);
-        WriteAheadLog wal = CreateLog(own.Id, clusterId);
+        WriteAheadLog wal = CreateLog(own.Id, clusterId, History.Founded);
         wal.Append(state, entries);
         wal.Sync();
         log.LocalId = own.HexId;
@@ -72,6 +78,7 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
             Cluster = new ClusterStore(clusterId, backend, options.MaxLearners),
             Log = wal,
             Snapshots = snapshots,
+            History = new LocalHistory(_history),
             HardState = state,
             Entries = new RaftLog(0, 0, entries),
             Configuration = ConfState.Empty,
@@ -91,7 +98,7 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
     {
         ClusterMember own = remote.Members.Single(member => member.Name == options.Name);
         Backend backend = OpenFirstDatabase();
-        WriteAheadLog wal = CreateLog(own.Id, remote.ClusterId);
+        WriteAheadLog wal = CreateLog(own.Id, remote.ClusterId, remote.History);
         var cluster = new ClusterStore(remote.ClusterId, backend, options.MaxLearners);
         cluster.SetReported(remote.Members, own.Id);
         log.LocalId = own.HexId;
@@ -104,6 +111,7 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
             Cluster = cluster,
             Log = wal,
             Snapshots = snapshots,
+            History = new LocalHistory(_history),
             HardState = default,
             Entries = new RaftLog(0, 0, []),
             Configuration = ConfState.Empty,
@@ -183,6 +191,7 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
             Cluster = cluster,
             Log = wal,
             Snapshots = snapshots,
+            History = new LocalHistory(_history),
             HardState = state.IsEmpty && commit == 0 ? state : state with { Commit = commit },
             Entries = new RaftLog(start.Index, start.Term, entries),
             Configuration = ConfigurationAt(applied, backend.ConsistentIndex, start, cluster.View),
@@ -307,8 +316,13 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         }
     }
 
-    private WriteAheadLog CreateLog(ulong id, ulong clusterId) => WriteAheadLog.Create(_files, options.LogDirectory,
-        new Metadata { NodeID = id, ClusterID = clusterId }.ToByteArray(), options.UnsafeNoSync);
+    /// <summary>Stores the history first: with the log, the directory counts as that of a member.</summary>
+    private WriteAheadLog CreateLog(ulong id, ulong clusterId, History? history)
+    {
+        _history.Write(history);
+        return WriteAheadLog.Create(_files, options.LogDirectory,
+            new Metadata { NodeID = id, ClusterID = clusterId }.ToByteArray(), options.UnsafeNoSync);
+    }
 
     private void CheckVersions(Backend backend, ClusterView view)
     {

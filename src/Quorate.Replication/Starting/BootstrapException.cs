@@ -12,4 +12,7 @@ public class BootstrapException : Exception
         : base(message, inner)
     {
     }
+
+    /// <summary>The cause in plain words and what the operator can do about it; null if the message says it all.</summary>
+    public string? Advice { get; init; }
 }

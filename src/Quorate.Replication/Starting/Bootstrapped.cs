@@ -18,6 +18,8 @@ internal sealed record Bootstrapped
 
     public required SnapshotFiles Snapshots { get; init; }
 
+    public required LocalHistory History { get; init; }
+
     public required HardState HardState { get; init; }
 
     public required RaftLog Entries { get; init; }

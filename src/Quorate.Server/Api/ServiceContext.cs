@@ -286,6 +286,8 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     public static Exception Translate(Exception error, ServerCallContext call) => error switch
     {
         RpcException => error,
+        EtcdException { Advice: { } advice } etcd => new RpcException(new Status(etcd.Code, etcd.Message),
+            new Grpc.Core.Metadata { { EtcdException.AdviceTrailer, System.Text.Encoding.UTF8.GetBytes(advice) } }),
         EtcdException etcd => new RpcException(new Status(etcd.Code, etcd.Message)),
         OperationCanceledException when IsOverdue(call) =>
             new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded")),

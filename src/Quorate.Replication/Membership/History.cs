@@ -1,0 +1,61 @@
+using System.Buffers.Binary;
+using System.Globalization;
+using System.Security.Cryptography;
+
+namespace Quorate.Server.Membership;
+
+/// <summary>
+/// The identity of one founding, restore or forced recovery of a cluster. etcd's cluster id depends only on flags, so clusters
+/// with different data can share it. Members exchange their history beside it, and refuse members of another one.
+/// </summary>
+/// <param name="Source">
+/// What the history continues: 0 for a founding, a hash of the state and the options for a restore, and the
+/// <paramref name="Run"/> of the former history for a recovery.
+/// </param>
+/// <param name="Run">
+/// What tells two histories with the same source apart. The members of a founding or a restore start without talking to each
+/// other, so it is 0 until they have agreed on it through the log (<see cref="Complete"/>).
+/// </param>
+internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
+{
+    public static History Founded { get; } = new(HistoryOrigin.Founded, 0, 0);
+
+    public bool IsComplete => Run != 0;
+
+    /// <param name="state">A digest of the restored state and of the options, which is the same for all restored members.</param>
+    public static History Restored(ReadOnlySpan<byte> state) => new(HistoryOrigin.Restored, Hash(state), 0);
+
+    /// <param name="former">The history of the recovered data directory; null if it has none.</param>
+    public static History Recovered(History? former, Random random) =>
+        new(HistoryOrigin.Recovered, former?.Run ?? 0, (ulong)random.NextInt64(1, long.MaxValue));
+
+    /// <summary>Whether two members are known to have different histories. Null stands for a member without one.</summary>
+    public static bool Differ(History? one, History? other) => one is not null && other is not null
+        && (one.Origin != other.Origin || one.Source != other.Source || (one.IsComplete && other.IsComplete && one != other));
+
+    /// <summary>Parses the result of <see cref="ToString"/>; returns null for any other text.</summary>
+    public static History? Parse(string? text) =>
+        text?.Split('-') is [string name, string source, string run]
+        && Enum.GetValues<HistoryOrigin>().Where(origin => NameOf(origin) == name).ToArray() is [HistoryOrigin known]
+        && TryParseHex(source, out ulong first) && TryParseHex(run, out ulong second)
+            ? new History(known, first, second)
+            : null;
+
+    /// <param name="entry">
+    /// The entry with which the first member published itself. It is committed, and its request id contains the time of that
+    /// member's start.
+    /// </param>
+    public History Complete(ReadOnlySpan<byte> entry) => this with { Run = Math.Max(Hash(entry), 1) };
+
+    /// <summary>Whether an operator has replaced another history by this one, with a forced recovery.</summary>
+    public bool Replaces(History? former) => Origin == HistoryOrigin.Recovered && Source == former?.Run;
+
+    public override string ToString() => $"{NameOf(Origin)}-{Source:x}-{Run:x}";
+
+    private static string NameOf(HistoryOrigin origin) => origin.ToString().ToLowerInvariant();
+
+    private static ulong Hash(ReadOnlySpan<byte> data) => BinaryPrimitives.ReadUInt64BigEndian(SHA256.HashData(data));
+
+    private static bool TryParseHex(string text, out ulong number) =>
+        ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out number);
+}

@@ -1,0 +1,14 @@
+namespace Quorate.Server.Membership;
+
+/// <summary>How a <see cref="History"/> began.</summary>
+internal enum HistoryOrigin
+{
+    /// <summary>Members started with empty data directories.</summary>
+    Founded,
+
+    /// <summary>The data directories were made from a snapshot or a backup.</summary>
+    Restored,
+
+    /// <summary>One member was made a cluster of its own, after a lost quorum.</summary>
+    Recovered,
+}

@@ -1,0 +1,61 @@
+using Quorate.Server.Membership;
+
+namespace Quorate.Server.Replication;
+
+/// <summary>The errors of members that must not run with their flags or their data directory, each with its remedy.</summary>
+internal static class Refusals
+{
+    /// <summary>The member has no data, but a peer knows that a member with its id has run.</summary>
+    public static BootstrapException AlreadyStarted(ulong id, MemberOptions options) =>
+        new($"member {id:x} has already been bootstrapped")
+        {
+            Advice = $"member {options.Name} has run before, but {options.DataDirectory} lacks its log, so it has forgotten its "
+                + $"votes and acknowledged writes. If its data is elsewhere, correct --data-dir. Otherwise {Replace(id, options)}. "
+                + "If the other members have no quorum, see `etcdutl recover --help`",
+        };
+
+    /// <summary>The only member of a new cluster has found that it belongs to an older one.</summary>
+    /// <param name="conflict">The result of <see cref="DescribeSecondFounding"/>.</param>
+    public static BootstrapException SecondFounding(string conflict) =>
+        new("this member has founded a second cluster with the id of the cluster that it belongs to") { Advice = conflict };
+
+    /// <param name="url">The peer URL of the member of the older cluster.</param>
+    public static string DescribeSecondFounding(ulong id, MemberOptions options, string url) =>
+        $"the member at {url} knows {options.Name} as a member that has run before, so {options.DataDirectory} was lost or "
+        + $"replaced. To return to that cluster, at its endpoints {Replace(id, options)}. To keep the new cluster instead, stop "
+        + "the other members, and start this one once with --force-new-cluster";
+
+    /// <summary>The steps that give a member a new id.</summary>
+    public static string Replace(ulong id, MemberOptions options) =>
+        $"run `etcdctl member remove {id:x}` and `{Add(options)}`, move {options.DataDirectory} away, and start this member "
+        + "with the settings that `member add` prints";
+
+    /// <summary>Explains why --initial-cluster does not match the members of the running cluster.</summary>
+    public static string Mismatch(IReadOnlyList<ClusterMember> running, MemberOptions options)
+    {
+        IReadOnlyList<string> urls = [.. options.InitialCluster.Where(member => member.Name == options.Name)
+            .SelectMany(member => member.PeerUrls)];
+        if (running.FirstOrDefault(member => member.PeerUrls.Intersect(urls).Any()) is not { } own)
+        {
+            string unstarted = string.Concat(running.Where(member => !member.IsStarted).Select(member =>
+                $". If member {member.HexId} at {string.Join(',', member.PeerUrls)}, which never started, was meant to be this one, "
+                + "use its URL, or remove it first"));
+            return $"the cluster has no member at {string.Join(',', urls)}: run `{Add(options)}`, and start this member with the "
+                + $"settings that it prints{unstarted}";
+        }
+
+        // Names only have to be distinct: members are matched by their URLs.
+        string NameOf(ClusterMember member) =>
+            member.IsStarted && member.Name != options.Name && running.Count(other => other.Name == member.Name) == 1
+                ? member.Name
+                : member.HexId;
+
+        var complete = new InitialCluster(
+            [.. running.Select(member => (member == own ? options.Name : NameOf(member), member.PeerUrls))]);
+        return "--initial-cluster must list exactly the members of the running cluster: start this member with "
+            + $"`--initial-cluster={complete}`";
+    }
+
+    private static string Add(MemberOptions options) =>
+        $"etcdctl member add {options.Name} --peer-urls={string.Join(',', options.PeerUrls)}";
+}
