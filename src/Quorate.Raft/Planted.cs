@@ -39,6 +39,11 @@ internal static class Planted
         LeaderNeedsNoQuorum,
         NewMemberCountsAsSilent,
         StartIsTooHasty,
+        ElectionsIgnoreSlowDisks,
+        HandsOverToSlowDisks,
+        StuckLeaderStays,
+        EmptyMemberTrustsSilence,
+        HistoriesAreNotCompared,
 
         // Replication
         CommitsOlderTerms,
@@ -62,6 +67,8 @@ internal static class Planted
         JointStateIsLeftTwice,
         PromotionIsNotStored,
         PromotesWhoNeverStarted,
+        PromotesDeadLearner,
+        StrangerRemovesMember,
         RemovedMemberStays,
         RemovedMemberLeavesAtOnce,
         LeaderWritesBehindItsRemoval,
@@ -71,6 +78,7 @@ internal static class Planted
         ReadsWithoutQuorum,
         ReadsBeforeFirstCommit,
         AnyEchoConfirmsReads,
+        LastMemberReadsTooEarly,
         ReadsMissWhatIsBeingCommitted,
 
         // Disk

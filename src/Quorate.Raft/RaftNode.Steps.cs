@@ -38,6 +38,7 @@ public sealed partial class RaftNode
             return;
         }
 
+        NoticeLateVote(message);
         StepLocal(message);
     }
 

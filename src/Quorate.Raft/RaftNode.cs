@@ -38,7 +38,6 @@ public sealed partial class RaftNode
     private int _electionElapsed;
     private int _heartbeatElapsed;
     private int _electionTimeout;
-    private int _stalledTicks;
     private bool _isLearner;
     private HardState _handedHardState;
     private (RaftRole Role, ulong Leader) _handedSoftState;
@@ -126,16 +125,17 @@ public sealed partial class RaftNode
     /// <summary>Advances the core's time by one tick. The host calls this at a fixed interval.</summary>
     public void Tick()
     {
+        bool waitsForDisk = TickDisk();
         if (Role == RaftRole.Leader)
         {
             TickLeader();
             return;
         }
 
-        _electionElapsed++;
-        if (IsPromotable && _electionElapsed >= _electionTimeout)
+        if (!waitsForDisk && ++_electionElapsed >= StretchedTimeout && IsPromotable)
         {
             _electionElapsed = 0;
+            _abandonedTerm = Role == RaftRole.Candidate ? _term : _abandonedTerm;
             Campaign();
         }
     }

@@ -54,9 +54,16 @@ public sealed record RaftOptions
 
     /// <summary>
     /// Makes a leader transfer its leadership to the most up-to-date voter if its disk has not acknowledged an append for one
-    /// election timeout. The other members cannot detect the stalled disk, because the leader still sends heartbeats.
+    /// election timeout, while a majority has much faster disks. The other members cannot detect the stalled disk, because the
+    /// leader still sends heartbeats.
     /// </summary>
     public bool HandsOverWhenStalled { get; init; }
+
+    /// <summary>
+    /// Makes elections wait for slow disks: the election timer stands still while this member's vote is being written, and the
+    /// timeout grows with the time that votes have taken. Otherwise no election succeeds if a sync takes longer than the timeout.
+    /// </summary>
+    public bool WaitsForSlowVotes { get; init; }
 
     /// <summary>
     /// Makes a leader append nothing after the entry that removes it. Until the other members know that the removal is committed,

@@ -5,6 +5,10 @@ namespace Quorate.Raft;
 /// </summary>
 public sealed class Progress(Inflights inflights, ulong next)
 {
+    private ulong _matchAtTick;
+    private int _waitingTicks;
+    private int _lastWait;
+
     /// <summary>The last entry that is known to be durable on the member.</summary>
     public ulong Match { get; private set; }
 
@@ -40,6 +44,25 @@ public sealed class Progress(Inflights inflights, ulong next)
         ProgressState.Replicate => FlowPaused,
         _ => true,
     };
+
+    /// <summary>How many ticks the member has recently needed to acknowledge entries, or has been needing so far.</summary>
+    internal int Latency => Math.Max(_waitingTicks, _lastWait);
+
+    /// <summary>Measures <see cref="Latency"/>. The leader calls this at each tick, with the end of its log.</summary>
+    internal void Tick(ulong lastIndex)
+    {
+        if (Match != _matchAtTick)
+        {
+            // One sync is acknowledged in many messages, which may arrive on both sides of a tick. So a long wait fades slowly.
+            _lastWait = Math.Max(_waitingTicks, _lastWait / 2);
+            _waitingTicks = 0;
+            _matchAtTick = Match;
+        }
+        else if (Match < lastIndex)
+        {
+            _waitingTicks++;
+        }
+    }
 
     public void BecomeProbe()
     {
@@ -135,6 +158,9 @@ public sealed class Progress(Inflights inflights, ulong next)
         State = ProgressState.Probe;
         PendingSnapshot = 0;
         RecentActive = false;
+        _matchAtTick = match;
+        _waitingTicks = 0;
+        _lastWait = 0;
         SentCommit = 0;
         FlowPaused = false;
         inflights.Clear();

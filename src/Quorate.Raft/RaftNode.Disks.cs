@@ -1,0 +1,94 @@
+using Quorate.Raft.Quorum;
+
+namespace Quorate.Raft;
+
+/// <summary>
+/// Slow disks. A leader hands over only to members whose disks are much faster than its own, and elections wait for votes that
+/// take long to become durable. So one slow disk costs a leader, and slow disks everywhere cost only time.
+/// </summary>
+public sealed partial class RaftNode
+{
+    /// <summary>A successor's disk must be this many times as fast as the leader's.</summary>
+    private const int FasterDisk = 4;
+
+    /// <summary>Elections wait for syncs of up to this many election timeouts.</summary>
+    private const int SlowestVote = 5;
+
+    /// <summary>For how many ticks this member's disk has had work and has not acknowledged any.</summary>
+    private int _stalledTicks;
+
+    /// <summary>How many ticks a vote has needed to become durable, here or elsewhere, since a leader last committed.</summary>
+    private int _voteTicks;
+
+    /// <summary>The last term in which this member's election timed out; 0 after a late vote was taken into account.</summary>
+    private ulong _abandonedTerm;
+
+    /// <summary>The election timeout in ticks. A voter may have to finish another sync before that of its vote.</summary>
+    private int StretchedTimeout => _leader != 0
+        ? _electionTimeout
+        : _electionTimeout + (2 * _voteTicks * _electionTimeout / _options.ElectionTick);
+
+    /// <summary>
+    /// Measures this member's disk at each tick. Returns true if the election timer must stand still: without a leader, what is
+    /// being written is a term or a vote, and nobody can react before it is durable.
+    /// </summary>
+    private bool TickDisk()
+    {
+        _stalledTicks = _selfResponses.Count > 0 ? _stalledTicks + 1 : 0;
+        if (_leader != 0 && _log.Matches(_log.Committed, _term))
+        {
+            _voteTicks = 0;
+            _abandonedTerm = 0;
+        }
+
+        if (_leader != 0 || _stalledTicks == 0 || !_options.WaitsForSlowVotes || IsPlanted(Bug.ElectionsIgnoreSlowDisks))
+        {
+            return false;
+        }
+
+        AllowForVotes(_stalledTicks - 1);
+        return true;
+    }
+
+    /// <summary>A vote for an election that this member has given up shows that the voter's disk needs more time.</summary>
+    private void NoticeLateVote(Message message)
+    {
+        if (message is { Type: MessageType.VoteResp, Reject: false } && message.Term <= _abandonedTerm
+            && _options.WaitsForSlowVotes && !IsPlanted(Bug.ElectionsIgnoreSlowDisks))
+        {
+            _abandonedTerm = 0;
+            AllowForVotes(Math.Max(2 * _voteTicks, _options.ElectionTick));
+        }
+    }
+
+    private void AllowForVotes(int ticks) => _voteTicks = Math.Clamp(ticks, _voteTicks, SlowestVote * _options.ElectionTick);
+
+    /// <summary>
+    /// Transfers leadership if this leader's disk has stalled for an election timeout, and a majority has meanwhile written the
+    /// same entries in a fraction of that time.
+    /// </summary>
+    private void TransferIfStalled()
+    {
+        foreach ((_, Progress progress) in _others)
+        {
+            progress.Tick(_log.LastIndex);
+        }
+
+        if (!_options.HandsOverWhenStalled || _stalledTicks < _options.ElectionTick || _transferee != 0)
+        {
+            return;
+        }
+
+        Dictionary<ulong, bool> isFaster = _others.ToDictionary(other => other.Id, other => IsFaster(other.Progress));
+        if (_configuration.Voters.Vote(isFaster) == VoteResult.Won)
+        {
+            ulong best = _others.Where(other => isFaster[other.Id]).MaxBy(other => other.Progress.Match).Id;
+            Log($"{Id:x} [term {_term}] hands over to {best:x}: its disk has not answered for {_stalledTicks} ticks");
+            HandleTransfer(new Message { Type = MessageType.TransferLeader, From = best });
+        }
+    }
+
+    private bool IsFaster(Progress progress) => progress is { RecentActive: true, IsLearner: false }
+        && (IsPlanted(Bug.HandsOverToSlowDisks)
+            || (progress.Match > _log.Durable && FasterDisk * progress.Latency <= _stalledTicks));
+}
