@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Server.Membership;
 
 namespace Quorate.Server.Replication;
 
@@ -17,8 +18,20 @@ public interface IPeerHandler
 
     void ReportSnapshot(ulong id, bool failed);
 
-    /// <summary>Called when a peer reports that this member was removed from the cluster.</summary>
+    /// <summary>Called when a peer reports that this member was removed from the cluster. The member verifies that.</summary>
     void ReportRemoved();
+
+    /// <summary>The history of this member; null if it has none. The transport refuses peers of another one.</summary>
+    internal History? History => null;
+
+    /// <summary>Called for a request with this member's cluster id from a server that is not one of its peers.</summary>
+    internal void ReportStranger(ulong id, IReadOnlyList<string> urls)
+    {
+    }
+
+    /// <summary>Returns what this member knows about another one; null if it cannot tell at present.</summary>
+    internal Task<Standing?> FindStandingAsync(ulong id, CancellationToken cancellation) =>
+        Task.FromResult<Standing?>(IsRemoved(id) ? Standing.Removed : Standing.Unlisted);
 
     /// <summary>
     /// The directory for databases of received snapshots. The file has to be complete before its message is passed to <see

@@ -42,6 +42,19 @@ public interface IPeerTransport
     /// <summary>The time since when a peer has been connected; null if it is not connected or not known.</summary>
     DateTimeOffset? ActiveSince(ulong id);
 
+    /// <summary>The URLs of a peer, also of one that is not known to be a member yet; null if they are unknown.</summary>
+    internal IReadOnlyList<string>? UrlsOf(ulong id) => null;
+
+    /// <summary>Why the last request to one of these URLs has failed; null if none has, or if that is unknown.</summary>
+    internal string? LastFailureOf(IReadOnlyList<string> peerUrls) => null;
+
+    /// <summary>
+    /// Whether a member can serve a linearizable read now, which proves that it has applied all committed entries. Members make
+    /// such a read to answer /downgrade/enabled (spec 04 §4.7).
+    /// </summary>
+    internal async Task<bool> CanReadAsync(ClusterMember member, CancellationToken cancellation) =>
+        await GetDowngradeEnabledAsync(member, cancellation).ConfigureAwait(false) is not null;
+
     /// <summary>
     /// Requests the list of members from peer URLs (spec 04 §4.3), one after another in the given order. Returns the first usable
     /// answer, or null. It works before <see cref="Start"/>, because a member that joins or starts a cluster needs the list

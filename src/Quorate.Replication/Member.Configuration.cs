@@ -8,12 +8,8 @@ namespace Quorate.Server.Replication;
 /// <summary>Changes of the membership and transfers of leadership (spec 03 §3, §4.7).</summary>
 public sealed partial class Member
 {
-    private const double ReadyShare = 0.9;
-
     /// <summary>A peer counts as healthy after it has been connected for this time.</summary>
     private static readonly TimeSpan s_healthInterval = TimeSpan.FromSeconds(5);
-
-    private static readonly TimeSpan s_queryTimeout = TimeSpan.FromSeconds(2);
 
     public async Task<ClusterMember> AddMemberAsync(IReadOnlyList<string> peerUrls, bool isLearner,
         CancellationToken cancellation)
@@ -35,10 +31,9 @@ public sealed partial class Member
 
     public async Task RemoveMemberAsync(ulong id, CancellationToken cancellation)
     {
-        bool isActive = id == Id || _transport.ActiveSince(id) is not null;
         if (Options.StrictReconfigCheck
             && Refused("remove", id.ToString("x"),
-                Reconfiguration.CheckRemove(Cluster, id, IsConnectedLongEnough, isActive)) is { } refusal)
+                Reconfiguration.CheckRemove(Cluster, id, IsConnectedLongEnough, IsConnected(id))) is { } refusal)
         {
             throw refusal;
         }
@@ -117,61 +112,15 @@ public sealed partial class Member
     private async Task PromoteIfReadyAsync(ulong id, CancellationToken cancellation)
     {
         await CatchUpAsync(cancellation).ConfigureAwait(false);
-        if (await OnLoopAsync(node => Readiness(node, id), cancellation).ConfigureAwait(false) is { } notReady)
+        if (await new PromotionCheck(this).FindRefusalAsync(id, cancellation).ConfigureAwait(false) is { } notReady)
         {
-            _log.Error("rejecting promote learner: learner is not ready", ("ready-percent-threshold", ReadyShare),
-                ("error", notReady.Message));
+            _log.Error("rejecting promote learner: learner is not ready", ("ready-percent-threshold", PromotionCheck.ReadyShare),
+                ("error", notReady.Message), ("remedy", notReady.Advice));
             throw notReady;
-        }
-
-        if (Options.StrictReconfigCheck
-            && Refused("promote", id.ToString("x"), Reconfiguration.CheckPromote(Cluster)) is { } refusal)
-        {
-            throw refusal;
-        }
-
-        if (await FindDisagreementAsync(id, cancellation).ConfigureAwait(false) is { } disagreement)
-        {
-            _log.Error("rejecting promote learner: members disagree on whether it is one", ("error", disagreement.Message));
-            throw disagreement;
         }
 
         byte[] context = new ClusterMember(id, [], "", [], false).ToJson(isPromotion: true);
         await ChangeAsync(ConfChangeType.AddNode, id, context, cancellation).ConfigureAwait(false);
-    }
-
-    /// <summary>
-    /// Returns an error if a member would refuse the promotion. Members of etcd before 3.5.31 and 3.6.12 consider a learner a
-    /// voter after an update of its URLs, and then refuse the promotion that the others apply. The members would count different
-    /// majorities (spec 04 §8.6).
-    /// </summary>
-    private async Task<EtcdException?> FindDisagreementAsync(ulong learner, CancellationToken cancellation)
-    {
-        if (!Cluster.Members.TryGetValue(learner, out ClusterMember? known) || !known.IsLearner)
-        {
-            return null;
-        }
-
-        ClusterMember[] others = [.. Cluster.Sorted.Where(member => member.Id != Id && member.Id != learner)];
-        RemoteCluster?[] answers =
-            await Task.WhenAll(others.Select(other => _transport.GetClusterAsync(other.PeerUrls, s_queryTimeout, cancellation)))
-            .ConfigureAwait(false);
-        bool wasUpdated = _cluster.LearnersCalledVoters.Contains(learner);
-        for (int index = 0; index < others.Length; index++)
-        {
-            string? fault = answers[index] is { } answer
-                ? answer.Members.FirstOrDefault(member => member.Id == learner) is { IsLearner: false }
-                    ? "takes it for a voter since its URLs were updated" : null
-                : wasUpdated ? "does not answer, and may take it for a voter since its URLs were updated" : null;
-            if (fault is not null)
-            {
-                return new EtcdException(StatusCode.FailedPrecondition,
-                    $"etcdserver: cannot promote learner {learner:x}: member {others[index].HexId} {fault}; "
-                    + "remove the learner, and add it again");
-            }
-        }
-
-        return null;
     }
 
     public async Task MoveLeaderAsync(ulong target, CancellationToken cancellation)
@@ -244,7 +193,6 @@ public sealed partial class Member
         }
 
         ClusterView view = Cluster;
-        bool IsConnected(ulong id) => id == Id || _transport.ActiveSince(id) is not null;
         if (single.Type == ConfChangeType.RemoveNode)
         {
             return Refused("remove", single.NodeId.ToString("x"), Options.StrictReconfigCheck
@@ -271,46 +219,33 @@ public sealed partial class Member
 
         if (isPromotion)
         {
-            return node.Role == RaftRole.Leader && Readiness(node, single.NodeId) is { } notReady ? notReady
+            return node.Role == RaftRole.Leader && PromotionCheck.CheckShare(node, single.NodeId) is { } notReady ? notReady
                 : Refused("promote", single.NodeId.ToString("x"), Options.StrictReconfigCheck
-                    ? Reconfiguration.CheckPromote(view) : null);
+                    ? Reconfiguration.CheckPromote(view, IsConnected) : null);
         }
 
         return Refused("add", member.Describe(), Options.StrictReconfigCheck
             ? Reconfiguration.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, IsConnected) : null);
     }
 
+    /// <summary>Logs the refusal of a change, and returns it with the members at fault; null if there is no refusal.</summary>
     private EtcdException? Refused(string change, string requested, EtcdException? refusal)
     {
-        if (refusal is not null)
+        if (refusal is null)
         {
-            LogRefusal(change, requested, refusal);
+            return null;
         }
 
+        refusal = refusal.With(Reconfiguration.Explain(Cluster, IsConnected, IsConnectedLongEnough));
+        LogRefusal(change, requested, refusal);
         return refusal;
     }
+
+    private bool IsConnected(ulong id) => id == Id || _transport.ActiveSince(id) is not null;
 
     /// <summary>Whether a peer has been connected without interruption for some time. The local member always counts.</summary>
     private bool IsConnectedLongEnough(ulong id) =>
         id == Id || (_transport.ActiveSince(id) is { } since && _time.GetUtcNow() - since >= s_healthInterval);
-
-    private static EtcdException? Readiness(RaftNode node, ulong learner)
-    {
-        RaftStatus status = node.Status();
-        if (status.Role != RaftRole.Leader)
-        {
-            return EtcdErrors.NotLeader;
-        }
-
-        if (!status.Progress.TryGetValue(learner, out MemberProgress progress))
-        {
-            return EtcdErrors.MemberNotFound;
-        }
-
-        double share = (double)progress.Match / Math.Max(1, status.Progress[node.Id].Match);
-        return progress.IsLearner && share < ReadyShare && !IsPlanted(Bug.PromotesWhoNeverStarted) ? EtcdErrors.LearnerNotReady
-            : null;
-    }
 
     /// <param name="requested">The description of the member to add; for other changes, the member's id.</param>
     private void LogRefusal(string change, string requested, EtcdException refusal)
@@ -326,7 +261,7 @@ public sealed partial class Member
             : "not enough healthy members";
         _log.Warn($"rejecting member {change} request; {reason}", _log.Local,
             ($"requested-member-{change}{(change == "add" ? "" : "-id")}", requested),
-            ("error", refusal.Message));
+            ("error", refusal.Message), ("remedy", refusal.Advice));
     }
 
     /// <param name="isHandover">

@@ -13,7 +13,13 @@ public sealed partial class Member : ILoopOwner
 
     EtcdException? ILoopOwner.CheckChange(ConfChangeV2 change) => CheckProposedChange(_loop.Node, change);
 
-    void ILoopOwner.HandleTick() => _tickTasks.Tick();
+    bool ILoopOwner.IsNewcomer => _admission.IsNewcomer;
+
+    void ILoopOwner.HandleTick()
+    {
+        _tickTasks.Tick();
+        _watchdog.Tick(_loop.Node);
+    }
 
     void ILoopOwner.HandleLeaderChange(ulong leader) => LeaderChanged?.Invoke(leader);
 

@@ -6,11 +6,15 @@ namespace Quorate.Server.Replication;
 /// <summary>Handles the transport's calls, and keeps its list of peers up to date.</summary>
 public sealed partial class Member
 {
+    private const string RemovedReason = "the member has been permanently removed from the cluster";
+
     public string SnapshotDirectory => Options.SnapshotDirectory;
+
+    History? IPeerHandler.History => History;
 
     public void Receive(Message message)
     {
-        if (!_loop.Receive(message))
+        if (!_admission.TryHold(message) && !_loop.Receive(message))
         {
             _log.Warn("dropped Raft message since receiving buffer is full", ("message-type", $"Msg{message.Type}"), _log.Local,
                 ("from", message.From.ToString("x")));
@@ -26,7 +30,64 @@ public sealed partial class Member
     public void ReportSnapshot(ulong id, bool failed) =>
         _inbox.Post(new LoopEvent(failed ? LoopEventKind.SnapshotFailed : LoopEventKind.SnapshotSent, id));
 
-    public void ReportRemoved() => _ = EndRemovedAsync(TimeSpan.Zero);
+    public void ReportRemoved() => _ = EndIfRemovedAsync();
+
+    void IPeerHandler.ReportStranger(ulong id, IReadOnlyList<string> urls) => _admission.CheckStranger(id, urls);
+
+    async Task<Standing?> IPeerHandler.FindStandingAsync(ulong id, CancellationToken cancellation) =>
+        Cluster.StandingOf(id) is var known and (Standing.Started or Standing.Removed)
+            ? known
+            : await OnLoopAsync(node => FindStanding(node.LogEntries, id), cancellation).ConfigureAwait(false);
+
+    /// <summary>
+    /// Returns what the applied membership and the rest of the log say about a member; null while a snapshot hides a part of it.
+    /// </summary>
+    internal Standing? FindStanding(RaftLog log, ulong id)
+    {
+        Standing applied = Cluster.StandingOf(id);
+        if (applied is Standing.Started or Standing.Removed)
+        {
+            return applied;
+        }
+
+        if (log.Applied < log.CompactedIndex)
+        {
+            return null;
+        }
+
+        for (ulong index = log.Applied + 1; index <= log.LastIndex; index++)
+        {
+            if (log[index] is { Type: EntryType.Normal } entry
+                && EntryPayload.ReadMembership(entry.Data)?.ClusterMemberAttrSet?.MemberID == id)
+            {
+                return Standing.Started;
+            }
+        }
+
+        return applied;
+    }
+
+    private async Task EndIfRemovedAsync()
+    {
+        if (Volatile.Read(ref _isRemoved) == 0 && await _removal.CheckReportAsync(_ending.Token).ConfigureAwait(false))
+        {
+            await EndRemovedAsync(TimeSpan.Zero).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Called when a file has failed the member. Tools delete the data directory right after they have removed a member, which may
+    /// not even know that yet. It then ends as a removed member does, not as a failed one.
+    /// </summary>
+    private async Task NoticeRemovalAsync()
+    {
+        if (!WasRemoved && (Volatile.Read(ref _isRemoved) != 0
+            || await _removal.IsConfirmedAsync(CancellationToken.None).ConfigureAwait(false)))
+        {
+            WasRemoved = true;
+            _log.Warn("server error", ("error", RemovedReason));
+        }
+    }
 
     private async Task EndRemovedAsync(TimeSpan linger)
     {
@@ -39,14 +100,13 @@ public sealed partial class Member
         {
             await _time.PauseAsync(linger, _ending.Token).ConfigureAwait(false);
             bool isKnown = IsPlanted(Bug.RemovedMemberLeavesAtOnce)
-                || await new Removal(this, _transport, _time, _log).WaitUntilKnownAsync(_ending.Token).ConfigureAwait(false);
-            const string Reason = "the member has been permanently removed from the cluster";
+                || await _removal.WaitUntilKnownAsync(_ending.Token).ConfigureAwait(false);
             WasRemoved = true;
-            _log.Warn("server error", ("error", Reason));
+            _log.Warn("server error", ("error", RemovedReason), ("remedy", $"to let it in again, {Refusals.Rejoin(Options)}"));
             _log.Warn(isKnown ? "data-dir used by this member must be removed"
                 : "the remaining members do not answer: keep the data-dir of this member until they have a leader; "
                     + "if they elect none, start it again");
-            _ = Options.HasThreads ? Task.Run(() => EndAsync(Reason)) : EndAsync(Reason);
+            _ = Options.HasThreads ? Task.Run(() => EndAsync(RemovedReason)) : EndAsync(RemovedReason);
         }
         catch (OperationCanceledException)
         {

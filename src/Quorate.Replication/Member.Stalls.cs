@@ -19,7 +19,10 @@ public sealed partial class Member
                 ("progress", _applier.Name, _applier.StepDuration),
             ];
             return [.. steps.Where(step => step.Duration >= StalledElections * Options.ElectionTimeout)
-                .Select(step => new Stall(step.Part, step.Task, step.Duration))];
+                .Select(step => new Stall(step.Part, step.Task, step.Duration)
+                {
+                    IsExpected = step.Task == _applier.Name && Options.Metrics.SnapshotsApplying.Value != 0,
+                })];
         }
     }
 }

@@ -15,8 +15,6 @@ namespace Quorate.Server.Replication;
 /// </summary>
 public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
 {
-    private static readonly TimeSpan s_identityInterval = TimeSpan.FromSeconds(10);
-
     private readonly IPeerTransport _transport;
     private readonly MemberLog _log;
     private readonly MemberState _state = new();
@@ -33,6 +31,10 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
     private readonly Applier _applier;
     private readonly Committer _committer;
     private readonly TickTasks _tickTasks;
+    private readonly LocalHistory _history;
+    private readonly Admission _admission;
+    private readonly Removal _removal;
+    private readonly ApplierWatchdog _watchdog;
     private readonly Worker[] _workers;
     private readonly CancellationTokenSource _ending = new();
     private readonly TaskCompletionSource<string> _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -49,6 +51,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
         Id = start.Id;
         Backend = start.Backend;
         _cluster = start.Cluster;
+        _history = start.History;
         IsRestart = start.IsRestart;
         _completions = new Completions(inline: !options.HasThreads);
         _waiters = new AppliedWaiters(_completions);
@@ -77,6 +80,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
                 ElectionTick = options.ElectionTicks,
                 PreVote = options.PreVote,
                 HandsOverWhenStalled = true,
+                WaitsForSlowVotes = true,
                 StopsAtOwnRemoval = true,
                 OmitsRepeatedResponses = true,
                 MaxInflightMessages = options.MaxInflightMessages,
@@ -111,6 +115,9 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
             IsNewCluster = !start.IsRestart && !options.JoinsExisting,
         };
         _tickTasks = new TickTasks(this, options, _log);
+        _admission = new Admission(this, start);
+        _removal = new Removal(this, transport, _time, log);
+        _watchdog = new ApplierWatchdog(this, log);
         _cluster.Changed += UpdatePeers;
         _workers = [_loop, _writer, _applier, _committer];
         foreach (Worker worker in _workers)
@@ -198,6 +205,8 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
 
     internal ClusterStore Store => _cluster;
 
+    internal History? History => _history.Current;
+
     internal CancellationToken Ending => _ending.Token;
 
     /// <summary>
@@ -276,7 +285,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
             more = false;
             foreach (Worker worker in _workers)
             {
-                more |= (mayRun is null || mayRun(worker.Name)) && worker.StepIfDue();
+                more |= worker.StepIfDue(mayRun);
             }
 
             more |= _completions.RunInline();
@@ -342,45 +351,17 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
             _ = EndRemovedAsync(TimeSpan.Zero);
         }
 
-        _ = WatchIdentityAsync();
+        _ = new ClusterSurvey(this, _history, _log).RunAsync();
     }
 
-    /// <summary>
-    /// While there is no leader, repeatedly logs that the peers belong to another cluster. The member still keeps waiting: an
-    /// operator may be replacing those peers one by one, at the same addresses, by members of its own cluster.
-    /// </summary>
-    private async Task WatchIdentityAsync()
-    {
-        try
-        {
-            while (Cluster.Members.Count <= 1 && LeaderId == 0)
-            {
-                // The first entries of the log, which add the members, are not applied yet.
-                await _time.PauseAsync(Options.HeartbeatInterval, Ending).ConfigureAwait(false);
-            }
-
-            while (LeaderId == 0)
-            {
-                if (await ClusterIdentity.FaultAsync(_transport, Cluster, Id, IsRestart, Ending)
-                    .ConfigureAwait(false) is { } fault)
-                {
-                    _log.Error("this member is of another cluster than its peers; waiting for members of its own", _log.Local,
-                        _log.Cluster, ("error", fault));
-                }
-
-                await _time.PauseAsync(s_identityInterval, Ending).ConfigureAwait(false);
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // The member is stopping.
-        }
-    }
-
-    private void Fail(string what, Exception error)
+    /// <summary>Ends the member because of an error.</summary>
+    internal void Fail(string what, Exception error)
     {
         Failure ??= error;
-        _log.Error($"the member cannot continue: {what}", _log.Local, ("error", error.Message));
+        if (Volatile.Read(ref _isRemoved) == 0)
+        {
+            _log.Error($"the member cannot continue: {what}", _log.Local, ("error", error.Message));
+        }
 
         // Not on the loop that failed, because EndAsync waits for the loops.
         _ = Options.HasThreads ? Task.Run(() => EndAsync(error.Message)) : EndAsync(error.Message);
@@ -440,6 +421,11 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
 
         _loop.Abandon();
         _completions.RunInline();
+        if (Failure is IOException or Storage.StorageException or UnauthorizedAccessException)
+        {
+            await NoticeRemovalAsync().ConfigureAwait(false);
+        }
+
         await _transport.StopAsync().ConfigureAwait(false);
         Backend.Dispose();
         _stopped.TrySetResult(reason);

@@ -27,9 +27,8 @@ internal sealed class MemberState
     public bool Leads { get => Volatile.Read(ref _leads); set => Volatile.Write(ref _leads, value); }
 
     /// <summary>
-    /// Whether the local state is always linearizable: this member leads, is the only one in the cluster, and has applied an
-    /// entry of its term. No write can then be acknowledged before it is applied here. The member loop sets it; the applier
-    /// clears it before it adds a member.
+    /// Whether the local state is always linearizable: this member leads, is the only one in the cluster, and has applied
+    /// everything that former members may have acknowledged. No write can then be acknowledged before it is applied here.
     /// </summary>
     public bool CanReadLocally { get => Volatile.Read(ref _canReadLocally); set => Volatile.Write(ref _canReadLocally, value); }
 }

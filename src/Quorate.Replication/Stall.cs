@@ -11,4 +11,7 @@ public sealed record Stall(string Part, string Task, TimeSpan Duration)
     /// applier is stuck.
     /// </summary>
     public static IReadOnlyList<string> Parts { get; } = ["disk", "log_output", "progress"];
+
+    /// <summary>Whether the step is known to take long and to end, as the installation of a large snapshot does.</summary>
+    internal bool IsExpected { get; init; }
 }

@@ -33,6 +33,7 @@ internal sealed partial class Applier : Worker
     private readonly AuthStore _auth;
     private readonly AlarmStore _alarms;
     private readonly ClusterStore _cluster;
+    private readonly LocalHistory _history;
     private readonly RequestApplier _requests;
     private readonly ProposalTable _table;
     private readonly AppliedWaiters _waiters;
@@ -60,6 +61,7 @@ internal sealed partial class Applier : Worker
         _auth = auth;
         _alarms = alarms;
         _cluster = cluster;
+        _history = start.History;
         _requests = requests;
         _table = table;
         _waiters = waiters;
@@ -151,7 +153,7 @@ internal sealed partial class Applier : Worker
 
     protected override void Work()
     {
-        while (!WaitsForCommitter && _queue.TryDequeue(out object? next))
+        while (!WaitsForCommitter && !IsHeldBack() && _queue.TryDequeue(out object? next))
         {
             BeginStep();
             switch (next)
@@ -259,6 +261,11 @@ internal sealed partial class Applier : Worker
 
             Finish(proposal, null, null);
             return;
+        }
+
+        if (request.ClusterMemberAttrSet is not null)
+        {
+            _history.ObservePublication(_cluster.View, entry.Data.Span);
         }
 
         Version? version = _cluster.View.Version;
@@ -375,7 +382,6 @@ internal sealed partial class Applier : Worker
             }
             else
             {
-                _state.CanReadLocally = false;
                 _cluster.Apply(change, member, isPromotion);
             }
         }

@@ -6,6 +6,9 @@ namespace Quorate.Server.Replication;
 /// <summary>What the member loop asks of the member. The loop calls these methods itself, so none of them may block.</summary>
 internal interface ILoopOwner
 {
+    /// <summary>Whether the member has not yet applied an entry of any leader.</summary>
+    bool IsNewcomer { get; }
+
     /// <summary>Checks a membership change that is about to be proposed; returns null if the current members allow it.</summary>
     EtcdException? CheckChange(ConfChangeV2 change);
 

@@ -15,6 +15,14 @@ internal sealed partial class MemberLoop
     private long _lastTick;
     private ulong _leadingTerm;
     private bool _leaderEntryApplied;
+    private bool _isAlone;
+
+    /// <summary>
+    /// The commit index when the configuration last changed. A removed member may have applied and acknowledged entries up to it,
+    /// also those after its removal.
+    /// </summary>
+    private ulong _committedAtChange;
+
     private ulong _newestLeaderEntry;
     private long _newestLeaderEntrySince;
 
@@ -122,7 +130,7 @@ internal sealed partial class MemberLoop
 
         _leaderEntryApplied = true;
         _lessor.Promote(_options.ElectionTimeout);
-        UpdateCanReadLocally();
+        NoteConfiguration();
         _owner.BeginLeading();
     }
 
@@ -162,11 +170,16 @@ internal sealed partial class MemberLoop
         }
     }
 
-    private void UpdateCanReadLocally()
+    private void UpdateCanReadLocally() => _state.CanReadLocally = _isAlone && _node.Role == RaftRole.Leader
+        && _leaderEntryApplied && (_node.LogEntries.Applied >= _committedAtChange || IsPlanted(Bug.LastMemberReadsTooEarly));
+
+    /// <summary>Called when the core's configuration may have changed.</summary>
+    private void NoteConfiguration()
     {
         ConfState configuration = _node.ConfState;
-        _state.CanReadLocally = _node.Role == RaftRole.Leader && _leaderEntryApplied && configuration.Learners.Count == 0
-            && IsOnlyVoter(configuration);
+        _isAlone = configuration.Learners.Count == 0 && IsOnlyVoter(configuration);
+        _committedAtChange = _node.LogEntries.Committed;
+        UpdateCanReadLocally();
     }
 
     private bool IsOnlyVoter(ConfState configuration) =>

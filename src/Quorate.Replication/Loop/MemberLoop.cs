@@ -196,9 +196,9 @@ internal sealed partial class MemberLoop : Worker
 
     /// <summary>
     /// Whether the core accepts proposals and there is room for them: a leader keeps everything in memory that it has proposed
-    /// and not applied.
+    /// and not applied. A newcomer proposes nothing, so that it cannot publish itself.
     /// </summary>
-    private bool TakesProposals => _node.TakesProposals
+    private bool TakesProposals => _node.TakesProposals && !_owner.IsNewcomer
         && (_node.Role != RaftRole.Leader || _node.UncommittedSize < (ulong)_options.MaxEntryBytes / 2);
 
     /// <summary>
@@ -319,6 +319,7 @@ internal sealed partial class MemberLoop : Worker
         if (index > _node.LogEntries.Applied)
         {
             _node.Applied(index);
+            UpdateCanReadLocally();
         }
 
         foreach (PendingProposal proposal in _configurationsApplied)
@@ -339,7 +340,7 @@ internal sealed partial class MemberLoop : Worker
             _configurationsApplied.Add(proposal);
         }
 
-        UpdateCanReadLocally();
+        NoteConfiguration();
     }
 
     /// <summary>Ends all waiting calls with an error, after the loop has ended.</summary>

@@ -3,9 +3,9 @@ using Quorate.Server.Membership;
 namespace Quorate.Server.Replication;
 
 /// <summary>
-/// Keeps a removed member running for a while. Until the remaining members know that the removal is committed, they count this
-/// member as a voter; and if another one crashes, they may need its vote to elect a leader. So it answers them until a majority
-/// knows.
+/// Asks the other members whether this one was removed. A removed member keeps running for a while: until the remaining members
+/// know that the removal is committed, they count it as a voter; and if another one crashes, they may need its vote to elect a
+/// leader. So it answers them until a majority knows.
 /// </summary>
 internal sealed class Removal(Member member, IPeerTransport transport, TimeProvider time, MemberLog log)
 {
@@ -17,6 +17,50 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
     /// member to end. Ending loses nothing: if it is started again from its data directory, it waits and votes again.
     /// </summary>
     private static readonly TimeSpan s_limit = TimeSpan.FromHours(1);
+
+    private int _isChecking;
+
+    /// <summary>
+    /// Checks a report that this member was removed. Any web server at a wrong peer URL can cause one, many times a second. Returns
+    /// false if no member confirms it, or if an earlier report is still being checked.
+    /// </summary>
+    public async Task<bool> CheckReportAsync(CancellationToken cancellation)
+    {
+        if (Interlocked.Exchange(ref _isChecking, 1) != 0)
+        {
+            return false;
+        }
+
+        try
+        {
+            if (IsPlanted(Bug.StrangerRemovesMember) || await IsConfirmedAsync(cancellation).ConfigureAwait(false))
+            {
+                return true;
+            }
+
+            await time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
+            return false;
+        }
+        catch (OperationCanceledException)
+        {
+            // The member is stopping.
+            return false;
+        }
+        finally
+        {
+            Volatile.Write(ref _isChecking, 0);
+        }
+    }
+
+    /// <summary>Whether a member of this cluster, or of the one that a forced recovery has made of it, knows of the removal.</summary>
+    public async Task<bool> IsConfirmedAsync(CancellationToken cancellation)
+    {
+        RemoteCluster?[] answers = await Task.WhenAll(member.Cluster.Sorted.Where(each => each.Id != member.Id)
+            .Select(other => transport.GetClusterAsync(other.PeerUrls, s_askTimeout, cancellation))).ConfigureAwait(false);
+
+        // etcd's members do not say whether they have removed a member or never heard of it.
+        return answers.Any(answer => Omits(answer) && answer!.StandingOfAsker is null or Standing.Removed);
+    }
 
     /// <summary>
     /// Completes when a majority of the remaining voters knows of the removal. Returns false if that takes too long.
@@ -31,8 +75,7 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
             RemoteCluster?[] answers =
                 await Task.WhenAll(voters.Select(voter => transport.GetClusterAsync(voter.PeerUrls, s_askTimeout, cancellation)))
                 .ConfigureAwait(false);
-            bool[] know = [.. answers.Select(answer => answer?.ClusterId == member.ClusterId
-                && answer.Members.All(each => each.Id != member.Id))];
+            bool[] know = [.. answers.Select(Omits)];
             RemoteCluster? newest = answers.Where((_, index) => know[index]).MaxBy(answer => answer!.AppliedIndex ?? 0);
             ulong[] missing = newest is null ? []
                 : [.. newest.Members.Select(each => each.Id).Except(remaining.Select(each => each.Id))];
@@ -62,4 +105,8 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
             await time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
         }
     }
+
+    private bool Omits(RemoteCluster? answer) => answer?.ClusterId == member.ClusterId
+        && (!History.Differ(answer.History, member.History) || answer.History!.Replaces(member.History))
+        && answer.Members.All(each => each.Id != member.Id);
 }

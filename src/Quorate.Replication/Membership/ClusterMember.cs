@@ -15,6 +15,9 @@ public sealed record ClusterMember(ulong Id, IReadOnlyList<string> PeerUrls, str
     /// <summary>The id as in headers, logs and keys: hexadecimal without leading zeros.</summary>
     public string HexId => Id.ToString("x");
 
+    /// <summary>Names the member for an operator.</summary>
+    internal string Label => $"member {(IsStarted ? $"{Name} ({HexId})" : HexId)} at {string.Join(',', PeerUrls)}";
+
     /// <summary>Formats the member as etcd's log does.</summary>
     public string Describe() => $"{{ID:{HexId} RaftAttributes:{{PeerURLs:[{string.Join(' ', PeerUrls)}] IsLearner:{(IsLearner ? "true" : "false")}}} "
         + $"Attributes:{{Name:{Name} ClientURLs:[{string.Join(' ', ClientUrls)}]}}}}";

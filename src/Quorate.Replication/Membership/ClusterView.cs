@@ -21,6 +21,16 @@ public sealed record ClusterView(
         Learners = [.. Sorted.Where(member => member.IsLearner).Select(member => member.Id)],
     };
 
+    internal Standing StandingOf(ulong id)
+    {
+        if (Members.TryGetValue(id, out ClusterMember? member))
+        {
+            return member.HasPublished ? Standing.Started : Standing.Added;
+        }
+
+        return Removed.Contains(id) ? Standing.Removed : Standing.Unlisted;
+    }
+
     /// <summary>Whether some members may run 3.4, which applies some entries differently from later versions.</summary>
     public bool HasMembersOf34 => Version is { Minor: > 0 and < 5 };
 

@@ -18,6 +18,11 @@ namespace Quorate.Server.Membership;
 /// </param>
 internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
 {
+    /// <summary>What an operator can do about two members with different histories.</summary>
+    public const string Advice = "one of the two has missed a restore or a recovery, or has lost its data and founded a new "
+        + "cluster. Nothing was deleted. Stop the member whose data you do not want, remove it (`etcdctl member remove`), add it "
+        + "again (`etcdctl member add`), and start it with an empty data directory";
+
     public static History Founded { get; } = new(HistoryOrigin.Founded, 0, 0);
 
     public bool IsComplete => Run != 0;
@@ -31,6 +36,7 @@ internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
 
     /// <summary>Whether two members are known to have different histories. Null stands for a member without one.</summary>
     public static bool Differ(History? one, History? other) => one is not null && other is not null
+        && !IsPlanted(Bug.HistoriesAreNotCompared)
         && (one.Origin != other.Origin || one.Source != other.Source || (one.IsComplete && other.IsComplete && one != other));
 
     /// <summary>Parses the result of <see cref="ToString"/>; returns null for any other text.</summary>

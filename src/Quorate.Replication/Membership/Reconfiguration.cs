@@ -48,11 +48,35 @@ internal static class Reconfiguration
         return connected - 1 < 1 + ((voters.Length - 1) / 2) ? EtcdErrors.UnhealthyCluster : null;
     }
 
-    public static EtcdException? CheckPromote(ClusterView view)
+    /// <summary>Checks the other voters; the learner itself must be known to be alive.</summary>
+    public static EtcdException? CheckPromote(ClusterView view, Func<ulong, bool> isConnected)
     {
         ClusterMember[] voters = Voters(view);
-        return voters.Count(member => member.IsStarted) + 1 < Majority(voters.Length + 1) ? EtcdErrors.NotEnoughStartedMembers
-            : null;
+        int needed = Majority(voters.Length + 1) - 1;
+        if (voters.Count(member => member.IsStarted) < needed)
+        {
+            return EtcdErrors.NotEnoughStartedMembers;
+        }
+
+        return voters.Count(member => isConnected(member.Id)) < needed ? EtcdErrors.UnhealthyCluster : null;
+    }
+
+    /// <summary>Names the voters because of which a change was refused, each with its remedy.</summary>
+    /// <param name="isSettled">Whether a voter has been connected for long enough.</param>
+    public static string Explain(ClusterView view, Func<ulong, bool> isConnected, Func<ulong, bool> isSettled)
+    {
+        ClusterMember[] voters = Voters(view);
+        if (voters.Length == 1)
+        {
+            return $"{voters[0].Label} is the only voter";
+        }
+
+        string[] absent = [.. voters.Where(voter => !isConnected(voter.Id)).Select(voter =>
+            $"{voter.Label} {(voter.HasPublished ? "does not answer" : "has never started")}: start it, or remove it first with "
+            + $"`etcdctl member remove {voter.HexId}`")];
+        IEnumerable<string> faults = absent.Length > 0 ? absent : voters.Where(voter => !isSettled(voter.Id) || !voter.IsStarted)
+            .Select(voter => $"{voter.Label} has only just connected: try again in a few seconds");
+        return string.Join("; ", faults.Prepend("the change could leave the cluster without a quorum"));
     }
 
     private static ClusterMember[] Voters(ClusterView view) => [.. view.Sorted.Where(member => !member.IsLearner)];

@@ -29,6 +29,9 @@ internal abstract class Worker
     /// <summary>When the present step began, by <see cref="Environment.TickCount64"/>; 0 while the loop sleeps.</summary>
     private long _stepBegan;
 
+    /// <summary>In a step without a thread, tells whether the loop may continue; otherwise null.</summary>
+    private Predicate<string>? _mayRun;
+
     private int _signal;
     private long _sleepsUntil;
     private bool _isSleeping;
@@ -156,14 +159,16 @@ internal abstract class Worker
     }
 
     /// <summary>Runs the pending work of a loop without a thread. Returns false if there was none.</summary>
-    public bool StepIfDue()
+    /// <param name="mayRun">Returns false to hold the loop back; it is asked only if there is work. Null never does.</param>
+    public bool StepIfDue(Predicate<string>? mayRun = null)
     {
-        if (_stops || !IsDue)
+        if (_stops || !IsDue || mayRun?.Invoke(Name) == false)
         {
             return false;
         }
 
         Volatile.Write(ref _signal, 0);
+        _mayRun = mayRun;
         try
         {
             Work();
@@ -174,6 +179,7 @@ internal abstract class Worker
             Failed?.Invoke(this, error);
         }
 
+        _mayRun = null;
         return true;
     }
 
@@ -197,6 +203,20 @@ internal abstract class Worker
     /// made progress.
     /// </summary>
     protected void BeginStep() => Volatile.Write(ref _stepBegan, Environment.TickCount64);
+
+    /// <summary>
+    /// Whether the simulator interrupts the loop between two items of its work, as a scheduler would a thread. The rest stays due.
+    /// </summary>
+    protected bool IsHeldBack()
+    {
+        if (_mayRun?.Invoke(Name) != false)
+        {
+            return false;
+        }
+
+        Volatile.Write(ref _signal, 1);
+        return true;
+    }
 
     /// <summary>Handles all queued and due work.</summary>
     protected abstract void Work();

@@ -25,9 +25,9 @@ internal sealed partial class Bootstrap
         // Query all at once: one that is unreachable costs the whole timeout.
         RemoteCluster?[] running = await Task.WhenAll(OtherUrls(members, ownId).Select(url =>
             transport.GetClusterAsync([url], s_queryTimeout, cancellation))).ConfigureAwait(false);
-        if (running.Any(cluster => cluster?.Members.Any(member => member.Id == ownId && member.ClientUrls.Count > 0) ?? false))
+        if (running.Any(cluster => cluster?.HasSeenStart(ownId) == true))
         {
-            throw new BootstrapException($"member {ownId:x} has already been bootstrapped");
+            throw Refusals.AlreadyStarted(ownId, options);
         }
 
         return members;
@@ -40,14 +40,27 @@ internal sealed partial class Bootstrap
         string[] urls = [.. options.InitialCluster.Where(member => member.Name != options.Name)
             .SelectMany(member => member.PeerUrls)
             .Order(StringComparer.Ordinal)];
-        RemoteCluster[] answers = await GetClustersAsync(urls, cancellation).ConfigureAwait(false);
+        RemoteCluster[] answers = SelectOwnCluster(await GetClustersAsync(urls, cancellation).ConfigureAwait(false));
         (ulong clusterId, ClusterMember[] members) = answers.All(answer => answer.AppliedIndex is not null)
             ? await MatchNewestAsync(answers, cancellation).ConfigureAwait(false)
             : await MatchAnyAsync(answers, cancellation).ConfigureAwait(false);
         await CheckCompatibleAsync(members, cancellation).ConfigureAwait(false);
         return members.Count(member => member.IsLearner) > options.MaxLearners
             ? throw new BootstrapException("membership: too many learner members in cluster")
-            : new RemoteCluster(clusterId, members);
+            : new RemoteCluster(clusterId, members)
+            {
+                History = answers.Where(answer => answer.ClusterId == clusterId).Select(answer => answer.History)
+                    .FirstOrDefault(history => history is not null),
+            };
+    }
+
+    /// <summary>If several clusters answer, as after a restore that a member has missed, keeps the one that expects this member.</summary>
+    private RemoteCluster[] SelectOwnCluster(RemoteCluster[] answers)
+    {
+        bool IsExpected(ClusterMember member) => !member.HasPublished && member.PeerUrls.Intersect(options.PeerUrls).Any();
+        return answers.FirstOrDefault(answer => answer.Members.Any(IsExpected)) is { } own
+            ? [.. answers.Where(answer => answer.IsOf(own.ClusterId, own.History))]
+            : answers;
     }
 
     /// <summary>
@@ -66,7 +79,14 @@ internal sealed partial class Bootstrap
             }
         }
 
-        throw new BootstrapException("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
+        IEnumerable<string> failures = urls.Select(url => $"{url}: {transport.LastFailureOf([url]) ?? "no answer"}");
+        throw new BootstrapException("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs")
+        {
+            Advice = urls.Length == 0
+                ? "--initial-cluster must also list the running members: use the settings that `etcdctl member add` prints"
+                : $"no other member of --initial-cluster answers ({string.Join("; ", failures)}): check that they run, that "
+                    + "these are their peer URLs, and that no firewall is in the way",
+        };
     }
 
     /// <summary>
@@ -119,7 +139,10 @@ internal sealed partial class Bootstrap
             + "RemovedMemberIDs:[]}";
         if (remote.Members.Count != options.InitialCluster.Count)
         {
-            throw new BootstrapException($"error validating peerURLs {described}: member count is unequal");
+            throw new BootstrapException($"error validating peerURLs {described}: member count is unequal")
+            {
+                Advice = Refusals.Mismatch(remote.Members, options),
+            };
         }
 
         var left = options.InitialCluster.ToList();
@@ -142,7 +165,15 @@ internal sealed partial class Bootstrap
             if (match is not { } found)
             {
                 throw new BootstrapException($"error validating peerURLs {described}: PeerURLs: no match found for existing member "
-                    + $"({member.HexId}, [{string.Join(' ', member.PeerUrls)}]), last resolver error (<nil>)");
+                    + $"({member.HexId}, [{string.Join(' ', member.PeerUrls)}]), last resolver error (<nil>)")
+                {
+                    Advice = Refusals.Mismatch(remote.Members, options),
+                };
+            }
+
+            if (found.Name == options.Name && member.HasPublished && !IsPlanted(Bug.EmptyMemberTrustsSilence))
+            {
+                throw Refusals.AlreadyStarted(member.Id, options);
             }
 
             left.Remove(found);

@@ -25,10 +25,9 @@ internal static class Refusals
         + $"replaced. To return to that cluster, at its endpoints {Replace(id, options)}. To keep the new cluster instead, stop "
         + "the other members, and start this one once with --force-new-cluster";
 
-    /// <summary>The steps that give a member a new id.</summary>
-    public static string Replace(ulong id, MemberOptions options) =>
-        $"run `etcdctl member remove {id:x}` and `{Add(options)}`, move {options.DataDirectory} away, and start this member "
-        + "with the settings that `member add` prints";
+    /// <summary>The steps that give a removed member a new id.</summary>
+    public static string Rejoin(MemberOptions options) =>
+        $"run `{Add(options)}`, move {options.DataDirectory} away, and start this member with the settings that `member add` prints";
 
     /// <summary>Explains why --initial-cluster does not match the members of the running cluster.</summary>
     public static string Mismatch(IReadOnlyList<ClusterMember> running, MemberOptions options)
@@ -44,6 +43,11 @@ internal static class Refusals
                 + $"settings that it prints{unstarted}";
         }
 
+        if (own.HasPublished)
+        {
+            return AlreadyStarted(own.Id, options).Advice!;
+        }
+
         // Names only have to be distinct: members are matched by their URLs.
         string NameOf(ClusterMember member) =>
             member.IsStarted && member.Name != options.Name && running.Count(other => other.Name == member.Name) == 1
@@ -55,6 +59,8 @@ internal static class Refusals
         return "--initial-cluster must list exactly the members of the running cluster: start this member with "
             + $"`--initial-cluster={complete}`";
     }
+
+    private static string Replace(ulong id, MemberOptions options) => $"run `etcdctl member remove {id:x}`, then {Rejoin(options)}";
 
     private static string Add(MemberOptions options) =>
         $"etcdctl member add {options.Name} --peer-urls={string.Join(',', options.PeerUrls)}";

@@ -14,9 +14,12 @@ namespace Quorate.Server.Api;
 /// <summary>The HTTP endpoints for health, metrics and versions on client and metrics URLs (spec 03 §8).</summary>
 public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
 {
-    private static readonly string[] s_liveness = ["serializable_read"];
+    /// <summary>
+    /// etcd's check, then our own. A restart can cure a member whose loops are stuck, but not a disk or the reader of the log.
+    /// </summary>
+    private static readonly string[] s_liveness = ["serializable_read", "progress"];
 
-    /// <summary>etcd's checks, then our own. A restart helps against none of the stalls, so they are no part of livez.</summary>
+    /// <summary>etcd's checks, then our own.</summary>
     private static readonly string[] s_readiness =
         ["data_corruption", "serializable_read", "linearizable_read", "non_learner", .. Stall.Parts];
 
@@ -169,7 +172,7 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
         bool failed = false;
         foreach (string check in checks.Where(check => single is null ? !excluded.Contains(check) : check == single))
         {
-            string? fault = await CheckAsync(check, context.RequestAborted);
+            string? fault = await CheckAsync(check, isLiveness: checks == s_liveness, context.RequestAborted);
             metrics.CountCheck(type, check, fault is null);
             failed |= fault is not null;
             lines.Append(fault is null ? $"[+]{check} ok\n" : $"[-]{check} failed: {fault}\n");
@@ -186,7 +189,7 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
         await TextAsync(context, 200, (context.Request.Query.ContainsKey("verbose") ? lines.ToString() : "") + "ok\n");
     });
 
-    private async Task<string?> CheckAsync(string check, CancellationToken cancellation)
+    private async Task<string?> CheckAsync(string check, bool isLiveness, CancellationToken cancellation)
     {
         switch (check)
         {
@@ -206,7 +209,8 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
                 }
 
             case "disk" or "log_output" or "progress":
-                return member.Stalls.FirstOrDefault(stall => stall.Part == check) is { } stall
+                return member.Stalls.FirstOrDefault(stall => stall.Part == check && !(isLiveness && stall.IsExpected))
+                    is { } stall
                     ? $"{stall.Task} has made no progress for {GoDuration.Format(stall.Duration)}" : null;
             default:
                 // Open a view of the store, as a read does.

@@ -151,6 +151,11 @@ public static partial class EtcdProgram
             log.Write(LogLevel.Fatal, error.Message, error.Fields);
             return Failed;
         }
+        catch (MemberRemovedException)
+        {
+            // As for a removal while it runs: a service manager must not start it again.
+            return 0;
+        }
         catch (DiscoveryException error)
         {
             log.Warn("failed to bootstrap; discovery token was already used",
@@ -163,7 +168,7 @@ public static partial class EtcdProgram
             or BootstrapException
             or UnauthorizedAccessException or SocketException or FormatException)
         {
-            log.Fatal("discovery failed", Explain(error.Message));
+            log.Fatal("discovery failed", Explain(error.Message, error));
             return Failed;
         }
 
@@ -190,7 +195,7 @@ public static partial class EtcdProgram
 
             if (!server.MayHeal)
             {
-                log.Fatal("server error", Explain(reason));
+                log.Fatal("server error", Explain(reason, server.Failure));
                 return Failed;
             }
 
@@ -202,8 +207,11 @@ public static partial class EtcdProgram
     }
 
     /// <summary>Returns log fields with the reason for an exit, and a remedy if one is known.</summary>
-    private static (string, object?)[] Explain(string reason) =>
-        reason.Contains(OldLog, StringComparison.Ordinal) ? [("error", reason), ("remedy", Replacement)] : [("error", reason)];
+    private static (string, object?)[] Explain(string reason, Exception? error)
+    {
+        string? remedy = reason.Contains(OldLog, StringComparison.Ordinal) ? Replacement : (error as BootstrapException)?.Advice;
+        return remedy is null ? [("error", reason)] : [("error", reason), ("remedy", remedy)];
+    }
 
     private static void LogInvalidFlags(EtcdLog log, string[] arguments, OptionsException error)
     {

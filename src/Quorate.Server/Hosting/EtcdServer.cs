@@ -56,6 +56,9 @@ public sealed partial class EtcdServer : IAsyncDisposable
     /// <summary>Whether <see cref="StopAsync"/> was called.</summary>
     internal bool IsStopping => Volatile.Read(ref _isStopped) != 0;
 
+    /// <summary>The error that ended the member; null if it did not fail.</summary>
+    internal Exception? Failure => _member.Failure;
+
     /// <summary>Whether the member stopped because it was removed from the cluster.</summary>
     public bool WasRemoved => _member.WasRemoved;
 
@@ -257,7 +260,13 @@ public sealed partial class EtcdServer : IAsyncDisposable
         await Task.WhenAny(_member.Ready, _member.Stopped).WaitAsync(cancellation).ConfigureAwait(false);
         if (_member.Stopped.IsCompleted)
         {
-            throw new IOException(await _member.Stopped.ConfigureAwait(false));
+            string reason = await _member.Stopped.ConfigureAwait(false);
+            if (WasRemoved)
+            {
+                throw new MemberRemovedException(reason);
+            }
+
+            throw Failure as BootstrapException ?? (Exception)new IOException(reason);
         }
 
         await serveClients().ConfigureAwait(false);

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Net;
 using System.Threading.Channels;
 using Quorate.Raft;
+using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Peers;
@@ -30,6 +31,7 @@ internal sealed class Peer : IAsyncDisposable
     private OutgoingStream? _appends;
     private OutgoingStream? _messages;
     private long _activeSince, _lastDrop;
+    private volatile string _lastFailure = "i/o timeout";
 
     /// <param name="isRemote">Whether the server is not known as a member yet. It then only receives POST requests.</param>
     public Peer(PeerTransport transport, ulong id, IReadOnlyList<string> urls, bool isRemote)
@@ -92,6 +94,7 @@ internal sealed class Peer : IAsyncDisposable
     /// <param name="reason">The error, for the log.</param>
     public void SetInactive(string reason)
     {
+        _lastFailure = reason;
         Interlocked.Increment(ref _url);
         if (Interlocked.Exchange(ref _activeSince, 0) != 0)
         {
@@ -202,23 +205,15 @@ internal sealed class Peer : IAsyncDisposable
             using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_stopped.Token);
             timeout.CancelAfter(_transport.ReadTimeout);
             using HttpResponseMessage response = await _transport.Client.SendAsync(request, timeout.Token).ConfigureAwait(false);
-            switch (response.StatusCode)
-            {
-                case HttpStatusCode.NoContent:
-                    _counters.SentBytes.Add(body.Length);
-                    SetActive();
-                    return;
-                case HttpStatusCode.Forbidden:
-                    _transport.Handler.ReportRemoved();
-                    return;
-            }
-
-            failure = $"the peer answered {(int)response.StatusCode}";
+            Check(response, HttpStatusCode.NoContent, removed: HttpStatusCode.Forbidden);
+            _counters.SentBytes.Add(body.Length);
+            SetActive();
+            return;
         }
         catch (Exception error) when (PeerTransport.IsFailure(error))
         {
             _stopped.Token.ThrowIfCancellationRequested();
-            failure = error.Message;
+            failure = PeerTransport.Describe(error);
         }
 
         _counters.SendFailures.Add();
@@ -226,7 +221,44 @@ internal sealed class Peer : IAsyncDisposable
         _transport.Handler.ReportUnreachable(Id);
     }
 
-    /// <summary>Measures the round-trip time to the peer every 4 s, and records the smoothed value every 30 s.</summary>
+    /// <summary>
+    /// Throws an <see cref="HttpRequestException"/> unless a response comes from a member of this cluster and has the expected
+    /// status. After a mistake in a URL, anything may answer.
+    /// </summary>
+    /// <param name="removed">The status with which a member says that this one was removed.</param>
+    private void Check(HttpResponseMessage response, HttpStatusCode expected, HttpStatusCode removed)
+    {
+        ulong? cluster = PeerHeaders.ClusterIdOf(response);
+        if (cluster != _transport.Identity.ClusterId)
+        {
+            throw new HttpRequestException(cluster is null
+                ? $"what answers there with status {(int)response.StatusCode} is no member of an etcd cluster"
+                : "cluster ID mismatch");
+        }
+
+        if (response.StatusCode == removed)
+        {
+            _transport.Handler.ReportRemoved();
+        }
+
+        CheckHistory(PeerHeaders.HistoryOf(response));
+        if (response.StatusCode != expected)
+        {
+            throw new HttpRequestException($"peer {Id:x} answered {(int)response.StatusCode}");
+        }
+    }
+
+    private void CheckHistory(History? history)
+    {
+        if (History.Differ(history, _transport.Handler.History) && _transport.RefusesHistory(Id, string.Join(',', Urls), history))
+        {
+            throw new HttpRequestException("history mismatch");
+        }
+    }
+
+    /// <summary>
+    /// Every 4 s, logs why the peer is not connected, or measures the round-trip time. Records the smoothed time every 30 s.
+    /// </summary>
     private async Task ProbeAsync()
     {
         const double Weight = 0.125;
@@ -237,6 +269,14 @@ internal sealed class Peer : IAsyncDisposable
             while (await timer.WaitForNextTickAsync(_stopped.Token).ConfigureAwait(false))
             {
                 sinceRecorded += s_probeInterval;
+                if (ActiveSince is null)
+                {
+                    _transport.Log.Warn("prober detected unhealthy status", ("round-tripper-name", "ROUND_TRIPPER_RAFT_MESSAGE"),
+                        ("remote-peer-id", Id.ToString("x")), ("rtt", smoothed), ("error", _lastFailure),
+                        ("remote-peer-urls", Urls));
+                    continue;
+                }
+
                 try
                 {
                     long start = _transport.Time.GetTimestamp();
@@ -285,7 +325,7 @@ internal sealed class Peer : IAsyncDisposable
                     return;
                 }
 
-                SetInactive(error.Message);
+                SetInactive(PeerTransport.Describe(error));
             }
 
             try
@@ -308,23 +348,14 @@ internal sealed class Peer : IAsyncDisposable
         dialling.CancelAfter(_transport.ReadTimeout);
         using HttpResponseMessage response = await _transport.Client
             .SendAsync(request, HttpCompletionOption.ResponseHeadersRead, dialling.Token).ConfigureAwait(false);
-        if (response.StatusCode != HttpStatusCode.OK)
-        {
-            if (response.StatusCode == HttpStatusCode.Gone)
-            {
-                _transport.Handler.ReportRemoved();
-            }
-
-            throw new HttpRequestException($"peer {Id:x} answered {(int)response.StatusCode}");
-        }
-
+        Check(response, HttpStatusCode.OK, removed: HttpStatusCode.Gone);
         SetActive();
         LogStream("reader", isAppendStream);
         string end = "EOF";
         try
         {
-            await ReceiveAsync(await response.Content.ReadAsStreamAsync(_stopped.Token).ConfigureAwait(false), isAppendStream)
-                .ConfigureAwait(false);
+            Stream body = await response.Content.ReadAsStreamAsync(_stopped.Token).ConfigureAwait(false);
+            await ReceiveAsync(body, isAppendStream, PeerHeaders.HistoryOf(response)).ConfigureAwait(false);
         }
         catch (Exception error)
         {
@@ -349,7 +380,8 @@ internal sealed class Peer : IAsyncDisposable
     private static string NameOf(bool isAppendStream) => isAppendStream ? "stream MsgApp v2" : "stream Message";
 
     /// <summary>Receives messages until the stream ends.</summary>
-    private async Task ReceiveAsync(Stream body, bool isAppendStream)
+    /// <param name="history">The peer's. This member may learn its own only while the stream is open.</param>
+    private async Task ReceiveAsync(Stream body, bool isAppendStream, History? history)
     {
         PipeReader reader = PipeReader.Create(body, new StreamPipeReaderOptions(bufferSize: 64 * 1024));
         var codec = new AppendStreamCodec();
@@ -359,6 +391,7 @@ internal sealed class Peer : IAsyncDisposable
             silence.CancelAfter(_transport.ReadTimeout);
             ReadResult read = await reader.ReadAsync(silence.Token).ConfigureAwait(false);
             ReadOnlySequence<byte> bytes = read.Buffer;
+            CheckHistory(history);
             Deliver(ref bytes, isAppendStream ? codec : null);
 
             _counters.ReceivedBytes.Add(read.Buffer.Length - bytes.Length);

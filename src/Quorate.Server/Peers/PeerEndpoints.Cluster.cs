@@ -14,13 +14,37 @@ public sealed partial class PeerEndpoints
 {
     private async Task GetMembersAsync(HttpContext context)
     {
-        if (await IsVerbAsync(context, "GET"))
+        if (!await IsVerbAsync(context, "GET"))
         {
-            SetClusterId(context);
+            return;
+        }
 
-            // Read the index before the members, so that the list is at least as new as the index.
-            context.Response.Headers[PeerHeaders.AppliedIndex] = member.AppliedIndex.ToString(CultureInfo.InvariantCulture);
-            await WriteJsonAsync(context, MembersJson(member.Cluster));
+        SetClusterId(context);
+        if (SenderOf(context) is var asker and not 0)
+        {
+            if (await FindStandingAsync(asker, context.RequestAborted) is not { } standing)
+            {
+                await ErrorAsync(context, 503, "this member is stopping, or installs a snapshot");
+                return;
+            }
+
+            context.Response.Headers[PeerHeaders.Standing] = standing.ToString();
+        }
+
+        // Read the index before the members, so that the list is at least as new as the index.
+        context.Response.Headers[PeerHeaders.AppliedIndex] = member.AppliedIndex.ToString(CultureInfo.InvariantCulture);
+        await WriteJsonAsync(context, MembersJson(member.Cluster));
+    }
+
+    private async Task<Standing?> FindStandingAsync(ulong asker, CancellationToken cancellation)
+    {
+        try
+        {
+            return await handler.FindStandingAsync(asker, cancellation);
+        }
+        catch (EtcdException)
+        {
+            return null;
         }
     }
 
@@ -64,6 +88,12 @@ public sealed partial class PeerEndpoints
         }
         catch (EtcdException error)
         {
+            if (error.Advice is { } advice)
+            {
+                context.Response.Headers[PeerHeaders.Refusal] =
+                    $"{error.Code} {Uri.EscapeDataString(error.Message)} {Uri.EscapeDataString(advice)}";
+            }
+
             await (error.Message switch
             {
                 "etcdserver: member not found" => ErrorAsync(context, 404, "membership: ID not found"),
@@ -104,7 +134,8 @@ public sealed partial class PeerEndpoints
         }
 
         string? cluster = context.Request.Headers[PeerHeaders.ClusterId].FirstOrDefault();
-        if (!string.IsNullOrEmpty(cluster) && cluster != transport.Identity.ClusterId.ToString("x"))
+        if ((!string.IsNullOrEmpty(cluster) && cluster != transport.Identity.ClusterId.ToString("x"))
+            || History.Differ(History.Parse(context.Request.Headers[PeerHeaders.History]), handler.History))
         {
             await ErrorAsync(context, 412, "cluster ID mismatch");
             return;

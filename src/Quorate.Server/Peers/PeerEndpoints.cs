@@ -116,11 +116,34 @@ public sealed partial class PeerEndpoints(IMember member, IPeerHandler handler, 
             return false;
         }
 
+        ulong sender = SenderOf(context);
+        if (handler.IsRemoved(sender))
+        {
+            // Its messages are dropped anyway. After a forced recovery it has another history, and must still learn to stop.
+            return true;
+        }
+
+        string urls = headers[PeerHeaders.PeerUrls].ToString();
+        if (sender != 0 && urls.Length > 0 && !handler.IsMember(sender))
+        {
+            handler.ReportStranger(sender, urls.Split(','));
+        }
+
+        if (transport.RefusesHistory(sender, urls, History.Parse(headers[PeerHeaders.History])))
+        {
+            await ErrorAsync(context, 412, "history mismatch");
+            return false;
+        }
+
         return true;
     }
 
-    private void SetClusterId(HttpContext context) =>
+    /// <summary>Sets the headers that tell to which cluster and history this member belongs.</summary>
+    private void SetClusterId(HttpContext context)
+    {
         context.Response.Headers[PeerHeaders.ClusterId] = transport.Identity.ClusterId.ToString("x");
+        context.Response.Headers[PeerHeaders.History] = handler.History?.ToString();
+    }
 
     private static async Task<bool> IsVerbAsync(HttpContext context, string verb)
     {

@@ -1,3 +1,5 @@
+using System.Globalization;
+
 namespace Quorate.Server.Peers;
 
 /// <summary>HTTP headers in requests between members (spec 04 §3.1).</summary>
@@ -13,9 +15,31 @@ internal static class PeerHeaders
     /// <summary>The applied index of the member that sends a list of members. etcd's members do not send it.</summary>
     public const string AppliedIndex = "X-Quorate-Applied-Index";
 
+    /// <summary>The history of the sender, beside its cluster id. Members without one do not send it.</summary>
+    public const string History = "X-Quorate-History";
+
+    /// <summary>In a list of members: what its sender knows about the member that asked for it.</summary>
+    public const string Standing = "X-Quorate-Standing";
+
+    /// <summary>Why a promotion was refused: gRPC code, text and advice, each escaped as in a URL, separated by spaces.</summary>
+    public const string Refusal = "X-Quorate-Refusal";
+
     /// <summary>A random token in a request for a database. The transfer of the database has to contain it.</summary>
     public const string DatabaseToken = "X-Quorate-Database-Token";
 
     /// <summary>The lowest supported cluster version, which is the same in every etcd version.</summary>
     public const string LowestCluster = "3.0.0";
+
+    /// <summary>Returns the first value of a header; null if it is missing.</summary>
+    public static string? TextOf(HttpResponseMessage response, string header) =>
+        response.Headers.TryGetValues(header, out IEnumerable<string>? values) ? values.First() : null;
+
+    /// <summary>Returns the value of a header as a number; null if it is missing or malformed.</summary>
+    public static ulong? NumberOf(HttpResponseMessage response, string header, NumberStyles style) =>
+        ulong.TryParse(TextOf(response, header), style, CultureInfo.InvariantCulture, out ulong number) ? number : null;
+
+    /// <summary>Returns the cluster id of a response; null if it does not come from a member of any cluster.</summary>
+    public static ulong? ClusterIdOf(HttpResponseMessage response) => NumberOf(response, ClusterId, NumberStyles.AllowHexSpecifier);
+
+    public static Membership.History? HistoryOf(HttpResponseMessage response) => Membership.History.Parse(TextOf(response, History));
 }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using System.Text;
@@ -19,16 +20,19 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
     /// <summary>Time limits for requests to the leader that wait for a commit, and for the hash of a whole store.</summary>
     private static readonly TimeSpan s_commitLimit = TimeSpan.FromSeconds(15), s_hashLimit = TimeSpan.FromMinutes(30);
 
-    public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> urls, TimeSpan timeout, CancellationToken cancellation) =>
-        AskAsync<RemoteCluster?>(urls, new Query(HttpMethod.Get, "/members", timeout), (response, body) =>
-        {
-            response.EnsureSuccessStatusCode();
-            using JsonDocument document = JsonDocument.Parse(body);
-            return new RemoteCluster(
-                NumberOf(response, PeerHeaders.ClusterId, NumberStyles.AllowHexSpecifier) ?? throw new FormatException("no id"),
-                [.. document.RootElement.EnumerateArray().Select(member => ClusterMember.FromJson(member, out _))],
-                NumberOf(response, PeerHeaders.AppliedIndex, NumberStyles.None));
-        }, _ => null, cancellation);
+    /// <summary>The reason for each URL at which the last request has failed.</summary>
+    private readonly ConcurrentDictionary<string, string> _failures = new();
+
+    public string? LastFailureOf(IReadOnlyList<string> urls) =>
+        urls.Select(url => _failures.GetValueOrDefault(url)).FirstOrDefault(failure => failure is not null);
+
+    /// <param name="asker">The id of this member; null before it has one.</param>
+    public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> urls, ulong? asker, TimeSpan timeout,
+        CancellationToken cancellation)
+    {
+        var query = new Query(HttpMethod.Get, "/members", timeout) { Headers = [(PeerHeaders.ServerFrom, asker?.ToString("x"))] };
+        return AskAsync<RemoteCluster?>(urls, query, ReadCluster, _ => null, cancellation);
+    }
 
     public Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation) =>
         AskAsync<PeerVersion?>(member.PeerUrls, new Query(HttpMethod.Get, "/version", s_versionLimit), (_, body) =>
@@ -60,9 +64,10 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
 
     public Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)
     {
-        var query = new Query(HttpMethod.Post, $"/members/promote/{id}", s_commitLimit) { Header = ("Authorization", token) };
+        var query = new Query(HttpMethod.Post, $"/members/promote/{id}", s_commitLimit) { Headers = [("Authorization", token)] };
         return AskAsync(leader.PeerUrls, query, (response, body) => response.StatusCode switch
         {
+            _ when ReadRefusal(response) is { } refusal => throw refusal,
             HttpStatusCode.NotFound => throw EtcdErrors.MemberNotFound,
             HttpStatusCode.PreconditionFailed when body.AsSpan().IndexOf("in sync with leader"u8) >= 0 =>
                 throw EtcdErrors.LearnerNotReady,
@@ -71,12 +76,13 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
         }, _ => throw EtcdErrors.TimedOut, cancellation);
     }
 
-    public Task<KeyHash?> GetHashAsync(ClusterMember member, ulong clusterId, long revision, CancellationToken cancellation)
+    public Task<KeyHash?> GetHashAsync(ClusterMember member, ulong clusterId, History? history, long revision,
+        CancellationToken cancellation)
     {
         string request = string.Create(CultureInfo.InvariantCulture, $"{{\"revision\":{revision}}}");
         var query = new Query(HttpMethod.Get, "/members/hashkv", s_hashLimit)
         {
-            Header = (PeerHeaders.ClusterId, clusterId.ToString("x")),
+            Headers = [(PeerHeaders.ClusterId, clusterId.ToString("x")), (PeerHeaders.History, history?.ToString())],
             Body = ("application/json", Encoding.ASCII.GetBytes(request)),
         };
         return AskAsync<KeyHash?>(member.PeerUrls, query,
@@ -94,9 +100,25 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
         return new KeyHash((uint)Number(root, "hash"), revision, Number(root, "compact_revision"), current);
     }
 
-    private static ulong? NumberOf(HttpResponseMessage response, string header, NumberStyles style) =>
-        response.Headers.TryGetValues(header, out IEnumerable<string>? values)
-        && ulong.TryParse(values.First(), style, CultureInfo.InvariantCulture, out ulong number) ? number : null;
+    private static RemoteCluster ReadCluster(HttpResponseMessage response, byte[] body)
+    {
+        ulong clusterId = PeerHeaders.ClusterIdOf(response.EnsureSuccessStatusCode())
+            ?? throw new FormatException("what answers there is no member of an etcd cluster");
+        using JsonDocument document = JsonDocument.Parse(body);
+        return new RemoteCluster(clusterId,
+            [.. document.RootElement.EnumerateArray().Select(member => ClusterMember.FromJson(member, out _))],
+            PeerHeaders.NumberOf(response, PeerHeaders.AppliedIndex, NumberStyles.None))
+        {
+            History = PeerHeaders.HistoryOf(response),
+            StandingOfAsker = Enum.TryParse(PeerHeaders.TextOf(response, PeerHeaders.Standing), out Standing known) ? known : null,
+        };
+    }
+
+    private static EtcdException? ReadRefusal(HttpResponseMessage response) =>
+        PeerHeaders.TextOf(response, PeerHeaders.Refusal)?.Split(' ') is [string code, string message, string advice]
+        && Enum.TryParse(code, out Grpc.Core.StatusCode status)
+            ? new EtcdException(status, Uri.UnescapeDataString(message)) { Advice = Uri.UnescapeDataString(advice) }
+            : null;
 
     /// <summary>Sends a query to one URL after another, until one gives a usable answer.</summary>
     /// <param name="read">Converts a response and its body. If it finds them malformed, the next URL is tried.</param>
@@ -113,6 +135,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
                 using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
                 limit.CancelAfter(query.Limit);
                 using HttpResponseMessage response = await client.SendAsync(request, limit.Token).ConfigureAwait(false);
+                _failures.TryRemove(url, out _);
                 return read(response, await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
             }
             catch (Exception error) when (PeerTransport.IsFailure(error)
@@ -120,6 +143,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
             {
                 cancellation.ThrowIfCancellationRequested();
                 failure = error;
+                _failures[url] = PeerTransport.Describe(error);
             }
         }
 
@@ -129,16 +153,16 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
     /// <param name="Limit">The time limit for each URL.</param>
     private sealed record Query(HttpMethod Method, string Path, TimeSpan Limit)
     {
-        public (string Name, string? Value) Header { get; init; }
+        public (string Name, string? Value)[] Headers { get; init; } = [];
 
         public (string Type, byte[]? Bytes) Body { get; init; }
 
         public HttpRequestMessage ToRequest(string url)
         {
             var request = new HttpRequestMessage(Method, url + Path);
-            if (Header.Value is not null)
+            foreach ((string name, string? value) in Headers.Where(header => header.Value is not null))
             {
-                request.Headers.TryAddWithoutValidation(Header.Name, Header.Value);
+                request.Headers.TryAddWithoutValidation(name, value);
             }
 
             if (Body.Bytes is not null)

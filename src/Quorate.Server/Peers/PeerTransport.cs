@@ -14,8 +14,11 @@ namespace Quorate.Server.Peers;
 /// </summary>
 public sealed partial class PeerTransport : IPeerTransport
 {
+    private static readonly TimeSpan s_refusalInterval = TimeSpan.FromSeconds(30);
+
     private readonly ConcurrentDictionary<ulong, Peer> _peers = new();
     private readonly CancellationTokenSource _stopped = new();
+    private readonly ConcurrentDictionary<ulong, long> _refusalsLogged = new();
     private readonly Lock _adding = new();
     private readonly PeerQueries _queries;
     private IPeerHandler? _handler;
@@ -116,7 +119,11 @@ public sealed partial class PeerTransport : IPeerTransport
     public DateTimeOffset? ActiveSince(ulong id) => _peers.TryGetValue(id, out Peer? peer) ? peer.ActiveSince : null;
 
     public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> peerUrls, TimeSpan timeout,
-        CancellationToken cancellation) => _queries.GetClusterAsync(peerUrls, timeout, cancellation);
+        CancellationToken cancellation) => _queries.GetClusterAsync(peerUrls, _identity?.Id, timeout, cancellation);
+
+    IReadOnlyList<string>? IPeerTransport.UrlsOf(ulong id) => Find(id)?.Urls;
+
+    string? IPeerTransport.LastFailureOf(IReadOnlyList<string> peerUrls) => _queries.LastFailureOf(peerUrls);
 
     public Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation) =>
         _queries.GetVersionAsync(member, cancellation);
@@ -131,7 +138,7 @@ public sealed partial class PeerTransport : IPeerTransport
         _queries.PromoteAsync(leader, id, token, cancellation);
 
     public Task<KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation) =>
-        _queries.GetHashAsync(member, Identity.ClusterId, revision, cancellation);
+        _queries.GetHashAsync(member, Identity.ClusterId, _handler?.History, revision, cancellation);
 
     public async Task StopAsync()
     {
@@ -164,7 +171,43 @@ public sealed partial class PeerTransport : IPeerTransport
         request.Headers.TryAddWithoutValidation(PeerHeaders.MinClusterVersion, PeerHeaders.LowestCluster);
         request.Headers.TryAddWithoutValidation(PeerHeaders.ClusterId, Identity.ClusterId.ToString("x"));
         request.Headers.TryAddWithoutValidation(PeerHeaders.PeerUrls, string.Join(',', Identity.PeerUrls));
+        if (_handler?.History is { } history)
+        {
+            request.Headers.TryAddWithoutValidation(PeerHeaders.History, history.ToString());
+        }
+
         return request;
+    }
+
+    /// <summary>Whether a peer has another history than this member. If so, logs that at intervals.</summary>
+    internal bool RefusesHistory(ulong peer, string url, History? history)
+    {
+        if (!History.Differ(history, Handler.History))
+        {
+            return false;
+        }
+
+        if (!_refusalsLogged.TryGetValue(peer, out long last) || Time.GetElapsedTime(last) >= s_refusalInterval)
+        {
+            _refusalsLogged[peer] = Time.GetTimestamp();
+            Log.Error("refused a member with the same cluster ID but another history", Log.Local,
+                ("local-member-history", Handler.History!.ToString()), ("remote-peer-id", peer.ToString("x")),
+                ("remote-peer-url", url), ("remote-peer-history", history!.ToString()), ("remedy", History.Advice));
+        }
+
+        return true;
+    }
+
+    /// <summary>Says why a request has failed. The message of an exception often only points to its inner one.</summary>
+    internal static string Describe(Exception error)
+    {
+        if (error is OperationCanceledException)
+        {
+            return "i/o timeout";
+        }
+
+        string cause = error.GetBaseException().Message;
+        return error.Message.Contains(cause, StringComparison.Ordinal) ? error.Message : cause;
     }
 
     /// <summary>Whether a request has failed. .NET also reports a socket that epoll refuses as a lack of memory.</summary>

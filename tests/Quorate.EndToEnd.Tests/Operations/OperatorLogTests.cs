@@ -38,7 +38,7 @@ public sealed class OperatorLogTests
         ("finished defragment", ""),
         ("sending database snapshot to client", "total-bytes,size,storage-version"),
         ("successfully sent database snapshot to client", "total-bytes,size,storage-version,took"),
-        ("rejecting promote learner: learner is not ready", "ready-percent-threshold,error"),
+        ("rejecting promote learner: learner is not ready", "ready-percent-threshold,error,remedy"),
         ("applied a configuration change through raft", "local-member-id,raft-conf-change,raft-conf-change-node-id"),
         ("removed remote peer", "local-member-id,removed-remote-peer-id"),
         ("enabled authentication", ""),

@@ -21,7 +21,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     public string ClientUrl => $"http://10.0.0.{number}:2379";
 
-    public SimulatedDisk Disk { get; } = new(number);
+    public SimulatedDisk Disk { get; private set; } = new(number);
 
     public Member? Member { get; private set; }
 
@@ -101,6 +101,14 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         Disk.Crash(loss);
     }
 
+    /// <summary>The disk is lost, and an empty one takes its place.</summary>
+    public void Wipe()
+    {
+        Crash();
+        Disk = new SimulatedDisk(number);
+        Sent.Clear();
+    }
+
     public void Start(IPeerHandler handler)
     {
     }
@@ -148,7 +156,18 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
             ? new RemoteCluster(found.Running.ClusterId,
                 [.. found.Running.Cluster.Sorted.Select(found.ToldMember ?? (member => member))],
                 found.Running.AppliedIndex)
+            {
+                History = found.Running.History,
+                StandingOfAsker = Member is null ? null : found.Running.FindStanding(found.Running.Loop.Node.LogEntries, Member.Id),
+            }
             : null);
+
+    async Task<bool> IPeerTransport.CanReadAsync(ClusterMember member, CancellationToken cancellation)
+    {
+        Task read = cluster.Find(member.Id).Running.ReadBarrierAsync(cancellation).AsTask();
+        await read.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return read.IsCompletedSuccessfully;
+    }
 
     public Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation) => Task.FromResult(
         cluster.Find(member.Id) is { Member: { } running, IsConnected: true }

@@ -38,6 +38,32 @@ public sealed class StallTests
     }
 
     [Fact]
+    public async Task An_applier_that_is_stuck_makes_the_member_dead_unless_it_installs_a_snapshot()
+    {
+        await using TestServer server = await TestServer.StartAsync(options => options with
+        {
+            HeartbeatInterval = TimeSpan.FromMilliseconds(10),
+            ElectionTimeout = TimeSpan.FromMilliseconds(100),
+        });
+        using var released = new ManualResetEventSlim();
+        server.Member.Applier.Call(released.Wait);
+        try
+        {
+            (int status, string body) = await UntilAsync(server, "/livez", 503);
+            Assert.Equal(503, status);
+            Assert.Contains("[-]progress failed: applier has made no progress for ", body, StringComparison.Ordinal);
+
+            server.Metrics.SnapshotsApplying.Set(1);
+            Assert.Equal(200, (await GetAsync(server, "/livez")).Status);
+            Assert.Equal(503, (await GetAsync(server, "/readyz/progress")).Status);
+        }
+        finally
+        {
+            released.Set();
+        }
+    }
+
+    [Fact]
     public async Task A_put_that_waits_for_the_disk_ends_at_its_deadline()
     {
         var files = new HangingFiles();

@@ -1,0 +1,121 @@
+using Grpc.Core;
+using Quorate.Protocol;
+using Quorate.Raft;
+using Quorate.Server.Membership;
+
+namespace Quorate.Server.Replication;
+
+/// <summary>Decides on the leader whether a learner is fit to become a voter (spec 03 §3.5).</summary>
+internal sealed class PromotionCheck(Member member)
+{
+    /// <summary>etcd's rule: the part of the leader's log that a learner must have.</summary>
+    public const double ReadyShare = 0.9;
+
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>Applies etcd's rule. It says nothing about the present: a learner that is dead passes it for a long time.</summary>
+    public static EtcdException? CheckShare(RaftNode node, ulong learner)
+    {
+        RaftStatus status = node.Status();
+        if (status.Role != RaftRole.Leader)
+        {
+            return EtcdErrors.NotLeader;
+        }
+
+        if (!status.Progress.TryGetValue(learner, out MemberProgress progress))
+        {
+            return EtcdErrors.MemberNotFound;
+        }
+
+        double share = (double)progress.Match / Math.Max(1, node.LogEntries.Durable);
+        return progress.IsLearner && share < ReadyShare && !IsPlanted(Bug.PromotesWhoNeverStarted)
+            ? NotReady($"the learner has {progress.Match} of {node.LogEntries.Durable} entries: see that it runs, and try again")
+            : null;
+    }
+
+    /// <summary>Returns why a learner must not be promoted now; null if it may be, or if the id is not a learner's.</summary>
+    public async Task<EtcdException?> FindRefusalAsync(ulong id, CancellationToken cancellation)
+    {
+        ulong committed = member.CommittedIndex;
+        if (await member.OnLoopAsync(node => CheckShare(node, id), cancellation).ConfigureAwait(false) is { } refusal)
+        {
+            return refusal;
+        }
+
+        ClusterView view = member.Cluster;
+        if (view.Members.GetValueOrDefault(id) is not { IsLearner: true } learner)
+        {
+            return null;
+        }
+
+        ClusterMember[] others = [.. view.Sorted.Where(each => each.Id != member.Id && each.Id != id)];
+        Task<RemoteCluster?[]> answers = Task.WhenAll(others.Select(other => AskAsync(other, cancellation)));
+        return FindDisagreement(id, others, await answers.ConfigureAwait(false))
+            ?? await CheckAliveAsync(learner, committed, cancellation).ConfigureAwait(false);
+    }
+
+    private static EtcdException NotReady(string advice) => EtcdErrors.LearnerNotReady.With(advice);
+
+    private Task<RemoteCluster?> AskAsync(ClusterMember peer, CancellationToken cancellation) =>
+        member.Transport.GetClusterAsync(peer.PeerUrls, s_timeout, cancellation);
+
+    /// <summary>
+    /// Checks that a learner answers, and that it lags by less than an election timeout (Ongaro's thesis §4.2.1). As a voter, it
+    /// may be needed for every write.
+    /// </summary>
+    /// <param name="committed">The commit index at the time of the request.</param>
+    private async Task<EtcdException?> CheckAliveAsync(ClusterMember learner, ulong committed, CancellationToken cancellation)
+    {
+        if (IsPlanted(Bug.PromotesDeadLearner) || IsPlanted(Bug.PromotesWhoNeverStarted))
+        {
+            return null;
+        }
+
+        MemberOptions options = member.Options;
+        long start = options.Time.GetTimestamp();
+        bool hasCaughtUp;
+        while (!(hasCaughtUp = await member.OnLoopAsync(HasCaughtUp, cancellation).ConfigureAwait(false))
+            && member.Transport.ActiveSince(learner.Id) is not null
+            && options.Time.GetElapsedTime(start) < options.ElectionTimeout)
+        {
+            await options.Time.PauseAsync(options.HeartbeatInterval / 10, cancellation).ConfigureAwait(false);
+        }
+
+        if (await AskAsync(learner, cancellation).ConfigureAwait(false) is not { } answer
+            || !answer.IsOf(member.ClusterId, member.History))
+        {
+            return NotReady($"{learner.Label} does not answer: start it, or remove it with "
+                + $"`etcdctl member remove {learner.HexId}`");
+        }
+
+        return hasCaughtUp ? null : NotReady($"{learner.Label} does not keep up with the leader: look at its disk and network");
+
+        bool HasCaughtUp(RaftNode node) => node.Status().Progress.GetValueOrDefault(learner.Id).Match >= committed;
+    }
+
+    /// <summary>
+    /// Returns an error if a member would refuse the promotion. Members of etcd before 3.5.31 and 3.6.12 consider a learner a
+    /// voter after an update of its URLs, and then refuse the promotion that the others apply. The members would count different
+    /// majorities (spec 04 §8.6).
+    /// </summary>
+    private EtcdException? FindDisagreement(ulong learner, ClusterMember[] others, RemoteCluster?[] answers)
+    {
+        foreach ((ClusterMember other, RemoteCluster? answer) in others.Zip(answers))
+        {
+            if (answer is null && member.Store.LearnersCalledVoters.Contains(learner))
+            {
+                return Disagreement(other, "does not answer, and may take it for a voter since its URLs were updated");
+            }
+
+            if (answer is not null && answer.Members.Any(each => each.Id == learner && !each.IsLearner))
+            {
+                return Disagreement(other, "takes it for a voter since its URLs were updated");
+            }
+        }
+
+        return null;
+
+        EtcdException Disagreement(ClusterMember other, string fault) => new(StatusCode.FailedPrecondition,
+            $"etcdserver: cannot promote learner {learner:x}: member {other.HexId} {fault}; remove the learner, and add it again");
+    }
+}

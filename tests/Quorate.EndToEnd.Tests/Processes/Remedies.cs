@@ -1,0 +1,72 @@
+using System.Text.Json;
+using System.Text.RegularExpressions;
+
+namespace Quorate.EndToEnd.Tests.Processes;
+
+/// <summary>Does what an operator does with a message: finds it in the log, and types the commands that it names.</summary>
+public static partial class Remedies
+{
+    /// <summary>Waits for a log line with a message that contains a text, and returns its fields.</summary>
+    public static async Task<IReadOnlyDictionary<string, string>> LineAsync(this ClusterMember member, string message)
+    {
+        Dictionary<string, string>? found = null;
+        await Eventually.HoldsAsync(() =>
+            {
+                found = member.Program!.Output.Split('\n').Where(line => line.StartsWith('{')).Select(Fields)
+                    .FirstOrDefault(fields => fields["msg"].Contains(message, StringComparison.Ordinal));
+                return Task.FromResult(found is not null);
+            },
+            () => $"{member.Name} does not log \"{message}\":\n{member.Program!.Output}");
+        return found!;
+    }
+
+    /// <summary>Waits until a member has ended with the exit code 1, and returns the fields of its last line.</summary>
+    public static async Task<IReadOnlyDictionary<string, string>> FailureAsync(this ClusterMember member)
+    {
+        Assert.Equal(1, await member.Program!.ExitAsync());
+        return Fields(member.Program.Output.Split('\n').Last(line => line.Contains("\"level\":\"fatal\"", StringComparison.Ordinal)));
+    }
+
+    /// <summary>Runs the etcdctl commands of a remedy in order, and returns the output of the last one.</summary>
+    public static async Task<string> FollowAsync(this Ctl ctl, string remedy)
+    {
+        string[][] commands = [.. Quoted(remedy).Select(text => text.Split(' ')).Where(words => words is ["etcdctl", _, _, _, ..])];
+        Assert.NotEmpty(commands);
+        string output = "";
+        foreach (string[] words in commands)
+        {
+            // A cluster refuses changes for five seconds after a member has connected.
+            output = await ctl.UntilAsync(_ => true, words[1..]);
+        }
+
+        return output;
+    }
+
+    /// <summary>Starts a member on an empty directory with the settings that <c>member add</c> has printed.</summary>
+    public static void Join(this ClusterMember member, string printed)
+    {
+        member.Wipe();
+        member.Start(InitialCluster().Match(printed).Groups[1].Value, "existing");
+    }
+
+    public static void Wipe(this ClusterMember member)
+    {
+        if (Directory.Exists(member.DataDirectory))
+        {
+            Directory.Delete(member.DataDirectory, recursive: true);
+        }
+    }
+
+    /// <summary>The parts of a text between backticks.</summary>
+    public static IEnumerable<string> Quoted(string text) => text.Split('`').Where((_, index) => index % 2 == 1);
+
+    private static Dictionary<string, string> Fields(string line)
+    {
+        using var document = JsonDocument.Parse(line);
+        return document.RootElement.EnumerateObject().DistinctBy(field => field.Name)
+            .ToDictionary(field => field.Name, field => field.Value.ToString());
+    }
+
+    [GeneratedRegex("ETCD_INITIAL_CLUSTER=\"(.*)\"")]
+    private static partial Regex InitialCluster();
+}

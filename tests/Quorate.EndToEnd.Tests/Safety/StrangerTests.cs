@@ -1,0 +1,40 @@
+using System.Net;
+using Quorate.EndToEnd.Tests.Processes;
+
+namespace Quorate.EndToEnd.Tests.Safety;
+
+/// <summary>A member was added with the URL of some other web server.</summary>
+public sealed class StrangerTests
+{
+    [Theory]
+    [InlineData(HttpStatusCode.Forbidden)]
+    [InlineData(HttpStatusCode.Gone)]
+    [InlineData(HttpStatusCode.OK)]
+    public async Task A_web_server_at_a_peer_URL_is_named_and_harms_nothing(HttpStatusCode status)
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
+        string url = Host.Loopback().PeerUrl;
+        using var stranger = new HttpListener { Prefixes = { $"{url}/" } };
+        stranger.Start();
+        _ = AnswerAsync(stranger, status);
+        Ctl ctl = Ctl.To(cluster.Members[0]);
+
+        await ctl.RunAsync("member", "add", "m2", "--learner", $"--peer-urls={url}");
+
+        Assert.Equal($"what answers there with status {(int)status} is no member of an etcd cluster",
+            (await cluster.Members[0].LineAsync("prober detected unhealthy status"))["error"]);
+        await ctl.RunAsync("put", "key", "value");
+    }
+
+    /// <summary>Ends with an exception when the listener is closed.</summary>
+    private static async Task AnswerAsync(HttpListener listener, HttpStatusCode status)
+    {
+        while (true)
+        {
+            HttpListenerContext call = await listener.GetContextAsync();
+            await call.Request.InputStream.CopyToAsync(Stream.Null);
+            call.Response.StatusCode = (int)status;
+            call.Response.Close();
+        }
+    }
+}

@@ -1,0 +1,112 @@
+using Quorate.EndToEnd.Tests.Processes;
+
+namespace Quorate.EndToEnd.Tests.Safety;
+
+/// <summary>Clusters with different data can have the same ids, because ids depend only on flags. They must never mix.</summary>
+public sealed class TwoHistoriesTests
+{
+    private const string Refused = "refused a member with the same cluster ID but another history";
+
+    [Fact]
+    public async Task A_wiped_founder_stops_when_its_cluster_reaches_it_and_its_remedy_brings_it_back()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
+        ClusterMember founder = cluster.Members[0];
+        await GrowAsync(cluster, "m2");
+        await GrowAsync(cluster, "m3");
+        await Ctl.To(founder).RunAsync("put", "key", "value");
+        await founder.KillAsync();
+        founder.Wipe();
+
+        founder.Restart();
+        string remedy = (await founder.FailureAsync())["remedy"];
+
+        // It does not serve its empty store again, not even while the others are silent.
+        await Task.WhenAll(cluster.Members[1..].Select(member => member.KillAsync()));
+        founder.Restart();
+        Assert.Equal(remedy, (await founder.FailureAsync())["remedy"]);
+        Assert.DoesNotContain("ready to serve", founder.Program!.Output, StringComparison.Ordinal);
+
+        cluster.Members[1..].ForEach(member => member.Restart());
+        founder.Join(await Ctl.To(cluster.Members[1]).FollowAsync(remedy));
+        await Ctl.To(founder).UntilAsync(output => output == "key\nvalue\n", "get", "key");
+    }
+
+    [Fact]
+    public async Task The_third_member_and_two_that_were_wiped_refuse_each_other_and_keep_their_data()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
+        ClusterMember survivor = cluster.Members[2];
+        await Ctl.To(survivor).RunAsync("put", "key", "first");
+        await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
+        cluster.Members[..2].ForEach(member => member.Wipe());
+        cluster.Members[..2].ForEach(member => member.Restart());
+        await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "second");
+
+        survivor.Restart();
+
+        await Task.WhenAll(cluster.Members.Select(member => member.LineAsync(Refused)));
+        Assert.StartsWith("history mismatch", (await survivor.LineAsync("of another cluster"))["error"], StringComparison.Ordinal);
+        Assert.DoesNotContain("ready to serve", survivor.Program!.Output, StringComparison.Ordinal);
+        Assert.Equal("key\nsecond\n", await Ctl.To(cluster.Members[1]).RunAsync("get", "key"));
+
+        // The operator decides for the first history.
+        await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
+        survivor.ExtraArguments.Add("--force-new-cluster");
+        survivor.Restart();
+        await Ctl.To(survivor).UntilAsync(output => output == "key\nfirst\n", "get", "key");
+    }
+
+    [Fact]
+    public async Task A_member_that_has_missed_a_restore_does_not_undo_it()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
+        Ctl ctl = Ctl.To(cluster.Members[0]);
+        string snapshot = $"{cluster.Members[0].DataDirectory}.db";
+        await ctl.RunAsync("put", "key", "good");
+        await ctl.RunAsync("snapshot", "save", snapshot);
+        await Ctl.To(cluster.Members[2]).RunAsync("put", "key", "mistake");
+        await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
+        foreach (ClusterMember member in cluster.Members[..2])
+        {
+            member.Wipe();
+            await Command.OutputAsync(Programs.Etcdutl, ["snapshot", "restore", snapshot, "--data-dir", member.DataDirectory,
+                "--name", member.Name, "--initial-advertise-peer-urls", member.Host.PeerUrl,
+                "--initial-cluster", cluster.InitialCluster, "--initial-cluster-token", "etcd-cluster-1"]);
+        }
+
+        // The old member has the longer log and the higher term, so it would win the first election.
+        cluster.Members[2].Restart();
+        cluster.Members[0].Restart();
+        await cluster.Members[0].LineAsync(Refused);
+        cluster.Members[1].Restart();
+
+        Assert.Equal("key\ngood\n", await ctl.UntilAsync(_ => true, "get", "key"));
+        Assert.DoesNotContain("ready to serve", cluster.Members[2].Program!.Output, StringComparison.Ordinal);
+    }
+
+    /// <summary>The two would otherwise be a quorum, and serve the old history beside the new one.</summary>
+    [Fact]
+    public async Task Members_that_return_after_a_forced_recovery_learn_that_they_were_removed()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
+        await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
+        cluster.Members[0].ExtraArguments.Add("--force-new-cluster");
+        cluster.Members[0].Restart();
+        await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
+
+        cluster.Members[1..].ForEach(member => member.Restart());
+
+        int[] exitCodes = await Task.WhenAll(cluster.Members[1..].Select(member => member.Program!.ExitAsync()));
+        Assert.Equal([0, 0], exitCodes);
+        await Ctl.To(cluster.Members[0]).RunAsync("put", "key", "value");
+    }
+
+    private static async Task GrowAsync(TestCluster cluster, string name)
+    {
+        var member = new ClusterMember(name, Host.Loopback(), Programs.Etcd);
+        cluster.Members.Add(member);
+        member.Join(await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "member", "add", name, $"--peer-urls={member.Host.PeerUrl}"));
+        await cluster.HealthyAsync();
+    }
+}

@@ -1,0 +1,127 @@
+using Quorate.Raft;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Tests.Replication;
+
+/// <summary>A member that has lost its data directory must not take part under its old id.</summary>
+public sealed class LostDiskTests
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_wiped_member_that_started_in_silence_does_not_vote_for_a_member_that_lacks_writes(bool restartsInSilence)
+    {
+        (VirtualCluster cluster, VirtualMember leader, VirtualMember wiped, VirtualMember lagging) = LoseOneOfTwoCopies();
+        wiped.Start();
+        cluster.RunFor(TimeSpan.FromSeconds(3));
+        if (restartsInSilence)
+        {
+            wiped.Crash();
+            wiped.Start();
+        }
+
+        lagging.Start();
+        cluster.Until(() => wiped.Running.Stopped.IsCompleted);
+
+        var refusal = Assert.IsType<BootstrapException>(wiped.Running.Failure);
+        Assert.Equal($"member {wiped.Running.Id:x} has already been bootstrapped", refusal.Message);
+        Assert.DoesNotContain(wiped.Sent, message => message.Type is MessageType.PreVoteResp or MessageType.VoteResp);
+        wiped.Forget();
+        leader.Start();
+        cluster.Until(() => lagging.Running.IsReady);
+        Assert.Equal("acknowledged", cluster.Get(lagging, "key"));
+    }
+
+    [Fact]
+    public void A_wiped_member_cannot_join_under_its_old_id()
+    {
+        (_, _, VirtualMember wiped, VirtualMember lagging) = LoseOneOfTwoCopies();
+        lagging.Start();
+
+        BootstrapException refusal = Assert.Throws<BootstrapException>(() => wiped.Start(joins: true));
+
+        Assert.EndsWith("has already been bootstrapped", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("etcdctl member remove", refusal.Advice, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_peer_knows_of_a_start_as_soon_as_the_entry_is_in_its_log()
+    {
+        var cluster = new VirtualCluster("a", "b", "c");
+        cluster[0].Start();
+        cluster[1].Start();
+        cluster.Until(() => cluster[0].Running.IsReady && cluster[1].Running.IsReady);
+        VirtualMember witness = cluster.RunningMachines.Single(machine => !machine.Running.IsLeader);
+        witness.MayRun = loop => loop != "applier";
+        cluster[2].Start();
+        cluster.Until(() => cluster[2].Running.IsReady);
+        cluster.Leader.Crash();
+        cluster[2].Wipe();
+
+        cluster[2].Start();
+        cluster.Until(() => cluster[2].Running.Stopped.IsCompleted);
+
+        Assert.IsType<BootstrapException>(cluster[2].Running.Failure);
+    }
+
+    [Fact]
+    public void An_initial_member_that_never_ran_may_start_late_and_restore_the_quorum()
+    {
+        var cluster = new VirtualCluster("a", "b", "c");
+        cluster[0].Start();
+        cluster[1].Start();
+        cluster.Until(() => cluster[0].Running.IsReady && cluster[1].Running.IsReady);
+        cluster.Put(cluster[1], "key", "value");
+        cluster[0].Crash();
+
+        cluster[2].Start();
+        cluster.Until(() => cluster[2].Running.IsReady);
+
+        Assert.Equal("value", cluster.Get(cluster[2], "key"));
+    }
+
+    [Fact]
+    public void Members_of_one_founding_agree_on_their_history_and_another_founding_has_another_one()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        History first = Assert.Single(cluster.Machines.Select(machine => machine.Running.History).Distinct())!;
+        Assert.True(first.IsComplete);
+        cluster[0].Crash();
+        cluster[0].Start();
+        Assert.Equal(first, cluster[0].Running.History);
+
+        cluster.Machines.ForEach(machine => machine.Wipe());
+        cluster.Machines.ForEach(machine => machine.Start());
+        cluster.Until(() => cluster.Machines.TrueForAll(machine => machine.Running.IsReady));
+
+        Assert.All(cluster.Machines, machine => Assert.True(History.Differ(first, machine.Running.History)));
+    }
+
+    [Fact]
+    public void A_member_without_a_history_learns_it_from_the_leader()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);
+        follower.Stop();
+        follower.Disk.Mount().Delete("/data/member/history");
+
+        follower.Start();
+        Assert.Null(follower.Running.History);
+
+        cluster.Until(() => follower.Running.History == cluster.Leader.Running.History);
+    }
+
+    /// <summary>All are down. Two members have acknowledged a write, and one of them has lost its disk.</summary>
+    private static (VirtualCluster, VirtualMember Leader, VirtualMember Wiped, VirtualMember Lagging) LoseOneOfTwoCopies()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        VirtualMember leader = cluster.Leader;
+        VirtualMember[] others = [.. cluster.Machines.Where(machine => machine != leader)];
+        others[1].Stop();
+        cluster.Put(leader, "key", "acknowledged");
+        leader.Crash();
+        others[0].Wipe();
+        return (cluster, leader, others[0], others[1]);
+    }
+}

@@ -1,0 +1,77 @@
+using Quorate.Protocol;
+using Quorate.Server.Membership;
+
+namespace Quorate.Server.Tests.Replication;
+
+/// <summary>Changes of the members at the wrong moment, or on false evidence.</summary>
+public sealed class MistakenChangeTests
+{
+    [Fact]
+    public void The_last_member_reads_what_the_removed_one_has_acknowledged()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b");
+        cluster.RunFor(TimeSpan.FromSeconds(6));
+        VirtualMember leader = cluster.Leader, leaving = cluster.Machines.Single(machine => machine != leader);
+        leader.MayRun = loop => loop != "applier";
+        leaving.MayRun = loop => loop != "applier";
+        _ = leader.Running.RemoveMemberAsync(leaving.Running.Id, CancellationToken.None);
+        cluster.Settle();
+        Task<object> put = cluster.Propose(leaving, "key", "acknowledged");
+        cluster.Settle();
+        leaving.MayRun = null;
+        cluster.Wait(put);
+
+        // The leader applies the removal, and stops before the put.
+        leader.MayRun = loop => loop != "applier" || leader.Running.Cluster.Members.Count == 2;
+        cluster.Settle();
+        Assert.Null(VirtualCluster.Peek(leader, "key"));
+        Task read = leader.Running.ReadBarrierAsync(CancellationToken.None).AsTask();
+        cluster.Settle();
+        Assert.False(read.IsCompleted);
+
+        leader.MayRun = null;
+        cluster.Wait(read);
+        Assert.Equal("acknowledged", VirtualCluster.Peek(leader, "key"));
+    }
+
+    [Fact]
+    public void A_report_of_a_removal_that_no_member_confirms_changes_nothing()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+
+        cluster.Machines.ForEach(machine => machine.Running.ReportRemoved());
+        cluster.RunFor(TimeSpan.FromSeconds(2));
+
+        Assert.All(cluster.Machines, machine => cluster.Put(machine, "key", machine.Name));
+    }
+
+    [Theory]
+    [InlineData("is down", "does not answer")]
+    [InlineData("has a disk that hangs", "does not keep up")]
+    public void A_learner_that_has_most_of_the_log_is_not_promoted_if_it(string state, string advice)
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a");
+        VirtualMember learner = cluster.AddMachine("b");
+        ClusterMember added = cluster.Wait(cluster[0].Running.AddMemberAsync([learner.PeerUrl], true, CancellationToken.None));
+        learner.Start(joins: true);
+        for (int write = 0; write < 50; write++)
+        {
+            cluster.Put(cluster[0], "key", "before");
+        }
+
+        cluster.Until(() => learner.Running.IsReady && learner.Running.AppliedIndex == cluster[0].Running.AppliedIndex);
+        learner.MayRun = loop => loop != "log-writer";
+        if (state == "is down")
+        {
+            learner.Crash();
+        }
+
+        cluster.Put(cluster[0], "key", "meanwhile");
+        EtcdException refusal = Assert.Throws<EtcdException>(() =>
+            cluster.Wait(cluster[0].Running.PromoteMemberAsync(added.Id, null, CancellationToken.None)));
+
+        Assert.Equal(EtcdErrors.LearnerNotReady.Message, refusal.Message);
+        Assert.Contains($"member b ({added.HexId}) at {learner.PeerUrl} {advice}", refusal.Advice, StringComparison.Ordinal);
+        cluster.Put(cluster[0], "key", "after");
+    }
+}

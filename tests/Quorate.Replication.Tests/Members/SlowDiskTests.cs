@@ -1,0 +1,113 @@
+using Quorate.Protocol;
+
+namespace Quorate.Server.Tests.Replication;
+
+/// <summary>A remedy for one sick member must work, and must not fire when all members are as sick.</summary>
+public sealed class SlowDiskTests
+{
+    [Theory]
+    [InlineData(1300)]
+    [InlineData(3000)]
+    public void Slow_disks_on_all_members_keep_the_leader_and_every_write(int milliseconds)
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        ulong term = cluster.Leader.Running.Term;
+        cluster.Machines.ForEach(machine => SlowDown(cluster, machine, milliseconds));
+
+        for (int write = 0; write < 10; write++)
+        {
+            cluster.Put(cluster.Leader, "key", $"{write}");
+            cluster.RunFor(TimeSpan.FromMilliseconds(170 * write));
+        }
+
+        Assert.All(cluster.Machines, machine => Assert.Equal(term, machine.Running.Term));
+    }
+
+    [Theory]
+    [InlineData(1300, 1300, true)]
+    [InlineData(3000, 3000, true)]
+    [InlineData(3000, 3000, false)]
+    [InlineData(0, 3000, true)]
+    [InlineData(0, 3000, false)]
+    public void A_dead_leader_is_replaced_although_syncs_outlast_the_election_timeout(int first, int second, bool preVote)
+    {
+        var cluster = new VirtualCluster("a", "b", "c");
+        foreach (VirtualMember machine in cluster.Machines)
+        {
+            machine.Adjust = options => options with { PreVote = preVote };
+            machine.Start();
+        }
+
+        cluster.Until(() => cluster.Machines.TrueForAll(machine => machine.Running.IsReady));
+        VirtualMember leader = cluster.Leader;
+        VirtualMember[] others = [.. cluster.Machines.Where(machine => machine != leader)];
+        SlowDown(cluster, others[0], first);
+        SlowDown(cluster, others[1], second);
+
+        leader.Crash();
+        cluster.Until(() => others.All(machine => machine.Running.AppliedTerm > 2));
+
+        cluster.Put(cluster.Leader, "key", "value");
+        Assert.InRange(cluster.Leader.Running.Term, 3UL, 8UL);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1300)]
+    public void A_leader_whose_log_hangs_hands_over_to_members_with_faster_disks(int milliseconds)
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        VirtualMember leader = cluster.Leader;
+        cluster.Machines.ForEach(machine => SlowDown(cluster, machine, milliseconds));
+        leader.MayRun = loop => loop != "log-writer";
+
+        _ = cluster.Propose(leader, "key", "value");
+
+        cluster.Until(() => cluster.Machines.Any(machine => machine != leader && machine.Running.IsLeader));
+    }
+
+    [Fact]
+    public void A_leader_that_applies_nothing_hands_over_and_leases_expire_again()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        VirtualMember leader = cluster.Leader, other = cluster.Machines.First(machine => machine != leader);
+        leader.MayRun = loop => loop != "applier";
+
+        cluster.Wait(other.Running.ProposeAsync(
+            new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { ID = 7, TTL = 3 } }, CancellationToken.None).AsTask());
+        cluster.RunFor(TimeSpan.FromSeconds(10));
+
+        Assert.False(leader.Running.IsLeader);
+        Assert.False(other.Running.Leases.Exists(7));
+    }
+
+    [Fact]
+    public void A_leader_stays_if_no_member_applies_anything()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        ulong term = cluster.Leader.Running.Term;
+        cluster.Machines.ForEach(machine => machine.MayRun = loop => loop != "applier");
+
+        _ = cluster.Propose(cluster.Leader, "key", "value");
+        cluster.RunFor(TimeSpan.FromSeconds(30));
+
+        Assert.All(cluster.Machines, machine => Assert.Equal(term, machine.Running.Term));
+    }
+
+    /// <summary>Each write of the log ends some time after it was asked for.</summary>
+    private static void SlowDown(VirtualCluster cluster, VirtualMember machine, int milliseconds)
+    {
+        DateTimeOffset? done = null;
+        machine.MayRun = loop =>
+        {
+            if (loop != "log-writer")
+            {
+                return true;
+            }
+
+            done ??= cluster.Time.GetUtcNow().AddMilliseconds(milliseconds);
+            done = done <= cluster.Time.GetUtcNow() ? null : done;
+            return done is null;
+        };
+    }
+}

@@ -1,0 +1,40 @@
+using Quorate.Server.Membership;
+
+namespace Quorate.Server.Tests.Membership;
+
+public sealed class HistoryTests
+{
+    [Theory]
+    [InlineData("founded-0-a", "founded-0-a", false)]
+    [InlineData("founded-0-a", "founded-0-0", false)]
+    [InlineData("founded-0-a", "founded-0-b", true)]
+    [InlineData("founded-0-0", "restored-5-0", true)]
+    [InlineData("restored-5-0", "restored-5-a", false)]
+    [InlineData("restored-5-0", "restored-6-0", true)]
+    [InlineData("restored-5-a", "restored-5-b", true)]
+    [InlineData("recovered-a-b", "founded-0-a", true)]
+    [InlineData("recovered-a-b", null, false)]
+    public void Two_histories_differ_if_a_part_that_both_know_differs(string one, string? other, bool differ)
+    {
+        Assert.Equal(one, History.Parse(one)!.ToString());
+        Assert.Equal(differ, History.Differ(History.Parse(one), History.Parse(other)));
+        Assert.Equal(differ, History.Differ(History.Parse(other), History.Parse(one)));
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("founded")]
+    [InlineData("0-0-0")]
+    [InlineData("founded-0-g")]
+    [InlineData("founded-0-0-0")]
+    public void Other_text_is_no_history(string text) => Assert.Null(History.Parse(text));
+
+    [Fact]
+    public void A_recovery_replaces_only_the_history_that_it_was_made_from()
+    {
+        History recovered = History.Recovered(History.Parse("founded-0-a"), new Random(1));
+
+        Assert.True(recovered.Replaces(History.Parse("founded-0-a")));
+        Assert.False(recovered.Replaces(History.Parse("restored-5-b")));
+    }
+}
