@@ -2,8 +2,8 @@ namespace Quorate.Simulation.Histories;
 
 /// <summary>
 /// Looks for an order of the operations on each key that explains every answer and respects real time, by trying (Wing and Gong
-/// 1993) with a memory of what was tried (Lowe 2017). Unlike <see cref="HistoryChecker"/> it takes nothing on trust that the
-/// store says of revisions, but that a conditional put names the write that it found.
+/// 1993) with a memory of what was tried (Lowe 2017). Unlike <see cref="HistoryChecker"/> it does not rely on the revisions
+/// in answers. It uses only those of stored values: for their order, and for the write that a conditional put names.
 /// </summary>
 public static class Linearizability
 {

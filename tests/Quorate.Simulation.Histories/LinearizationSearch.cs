@@ -9,6 +9,10 @@ internal sealed class LinearizationSearch
     private readonly Node _head = new(null, -1);
     private readonly HashSet<Position> _seen = [];
     private readonly ulong[] _taken;
+
+    /// <summary>For some steps, the number of one that must be taken before.</summary>
+    private readonly Dictionary<int, int> _predecessors = [];
+
     private int _answersLeft;
 
     public LinearizationSearch(IReadOnlyList<KeyStep> steps)
@@ -26,6 +30,12 @@ internal sealed class LinearizationSearch
                 _answersLeft++;
             }
         }
+
+        // Unanswered writes could otherwise be tried in all orders and subsets. Stored values have the order of their revisions,
+        // and of two unanswered deletions the earlier one can do whatever the later one can.
+        IEnumerable<int> numbers = Enumerable.Range(0, steps.Count);
+        Chain([.. numbers.Where(i => steps[i].Revision > 0).OrderBy(i => steps[i].Revision)]);
+        Chain([.. numbers.Where(i => steps[i].Kind == StepKind.DeleteAnything).OrderBy(i => steps[i].Begun)]);
 
         // What begins at the moment of an answer counts as beside it.
         Node last = _head;
@@ -45,7 +55,7 @@ internal sealed class LinearizationSearch
         {
             if (next?.Step is { } step)
             {
-                if (step.TryApply(state, out KeyStep? after) && IsNew(next.Number, after))
+                if (IsInTurn(next.Number) && step.TryApply(state, out KeyStep? after) && IsNew(next.Number, after))
                 {
                     choices.Push((next, state));
                     state = after;
@@ -72,6 +82,17 @@ internal sealed class LinearizationSearch
 
         return true;
     }
+
+    private void Chain(int[] numbers)
+    {
+        foreach ((int before, int after) in numbers.Zip(numbers.Skip(1)))
+        {
+            _predecessors[after] = before;
+        }
+    }
+
+    private bool IsInTurn(int number) =>
+        !_predecessors.TryGetValue(number, out int before) || (_taken[before / 64] & (1UL << (before % 64))) != 0;
 
     private bool IsNew(int number, KeyStep? state)
     {

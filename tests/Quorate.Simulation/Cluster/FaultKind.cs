@@ -27,8 +27,20 @@ public enum FaultKind
     /// <summary>A process stands still for a while.</summary>
     Pause,
 
-    /// <summary>Syncs take long.</summary>
+    /// <summary>Syncs take long, sometimes longer than every timeout.</summary>
     SlowDisk,
+
+    /// <summary>The syncs of all machines take longer than the election timeout.</summary>
+    SlowDisks,
+
+    /// <summary>A machine loses its disk, and is started again with its flags.</summary>
+    WipedDisk,
+
+    /// <summary>Where no member runs, a web server answers the members' requests with "you were removed".</summary>
+    Stranger,
+
+    /// <summary>All members but one are removed, and new ones are added.</summary>
+    ShrinkAndGrow,
 
     /// <summary>A disk, a process or its links answer nothing any more, without failing, until all faults end.</summary>
     Hang,

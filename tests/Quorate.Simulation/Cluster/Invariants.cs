@@ -16,12 +16,25 @@ public sealed class Invariants(ClusterOfMachines cluster)
     private readonly Dictionary<ulong, ConfState> _configurations = [];
     private readonly Dictionary<(ulong Member, ulong Term), ulong> _votes = [];
     private readonly Dictionary<ulong, (ulong Term, ulong Index)> _promised = [];
+    private readonly HashSet<ulong> _removed = [];
     private readonly Dictionary<int, LastLook> _lastLooks = [];
 
     public int Elections => _leaders.Count;
 
     /// <summary>The highest index that any member has applied: what was acknowledged is not above it.</summary>
     public ulong HighestApplied { get; private set; }
+
+    /// <summary>The highest index at which any member has had a change of the configuration in its log.</summary>
+    public ulong LastChange { get; private set; }
+
+    /// <summary>Whether some member has applied the removal of a member.</summary>
+    public bool WasRemoved(ulong id) =>
+        _removed.Contains(id) || cluster.Machines.Any(machine => machine.Member?.Cluster.Removed.Contains(id) == true);
+
+    /// <summary>A machine that has lost its disk has forgotten its promises, so it must not give new ones.</summary>
+    public static void SentWithoutData(Message message) =>
+        Require(message.Reject || message.Type is not (MessageType.VoteResp or MessageType.AppResp),
+            $"{message.From:x} has lost its disk, and sends {message.Type} under its old id");
 
     /// <summary>
     /// N8: a member gives one vote in a term, whatever happens to it meanwhile. Acknowledged appends are kept for its next start.
@@ -68,6 +81,11 @@ public sealed class Invariants(ClusterOfMachines cluster)
                 break;
         }
 
+        if (machine.Member!.Cluster.Removed is var removed && removed.Count > _removed.Count)
+        {
+            _removed.UnionWith(removed);
+        }
+
         HighestApplied = Math.Max(HighestApplied, log.Applied);
         last.Take(core);
     }
@@ -94,6 +112,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
             }
 
             last.Terms[index] = entry.Term;
+            LastChange = entry.Type == EntryType.Normal ? LastChange : Math.Max(LastChange, index);
             var content = (XxHash3.HashToUInt64(entry.Data.Span, (long)entry.Type), log.TermAt(index - 1)!.Value);
             Require(_entries.TryAdd((index, entry.Term), content) || _entries[(index, entry.Term)] == content,
                 $"{core.Id:x} has another entry {index}@{entry.Term} than others");

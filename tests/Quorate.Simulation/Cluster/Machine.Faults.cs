@@ -12,17 +12,24 @@ public sealed partial class Machine
     private static readonly string[] s_diskLoops = ["log-writer", "committer"];
 
     private readonly Dictionary<string, TimeSpan> _heldUntil = [];
+
+    /// <summary>When the slow disk finishes the present work of each loop.</summary>
+    private readonly Dictionary<string, TimeSpan> _busyUntil = [];
+
     private TimeSpan _pausedUntil;
-    private TimeSpan _syncTime;
+    private (TimeSpan Least, TimeSpan Most) _syncTime;
+    private (TimeSpan Pause, TimeSpan Until) _slowApplier;
     private TimeSpan _slowUntil;
     private TimeSpan _sinkStuckUntil;
-    private TimeSpan _busyUntil;
     private CrashLoss _lossAtWrite;
     private string _running = "";
     private bool _isDamaged;
 
     /// <summary>Nobody starts it again before this is taken back.</summary>
     public bool StaysDown { get; set; }
+
+    /// <summary>It has lost its disk. Whatever runs on it now is no member, and must not act as one.</summary>
+    public bool IsWiped { get; private set; }
 
     /// <summary>What is asked of the disk is never done, and never refused.</summary>
     public bool HasHungDisk { get; private set; }
@@ -65,11 +72,31 @@ public sealed partial class Machine
         _cluster.Scheduler.At(_pausedUntil, Wake);
     }
 
-    /// <summary>Syncs take that long for a while.</summary>
-    public void SlowDisk(TimeSpan sync, TimeSpan time)
+    /// <summary>For a while, each sync takes between two times.</summary>
+    public void SlowDisk(TimeSpan least, TimeSpan most, TimeSpan time)
     {
-        _syncTime = sync;
+        _syncTime = (least, most);
         _slowUntil = Now + time;
+    }
+
+    /// <summary>For a while, the applier often pauses between two batches of entries.</summary>
+    public void SlowApplier(TimeSpan pause, TimeSpan time) => _slowApplier = (pause, Now + time);
+
+    /// <summary>Starts the machine with its old flags on an empty disk.</summary>
+    public void Wipe()
+    {
+        Crash(CrashLoss.None);
+        _cluster.Trace.Mark(Number, "loses its disk", "!");
+        _disk = new SimulatedDisk(_random.Next());
+        IsWiped = true;
+        StartIfDown();
+    }
+
+    /// <summary>Turns the machine off for good.</summary>
+    public void Retire()
+    {
+        Crash(CrashLoss.None);
+        IsGone = true;
     }
 
     /// <summary>One of the member's loops does not get on for a while.</summary>
@@ -157,7 +184,9 @@ public sealed partial class Machine
     /// <summary>All is well from now on.</summary>
     public void Heal()
     {
-        _pausedUntil = _slowUntil = _sinkStuckUntil = _busyUntil = TimeSpan.Zero;
+        _pausedUntil = _slowUntil = _sinkStuckUntil = TimeSpan.Zero;
+        _slowApplier = default;
+        _busyUntil.Clear();
         _heldUntil.Clear();
         HasHungDisk = false;
         _disk.CrashAfter(long.MaxValue);
@@ -182,7 +211,13 @@ public sealed partial class Machine
             _heldUntil.Remove(loop);
         }
 
-        if (s_diskLoops.Contains(loop) && (HasHungDisk || (IsSlow && !MaySync())))
+        if (loop == "applier" && Now < _slowApplier.Until && _random.Next(3) == 0)
+        {
+            Hold(loop, _slowApplier.Pause * _random.NextDouble());
+            return false;
+        }
+
+        if (s_diskLoops.Contains(loop) && (HasHungDisk || (IsSlow && !MaySync(loop))))
         {
             return false;
         }
@@ -192,22 +227,15 @@ public sealed partial class Machine
     }
 
     /// <summary>What is asked of a slow disk now is done after a while, together with what comes meanwhile.</summary>
-    private bool MaySync()
+    private bool MaySync(string loop)
     {
-        if (_busyUntil == TimeSpan.Zero)
+        if (!_busyUntil.TryGetValue(loop, out TimeSpan done))
         {
-            _busyUntil = Now + (_syncTime * _random.NextDouble());
-            _cluster.Scheduler.At(_busyUntil, Wake);
-            return false;
+            done = _busyUntil[loop] = Now + _syncTime.Least + ((_syncTime.Most - _syncTime.Least) * _random.NextDouble());
+            _cluster.Scheduler.At(done, Wake);
         }
 
-        if (_busyUntil > Now)
-        {
-            return false;
-        }
-
-        _busyUntil = TimeSpan.Zero;
-        return true;
+        return done <= Now && _busyUntil.Remove(loop);
     }
 
     private void WriteLog(LogLevel level, string message, IReadOnlyList<(string Key, object? Value)> fields)

@@ -12,14 +12,14 @@ namespace Quorate.Simulation.Cluster;
 /// <summary>A computer with a disk and a clock, and the member that runs on it from one incarnation to the next.</summary>
 public sealed partial class Machine
 {
-    private const string Data = "/data";
+    private const string Data = "/data", Token = "simulation";
 
     private readonly ClusterOfMachines _cluster;
-    private readonly SimulatedDisk _disk;
     private readonly Random _random;
     private readonly Random _upgrades;
     private readonly double _rate;
     private readonly Queue<Action> _waiting = new();
+    private SimulatedDisk _disk;
     private TimeSpan _offset;
     private Version _version;
     private IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> _initialCluster = [];
@@ -47,7 +47,7 @@ public sealed partial class Machine
 
     public string Name => $"machine-{Number}";
 
-    public string Url => $"http://{Name}:2380";
+    public string Url => UrlOf(Number);
 
     public VirtualClock Clock { get; private set; }
 
@@ -73,7 +73,9 @@ public sealed partial class Machine
     /// <summary>Its member was removed from the cluster, or its disk is lost: it does not come back.</summary>
     public bool IsGone { get; private set; }
 
-    public bool IsServing => IsUp && !IsPaused && _member is { IsReady: true };
+    public bool IsServing => IsUp && !IsPaused && !IsWiped && _member is { IsReady: true };
+
+    public static string UrlOf(int number) => $"http://machine-{number}:2380";
 
     public static int NumberOf(string url) => int.Parse(new Uri(url).Host["machine-".Length..], CultureInfo.InvariantCulture);
 
@@ -89,7 +91,8 @@ public sealed partial class Machine
     /// Starts as one of the first members of a cluster that has the keys of another one; the power has gone once since its
     /// directory was made.
     /// </summary>
-    public void FoundFrom(ReadOnlySpan<byte> database, IReadOnlyList<Machine> all)
+    /// <param name="bump">What the restore adds to the revision.</param>
+    public void FoundFrom(ReadOnlySpan<byte> database, IReadOnlyList<Machine> all, long bump = 0)
     {
         const string Snapshots = $"{Data}/member/snap";
         Files.CreateDurableDirectory(Snapshots);
@@ -100,9 +103,9 @@ public sealed partial class Machine
         }
 
         ClusterMember[] members = [.. all.Select(machine =>
-            new ClusterMember(MemberIds.OfMember([machine.Url], ""), [machine.Url], machine.Name, [], false))];
+            new ClusterMember(MemberIds.OfMember([machine.Url], Token), [machine.Url], machine.Name, [], false))];
         _version = _cluster.Settings.LastVersion;
-        RestoredMember.Write(Files, Snapshots, $"{Data}/member/wal", members[Number].Id, members, bump: 0, (_, _) => { });
+        RestoredMember.Write(Files, Snapshots, $"{Data}/member/wal", members[Number].Id, members, bump, (_, _) => { });
         _disk.Crash(CrashLoss.All);
         Found(all);
     }
@@ -203,6 +206,10 @@ public sealed partial class Machine
         {
             EndByFault(error);
         }
+        catch (BootstrapException error) when (IsWiped)
+        {
+            RefuseWiped(error.Message);
+        }
         catch (Exception error) when (_isDamaged && (Is<StorageException>(error)
             || error is BootstrapException or RaftFatalException))
         {
@@ -231,6 +238,7 @@ public sealed partial class Machine
         PeerUrls = [Url],
         ClientUrls = [$"http://{Name}:2379"],
         InitialCluster = _initialCluster,
+        InitialClusterToken = Token,
         JoinsExisting = _joins,
         ElectionTimeout = _cluster.Settings.ElectionTimeout,
         PreVote = _cluster.Settings.PreVote ^ (_cluster.Settings.MixedPreVote && _random.Next(2) == 0),
@@ -254,6 +262,11 @@ public sealed partial class Machine
     private void Identified(Member member)
     {
         _member = member;
+        if (IsWiped)
+        {
+            return;
+        }
+
         Id = member.Id;
         Core = member.Loop.Node;
         int incarnation = Incarnation;
@@ -327,6 +340,12 @@ public sealed partial class Machine
                 return;
             }
 
+            if (IsWiped && failure is BootstrapException)
+            {
+                RefuseWiped(failure.Message);
+                return;
+            }
+
             throw new SimulationFailure($"machine {Number} cannot continue: {failure.Message}", failure);
         }
 
@@ -334,15 +353,28 @@ public sealed partial class Machine
         if (member.Stopped.IsCompleted)
         {
             Truth.Expect(member.WasRemoved, $"machine {Number} stopped by itself");
+            Truth.Expect(_cluster.Invariants.WasRemoved(member.Id), $"machine {Number} has left, but nobody removed it");
             _cluster.Trace.Mark(Number, "was removed from the cluster");
             IsGone = true;
             End();
             return;
         }
 
+        if (IsWiped)
+        {
+            return;
+        }
+
         _cluster.Trace.Timeline?.Is(_cluster.Scheduler.Now, Number,
             Core!.Role switch { RaftRole.Leader => "leader", RaftRole.Follower => "follower", _ => "candidate" }, Core.Term);
         _cluster.Invariants.Look(this, Core!);
+    }
+
+    private void RefuseWiped(string reason)
+    {
+        _cluster.Trace.Mark(Number, $"refuses to run without its data: {reason}", "!");
+        End();
+        IsGone = true;
     }
 
     private void WakeLater()
@@ -380,6 +412,7 @@ public sealed partial class Machine
         _member?.Crash();
         _waiting.Clear();
         _heldUntil.Clear();
+        _busyUntil.Clear();
         _cluster.Trace.Timeline?.Is(_cluster.Scheduler.Now, Number, "down", 0);
     }
 

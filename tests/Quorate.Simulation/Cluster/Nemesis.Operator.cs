@@ -128,14 +128,19 @@ internal sealed partial class Nemesis
         if (isLearner)
         {
             await cluster.Clock.PauseAsync(TimeSpan.FromMilliseconds(random.Next(100, 8000)), cancellation);
-            if (random.Next(2) == 0 && !HasStopped)
+            if (random.Next(4) == 0 && !HasStopped)
             {
-                // It becomes a voter without hearing of it.
-                Isolate(machine);
-                HealLater(random);
+                await PromoteDeadAsync(member, machine, added, cancellation);
+                return;
             }
 
-            await member.PromoteMemberAsync(added.Id, null, cancellation);
+            Task promotion = member.PromoteMemberAsync(added.Id, null, cancellation);
+            if (random.Next(2) == 0)
+            {
+                IsolateAtPromotion(machine, promotion, random);
+            }
+
+            await promotion;
         }
     }
 

@@ -74,7 +74,8 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
                     each is { IsServing: true, Member.IsLeader: true }) ?? machine, random);
                 return true;
             default:
-                return DisturbMachine(kind, machine, random) || (machine.IsServing && Operate(kind, machine, random));
+                return DisturbMachine(kind, machine, random)
+                    || (machine.IsServing && (Operate(kind, machine, random) || MakeMistake(kind, machine, random)));
         }
     }
 
@@ -83,8 +84,14 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         switch (kind)
         {
             case FaultKind.SlowDisk:
-                machine.SlowDisk(TimeSpan.FromMilliseconds(random.Next(1, 800)),
-                    TimeSpan.FromMilliseconds(random.Next(100, 10_000)));
+                machine.SlowDisk(TimeSpan.Zero, TimeSpan.FromMilliseconds(random.Next(1, random.Next(2) == 0 ? 800 : 12_000)),
+                    TimeSpan.FromMilliseconds(random.Next(100, 20_000)));
+                return true;
+            case FaultKind.SlowDisks:
+                SlowAllDisks(random);
+                return true;
+            case FaultKind.SlowApplier when random.Next(2) == 0:
+                machine.SlowApplier(TimeSpan.FromMilliseconds(random.Next(400)), SomeTime(8_000, random));
                 return true;
             case FaultKind.Hang:
                 return Hang(machine, random);
@@ -114,14 +121,24 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         }
     }
 
-    /// <summary>
-    /// Only where the others can do without it, whatever any of them knows of the members, since it may have to be replaced.
-    /// </summary>
+    private void SlowAllDisks(Random random)
+    {
+        TimeSpan sync = (1 + (3 * random.NextDouble())) * cluster.Settings.ElectionTimeout, time = SomeTime(20_000, random);
+        foreach (Machine machine in cluster.Machines)
+        {
+            machine.SlowDisk(sync, 1.5 * sync, time);
+        }
+    }
+
+    /// <summary>Whether the others can do without one machine, whatever any of them knows of the members.</summary>
+    private bool CanSpareOne() => !IsChanging && cluster.Machines.Where(each => !each.IsGone && each.IsKnown).All(each =>
+        each.IsServing && !each.Core!.IsChangingConfiguration
+        && each.Member!.Cluster.Sorted.Count(member => !member.IsLearner) >= 3);
+
+    /// <summary>Only where the others can do without it, since it may have to be replaced.</summary>
     private bool Damage(Machine machine, Random random)
     {
-        if (IsChanging || cluster.Machines.Any(each => !each.IsGone && each.IsKnown
-            && (!each.IsServing || each.Core!.IsChangingConfiguration
-            || each.Member!.Cluster.Sorted.Count(member => !member.IsLearner) < 3)))
+        if (!CanSpareOne())
         {
             return false;
         }

@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Server.Membership;
 using Quorate.Simulation.Reporting;
 using Quorate.Simulation.Time;
 
@@ -39,6 +40,11 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     /// <summary>What asks a member to stand for election at once does not arrive.</summary>
     public bool LosesHandovers { get; set; }
 
+    /// <summary>Until this time, a web server answers at each address at which no member runs.</summary>
+    public TimeSpan StrangersAnswerUntil { get; set; }
+
+    public bool HasStranger(int machine) => scheduler.Now < StrangersAnswerUntil && !_endpoints.ContainsKey(machine);
+
     public bool IsHung(int machine) => _hung.Contains(machine);
 
     public void HealAll() => _cuts.Clear();
@@ -50,6 +56,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         HealAll();
         _hung.Clear();
         LosesHandovers = false;
+        StrangersAnswerUntil = TimeSpan.Zero;
         _brokenUntil.Clear();
         _lateUntil = scheduler.Now;
     }
@@ -66,10 +73,11 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     internal SimulatedTransport? Reach(int from, int to) =>
         IsCut(from, to) || IsCut(to, from) ? null : _endpoints.GetValueOrDefault(to);
 
+    /// <param name="history">That of the sender.</param>
     /// <param name="mayDouble">
     /// False for a proposal: it is a request of its own each time, which no connection brings twice.
     /// </param>
-    internal void Send(int from, int to, byte[] message, bool mayDouble)
+    internal void Send(int from, int to, byte[] message, History? history, bool mayDouble)
     {
         Sent++;
         if (IsCut(from, to) || IsBroken(from, to) || random.NextDouble() < Faults.Drop)
@@ -85,11 +93,11 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
             return;
         }
 
-        Carry(from, to, message);
+        Carry(from, to, message, history);
         if (mayDouble && random.NextDouble() < Faults.Duplicate)
         {
             Duplicated++;
-            Carry(from, to, message);
+            Carry(from, to, message, history);
         }
     }
 
@@ -149,7 +157,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         }
     }
 
-    private void Carry(int from, int to, byte[] message)
+    private void Carry(int from, int to, byte[] message, History? history)
     {
         TimeSpan at = scheduler.Now + Delay(), sent = scheduler.Now;
         bool isHeldUp = random.NextDouble() < Faults.HoldUp;
@@ -171,7 +179,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
             bool isForgotten = isHeldUp && sent < _lateUntil;
             if (!IsCut(from, to) && !isForgotten && _endpoints.TryGetValue(to, out SimulatedTransport? transport))
             {
-                transport.Receive(from, RaftWire.DecodeMessage(message));
+                transport.Receive(from, RaftWire.DecodeMessage(message), history);
             }
             else
             {

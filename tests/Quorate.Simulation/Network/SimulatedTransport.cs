@@ -16,7 +16,7 @@ namespace Quorate.Simulation.Network;
 /// <summary>The peer protocol of one incarnation of a machine, without its sockets.</summary>
 public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machine) : IPeerTransport
 {
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60), s_readLimit = TimeSpan.FromSeconds(10);
 
     private readonly SimulatedNetwork _network = cluster.Network;
     private readonly Dictionary<ulong, int> _peers = [];
@@ -32,7 +32,9 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         Connect();
     }
 
-    /// <summary>A server connects to its peers again and again, and is told by them that it was removed.</summary>
+    /// <summary>
+    /// A server connects to its peers again and again. They learn from that who counts on them, and say if it was removed.
+    /// </summary>
     private void Connect()
     {
         if (IsStopped)
@@ -40,9 +42,18 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             return;
         }
 
-        if (machine.Id is { } own && _peers.Keys.Any(peer => Reach(peer)?._handler?.IsRemoved(own) == true))
+        ulong own = Member!.Id;
+        foreach (int to in _peers.Values.ToArray())
         {
-            ReportRemoved(own);
+            SimulatedTransport? peer = _network.Reach(machine.Number, to);
+            if (peer?._handler?.IsRemoved(own) ?? _network.HasStranger(to))
+            {
+                ReportRemoved(own);
+            }
+            else
+            {
+                peer?.NoticeCaller(own, machine.Url);
+            }
         }
 
         cluster.Scheduler.After(TimeSpan.FromSeconds(1), Connect);
@@ -52,11 +63,20 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     {
         foreach (Message message in messages)
         {
-            cluster.Invariants.Sent(message);
+            if (machine.IsWiped)
+            {
+                Invariants.SentWithoutData(message);
+            }
+            else
+            {
+                cluster.Invariants.Sent(message);
+            }
+
             if (!(message.Type == MessageType.TimeoutNow && _network.LosesHandovers) && !IsStopped
                 && _peers.TryGetValue(message.To, out int to))
             {
-                _network.Send(machine.Number, to, RaftWire.Encode(message), mayDouble: message.Type != MessageType.Prop);
+                _network.Send(machine.Number, to, RaftWire.Encode(message), History,
+                    mayDouble: message.Type != MessageType.Prop);
                 if (_network.Reach(machine.Number, to) is null)
                 {
                     ulong unreachable = message.To;
@@ -81,6 +101,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         }
 
         byte[] encoded = RaftWire.Encode(message);
+        History? history = History;
         if (_network.IsHung(machine.Number) || _network.IsHung(to) || cluster.Machines[to] is { HasHungDisk: true })
         {
             // A sender gives a receiver up that does not get on.
@@ -91,12 +112,12 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
         _network.Deliver(machine.Number, to, (int)content.Length, target =>
         {
-            bool taken = target is not null && target.ReceiveSnapshot(encoded, content.ToArray());
+            bool taken = target is not null && target.ReceiveSnapshot(encoded, content.ToArray(), history);
             machine.Post(() => Unless(_handler, handler => handler.ReportSnapshot(message.To, failed: !taken)));
         });
 
         // One whose answer was lost is sent again, and comes when the member may have gone on.
-        _network.DeliverAgain(machine.Number, to, target => target?.ReceiveSnapshot(encoded, content.ToArray()));
+        _network.DeliverAgain(machine.Number, to, target => target?.ReceiveSnapshot(encoded, content.ToArray(), history));
     }
 
     public void AddPeer(ulong id, IReadOnlyList<string> urls) => UpdatePeer(id, urls);
@@ -116,10 +137,24 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
     public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> peerUrls, TimeSpan timeout,
         CancellationToken cancellation) =>
-        Task.FromResult(peerUrls.Select(url => _network.Reach(machine.Number, Machine.NumberOf(url))?.Member)
-            .FirstOrDefault(member => member is not null) is { } other
-            ? new RemoteCluster(other.ClusterId, other.Cluster.Sorted, other.AppliedIndex)
-            : null);
+        Task.FromResult(peerUrls.Select(url => _network.Reach(machine.Number, Machine.NumberOf(url))?.Describe(Member?.Id))
+            .FirstOrDefault(answer => answer is not null));
+
+    IReadOnlyList<string>? IPeerTransport.UrlsOf(ulong id) => _peers.TryGetValue(id, out int to) ? [Machine.UrlOf(to)] : null;
+
+    async Task<bool> IPeerTransport.CanReadAsync(ClusterMember member, CancellationToken cancellation)
+    {
+        try
+        {
+            IMember other = await ReachAsync(member.Id, cancellation);
+            await other.ReadBarrierAsync(cancellation).AsTask().WaitAsync(s_readLimit, machine.Clock, cancellation);
+            return true;
+        }
+        catch (Exception error) when (error is IOException or EtcdException or TimeoutException)
+        {
+            return false;
+        }
+    }
 
     public async Task<bool> RequestDatabaseAsync(string peerUrl, ulong clusterId, ulong memberId, IFile target,
         CancellationToken cancellation)
@@ -197,13 +232,15 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
     internal IMember? Member => machine.Member;
 
+    private History? History => _handler?.History;
+
     internal void Stop()
     {
         IsStopped = true;
         _network.Detach(machine.Number);
     }
 
-    internal void Receive(int from, Message message)
+    internal void Receive(int from, Message message, History? history)
     {
         // A server refuses what is for another member, and what comes from a removed one (spec 08 §3.3).
         if (!IsStopped && _handler is { } handler && machine.Member is { } member
@@ -215,9 +252,37 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
                 return;
             }
 
+            if (History.Differ(history, History))
+            {
+                return;
+            }
+
             // Whoever calls tells where it is to be reached (X-PeerURLs, spec 04 §2).
             _peers.TryAdd(message.From, from);
             machine.Do(() => handler.Receive(message));
+        }
+    }
+
+    /// <summary>The answer to a request for the list of members.</summary>
+    /// <param name="asker">Null for a machine that has no id yet.</param>
+    private RemoteCluster? Describe(ulong? asker)
+    {
+        if (Member is not Server.Replication.Member own)
+        {
+            return null;
+        }
+
+        Standing? standing = asker is { } id ? own.FindStanding(own.Loop.Node.LogEntries, id) : null;
+        return asker is not null && standing is null
+            ? null
+            : new RemoteCluster(own.ClusterId, own.Cluster.Sorted, own.AppliedIndex) { History = History, StandingOfAsker = standing };
+    }
+
+    private void NoticeCaller(ulong id, string url)
+    {
+        if (_handler is { } handler && !handler.IsMember(id))
+        {
+            machine.Post(() => handler.ReportStranger(id, [url]));
         }
     }
 
@@ -229,10 +294,11 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         }
     }
 
-    private bool ReceiveSnapshot(byte[] encoded, byte[] database)
+    private bool ReceiveSnapshot(byte[] encoded, byte[] database, History? history)
     {
         Message message = RaftWire.DecodeMessage(encoded);
-        if (IsStopped || _handler is not { } handler || machine.Member?.Id != message.To || handler.IsRemoved(message.From))
+        if (IsStopped || _handler is not { } handler || machine.Member?.Id != message.To || handler.IsRemoved(message.From)
+            || History.Differ(history, History))
         {
             return false;
         }
@@ -283,7 +349,10 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     private SimulatedTransport? Reach(ulong id) =>
-        !IsStopped && _peers.TryGetValue(id, out int to) ? _network.Reach(machine.Number, to) : null;
+        !IsStopped && _peers.TryGetValue(id, out int to) && _network.Reach(machine.Number, to) is { } peer
+        && !History.Differ(peer.History, History)
+            ? peer
+            : null;
 
     private async Task<IMember> ReachAsync(ulong id, CancellationToken cancellation)
     {

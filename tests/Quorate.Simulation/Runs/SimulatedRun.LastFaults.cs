@@ -1,6 +1,5 @@
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
-using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
 
@@ -20,6 +19,10 @@ public sealed partial class SimulatedRun
         if (voters >= 3 && _random.Next(8) == 0)
         {
             HangForLong(members, leader);
+        }
+        else if (voters >= 3 && _random.Next(4) == 0)
+        {
+            BreakDisks(members, leader);
         }
         else if (voters >= 3 && _random.Next(3) > 0)
         {
@@ -88,17 +91,7 @@ public sealed partial class SimulatedRun
 
         _cluster.Trace.Mark(leader.Number, $"the leader {how}", "!");
         Machine[] others = [.. members.Where(machine => machine != leader && machine.IsUp)];
-        long answered = _cluster.Answered;
-        var client = new KeyClient(_cluster, 2000, new Random(_random.Next()));
-        TimeSpan bound = (12 * timeout) + TimeSpan.FromSeconds(2), start = _cluster.Scheduler.Now;
-        while (_cluster.Answered == answered && _cluster.Scheduler.Now < start + bound)
-        {
-            _ = client.WriteAsync(others[_random.Next(others.Length)].Member!);
-            _cluster.RunUntil(() => _cluster.Answered > answered, timeout / 2);
-        }
-
-        Truth.Expect(_cluster.Answered > answered,
-            $"nothing can be written for {bound.TotalSeconds:f1} s while the leader {how}");
+        ExpectWrite(others, (12 * timeout) + TimeSpan.FromSeconds(2), $"the leader {how}");
         EndFaults();
         CheckRest();
     }

@@ -32,22 +32,36 @@ public sealed partial class SimulatedRun
         }
 
         restored.Truth.GoOnFrom(expected.Revision);
-        foreach (Machine machine in restored.Machines)
+        Machine[] right = [.. restored.Machines.Take(restored.Machines.Count == 3 && _random.Next(2) == 0 ? 2 : 3)];
+        foreach (Machine machine in right)
         {
             machine.FoundFrom(database.ToArray(), restored.Machines);
         }
 
+        // One member may have missed the restore, or have been restored with other options.
+        Machine? wrong = restored.Machines.Except(right).SingleOrDefault();
+        if (_random.Next(2) == 0)
+        {
+            wrong?.FoundFrom(database.ToArray(), restored.Machines, bump: 1000);
+        }
+        else
+        {
+            wrong?.Found(restored.Machines);
+        }
+
         try
         {
-            Truth.Expect(restored.RunUntil(() => restored.Machines.All(machine => machine.IsServing), s_rest),
+            Truth.Expect(restored.RunUntil(() => right.All(machine => machine.IsServing), s_rest),
                 "a restored cluster does not come to serve");
-            Truth.Expect(restored.Machines.All(machine => machine.Member!.Keyspace.Revision == expected.Revision),
-                $"a restored cluster is at {string.Join(", ", restored.Machines.Select(machine => machine.Member!.Keyspace.Revision))}, its origin at {expected}");
-            KeyHash[] hashes = [.. restored.Machines.Select(machine => machine.Member!.Keyspace.HashKv(expected.Revision))];
+            Truth.Expect(right.All(machine => machine.Member!.Keyspace.Revision == expected.Revision),
+                $"a restored cluster is at {string.Join(", ", right.Select(machine => machine.Member!.Keyspace.Revision))}, its origin at {expected}");
+            KeyHash[] hashes = [.. right.Select(machine => machine.Member!.Keyspace.HashKv(expected.Revision))];
             Truth.Expect(hashes.All(hash => (hash.Hash, hash.CompactRevision) == (expected.Hash, expected.CompactRevision)),
                 $"a restored cluster has {string.Join(", ", hashes)} where {expected} was");
             _ = new KeyClient(restored, 1, new Random(_random.Next())).WriteAsync(restored.Machines[0].Member!);
             Truth.Expect(restored.RunUntil(() => restored.Answered > 0, s_rest), "a restored cluster takes no write");
+            Truth.Expect(wrong is null || !restored.RunUntil(() => wrong.IsServing, TimeSpan.FromSeconds(5)),
+                "a member with other data serves in a restored cluster");
         }
         finally
         {

@@ -14,6 +14,9 @@ public sealed partial class SimulatedRun
     private readonly Random _random;
     private readonly FailingCall? _failing;
 
+    /// <summary>How many clients the last faults have made; each writes values of its own.</summary>
+    private int _lastClients;
+
     public SimulatedRun(RunOptions options)
     {
         _random = new Random(options.Seed);

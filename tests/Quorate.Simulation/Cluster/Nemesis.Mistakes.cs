@@ -1,0 +1,119 @@
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+using Quorate.Simulation.Disks;
+
+namespace Quorate.Simulation.Cluster;
+
+/// <summary>Mistakes with members: lost disks, wrong URLs, dead learners, and a cluster that shrinks to one member.</summary>
+internal sealed partial class Nemesis
+{
+    private static readonly TimeSpan s_longChange = TimeSpan.FromMinutes(10);
+
+    /// <summary>
+    /// Whether a machine may lose its disk: all members run, the others are a majority, and each of them knows that it has run.
+    /// Without that knowledge nobody could tell it from a member that starts for the first time.
+    /// </summary>
+    public bool MayWipe(Machine machine) => MayChange && CanSpareOne() && machine.IsServing
+        && cluster.Machines.Where(each => each.IsServing).All(each =>
+            each.Member!.Cluster.Members.Count == cluster.Machines.Count(other => other.IsServing)
+            && each.Member.Cluster.StandingOf(machine.Id!.Value) == Standing.Started
+            && each.Member.AppliedIndex >= cluster.Invariants.LastChange);
+
+    /// <summary>
+    /// Starts a machine with its old flags on an empty disk, often while its peers are silent. Later, the operator replaces it.
+    /// </summary>
+    public void Wipe(Machine machine, TimeSpan noticedAfter, Random random)
+    {
+        if (random.Next(2) == 0 && !HasStopped)
+        {
+            Isolate(machine);
+            HealLater(random);
+            LoseLeaderSoon(random);
+        }
+
+        machine.Wipe();
+        Change(async _ =>
+        {
+            await Task.Delay(noticedAfter, cluster.Clock);
+            machine.Retire();
+            await ReplaceAsync(machine);
+        }, s_longChange);
+    }
+
+    private bool MakeMistake(FaultKind kind, Machine machine, Random random)
+    {
+        switch (kind)
+        {
+            case FaultKind.WipedDisk when MayWipe(machine):
+                Wipe(machine, SomeTime(15_000, random) + TimeSpan.FromSeconds(2), random);
+                return true;
+            case FaultKind.Stranger:
+                cluster.Network.StrangersAnswerUntil = cluster.Scheduler.Now + SomeTime(10_000, random);
+                Operate(FaultKind.AddDeadLearner, machine, random);
+                return true;
+            case FaultKind.ShrinkAndGrow when MayChange:
+                Change(cancellation => ShrinkAndGrowAsync(machine, random, cancellation), s_longChange);
+                return true;
+            default:
+                return false;
+        }
+    }
+
+    /// <summary>Removes all other members through one that applies slowly, and adds new ones.</summary>
+    private async Task ShrinkAndGrowAsync(Machine machine, Random random, CancellationToken cancellation)
+    {
+        IMember member = machine.Member!;
+        if (cluster.Machines.FirstOrDefault(each => each.IsServing && each.Member!.IsLeader) is { } leader)
+        {
+            await leader.Member!.MoveLeaderAsync(member.Id, cancellation).WaitAsync(s_patience, cluster.Clock, cancellation);
+        }
+
+        while (!HasStopped && member.Cluster.Sorted.FirstOrDefault(each => each.Id != member.Id) is { } other)
+        {
+            machine.SlowApplier(TimeSpan.FromMilliseconds(random.Next(400)), TimeSpan.FromSeconds(3));
+            await member.RemoveMemberAsync(other.Id, cancellation).WaitAsync(s_patience, cluster.Clock, cancellation);
+        }
+
+        for (int count = random.Next(1, 3); count > 0 && !HasStopped; count--)
+        {
+            await cluster.Clock.PauseAsync(SomeTime(6000, random), cancellation);
+            await AddAsync(member, random, cancellation).WaitAsync(s_patience, cluster.Clock, cancellation);
+        }
+    }
+
+    /// <summary>A learner has run for a while and dies. Promoting it then must fail.</summary>
+    private async Task PromoteDeadAsync(IMember member, Machine learner, ClusterMember added, CancellationToken cancellation)
+    {
+        learner.StaysDown = true;
+        learner.Crash(CrashLoss.None);
+        int incarnation = learner.Incarnation;
+        try
+        {
+            await member.PromoteMemberAsync(added.Id, null, cancellation);
+            Truth.Expect(learner.Incarnation != incarnation, "a learner was promoted while it was down");
+        }
+        finally
+        {
+            learner.StaysDown = false;
+            learner.StartIfDown();
+        }
+    }
+
+    /// <summary>Cuts a learner off as soon as its promotion is proposed, so that it becomes a voter without hearing of it.</summary>
+    private void IsolateAtPromotion(Machine learner, Task promotion, Random random)
+    {
+        if (HasStopped || promotion.IsCompleted)
+        {
+            return;
+        }
+
+        if (cluster.Machines.Any(machine => machine.IsServing && machine.Core!.IsChangingConfiguration))
+        {
+            Isolate(learner);
+            HealLater(random);
+            return;
+        }
+
+        cluster.Scheduler.After(TimeSpan.FromMilliseconds(0.5), () => IsolateAtPromotion(learner, promotion, random));
+    }
+}

@@ -1,0 +1,93 @@
+using Quorate.Simulation.Clients;
+using Quorate.Simulation.Cluster;
+using Quorate.Simulation.Disks;
+
+namespace Quorate.Simulation.Runs;
+
+/// <summary>Last faults of disks in a cluster that rests: all are slow, that of the leader's database hangs, or one is lost.</summary>
+public sealed partial class SimulatedRun
+{
+    private static readonly TimeSpan s_untilHealed = TimeSpan.FromHours(1);
+
+    private void BreakDisks(Machine[] members, Machine leader)
+    {
+        switch (_random.Next(3))
+        {
+            case 0:
+                SlowAllDisks(members, leader);
+                break;
+            case 1:
+                StopApplier(members, leader);
+                break;
+            default:
+                WipeMember(members[_random.Next(members.Length)]);
+                break;
+        }
+
+        EndFaults();
+        CheckRest();
+    }
+
+    /// <summary>
+    /// Each sync takes longer than the election timeout. The leader stays, writes succeed, and a dead leader is still replaced.
+    /// </summary>
+    private void SlowAllDisks(Machine[] members, Machine leader)
+    {
+        TimeSpan sync = (1.2 + _random.NextDouble()) * _cluster.Settings.ElectionTimeout;
+        _cluster.Trace.Mark(-1, $"each sync takes {sync.TotalSeconds:f1} s", "!");
+        foreach (Machine machine in members)
+        {
+            machine.SlowDisk(0.9 * sync, 1.1 * sync, s_untilHealed);
+        }
+
+        ulong term = leader.Member!.Term;
+        for (int count = 0; count < 5; count++)
+        {
+            ExpectWrite(members, 4 * sync, "all disks are slow");
+        }
+
+        ExpectToStay(leader.Id!.Value, term, "slow disks on all members");
+        leader.StaysDown = true;
+        leader.Crash(CrashLoss.None);
+        ExpectWrite([.. members.Where(machine => machine != leader)], 60 * sync, "all disks are slow and the leader is dead");
+    }
+
+    /// <summary>A leader that applies nothing ends no lease, so another member must take over.</summary>
+    private void StopApplier(Machine[] members, Machine leader)
+    {
+        _cluster.Trace.Mark(leader.Number, "the leader applies nothing", "!");
+        leader.Hold("applier", s_untilHealed);
+        TimeSpan bound = (12 * _cluster.Settings.ElectionTimeout) + TimeSpan.FromSeconds(2);
+        Machine[] others = [.. members.Where(machine => machine != leader)];
+        ExpectWrite(others, bound, "the leader applies nothing");
+        Truth.Expect(_cluster.RunUntil(() => others.Any(machine => machine.Member!.IsLeader), bound),
+            "a leader that applies nothing keeps leading");
+    }
+
+    /// <summary>A member that has lost its disk and reaches its peers must stop by itself.</summary>
+    private void WipeMember(Machine machine)
+    {
+        if (_nemesis.MayWipe(machine))
+        {
+            TimeSpan bound = TimeSpan.FromSeconds(20);
+            _nemesis.Wipe(machine, noticedAfter: 2 * bound, _random);
+            Truth.Expect(_cluster.RunUntil(() => machine.IsGone, bound), "a member that has lost its disk keeps running");
+            Truth.Expect(_cluster.RunUntil(() => !_nemesis.IsChanging, s_rest), "a member that has lost its disk is not replaced");
+        }
+    }
+
+    /// <summary>Writes through the given members until one write succeeds.</summary>
+    private void ExpectWrite(Machine[] members, TimeSpan bound, string circumstance)
+    {
+        long answered = _cluster.Answered;
+        var client = new KeyClient(_cluster, 2000 + _lastClients++, new Random(_random.Next()));
+        TimeSpan end = _cluster.Scheduler.Now + bound;
+        while (_cluster.Answered == answered && _cluster.Scheduler.Now < end)
+        {
+            _ = client.WriteAsync(members[_random.Next(members.Length)].Member!);
+            _cluster.RunUntil(() => _cluster.Answered > answered, _cluster.Settings.ElectionTimeout / 2);
+        }
+
+        Truth.Expect(_cluster.Answered > answered, $"nothing can be written for {bound.TotalSeconds:f1} s while {circumstance}");
+    }
+}
