@@ -159,6 +159,16 @@ public sealed class CallTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task An_error_keeps_its_trailers()
+    {
+        await BeginAsync();
+        await CallAsync(1, Fail, new PutRequest());
+        var fields = await EndOfAsync(1);
+        Assert.Contains("why-bin=/wA", fields);
+        Assert.Contains("who=m3", fields);
+    }
+
+    [Fact]
     public async Task A_deadline_ends_a_response_that_nobody_reads()
     {
         await BeginAsync(window: 10);

@@ -10,11 +10,11 @@ namespace Quorate.Http.Tests;
 
 /// <summary>
 /// A small service of gRPC: Put answers with the length of its value, Get with so many bytes as its limit says, Wait only when it
-/// is told to, and Echo each renewal of a stream.
+/// is told to, Echo each renewal of a stream, and Fail with an error that has trailers.
 /// </summary>
 internal sealed class Calls : CallObserver
 {
-    public const string Put = "/t/Put", Get = "/t/Get", Wait = "/t/Wait", Echo = "/t/Echo";
+    public const string Put = "/t/Put", Get = "/t/Get", Wait = "/t/Wait", Echo = "/t/Echo", Fail = "/t/Fail";
 
     private static readonly byte[] s_contentType = [0x0f, 0x10, 16, .. "application/grpc"u8];
 
@@ -33,6 +33,8 @@ internal sealed class Calls : CallObserver
             await WaitAsync();
             return new DeleteRangeResponse();
         }, this, isQuick: true),
+        new MessageMethod<PutRequest, PutRequest>(Fail, PutRequest.Parser.ParseFrom, (_, _) => throw new RpcException(
+            new Status(StatusCode.Unknown, "no"), new Grpc.Core.Metadata { { "why-bin", [0xff, 0] }, { "who", "m3" } }), this),
         new StreamMethod<PutRequest, DeleteRangeResponse>(Echo, PutRequest.Parser.ParseFrom, async (requests, responses, call) =>
         {
             while (await requests.MoveNext(call.CancellationToken))

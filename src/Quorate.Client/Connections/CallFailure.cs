@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
+using System.Text;
 using Grpc.Core;
 using Quorate.Protocol;
 
@@ -58,11 +59,16 @@ internal static class CallFailure
     /// </summary>
     public static bool IsUntrusted(Exception error) => Causes(error).Any(cause => cause is AuthenticationException);
 
-    /// <summary>Converts an error that a member returned. It keeps the code and the text.</summary>
+    /// <summary>Returns the advice that a member has sent beside an error; null if there is none.</summary>
+    public static string? AdviceOf(RpcException error) =>
+        error.Trailers.GetValueBytes(EtcdException.AdviceTrailer) is { } advice ? Encoding.UTF8.GetString(advice) : null;
+
+    /// <summary>Converts an error that a member returned. It keeps the code, the text and the advice.</summary>
     public static EtcdException Translate(RpcException error, bool mayHaveHappened = false) =>
         error.Status.Detail == EtcdErrors.Compacted.Message ? new EtcdCompactedException(0, error)
             : new EtcdException(error.StatusCode, error.Status.Detail, error)
             {
+                Advice = AdviceOf(error),
                 MayHaveHappened = mayHaveHappened,
                 IsTransient = error.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded
                     || error.Status.Detail == EtcdErrors.NotCapable.Message

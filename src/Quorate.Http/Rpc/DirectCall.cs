@@ -97,7 +97,8 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
     /// <summary>
     /// Ends the call. For an error, sends its status as trailers, or as the whole response if nothing was sent yet.
     /// </summary>
-    public void End(Status status)
+    /// <param name="trailers">Further fields for an error.</param>
+    public void End(Status status, Metadata? trailers = null)
     {
         if (status.StatusCode != StatusCode.OK)
         {
@@ -105,6 +106,7 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
             [
                 new("grpc-status", ((int)status.StatusCode).ToString(CultureInfo.InvariantCulture)),
                 new("grpc-message", PercentEncode(status.Detail)),
+                .. (trailers ?? Metadata.Empty).Select(ToField),
             ];
             Stream.End(StatusCodes.Status200OK, Stream.HasBegun ? fields
                 : [new("content-type", CallHead.ResponseType(Stream.Head.Find("content-type"))), .. fields]);
@@ -115,8 +117,8 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
         Dispose();
     }
 
-    /// <inheritdoc cref="End(Status)"/>
-    public void End(Exception error) => End(_observer.Translate(error, this));
+    /// <summary>Ends the call with an error, and with its trailers if it has any.</summary>
+    public void End(Exception error) => End(_observer.Translate(error, this), (error as RpcException)?.Trailers);
 
     public void Dispose() => _ended?.Dispose();
 
@@ -216,6 +218,10 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
         source.Dispose();
         return first;
     }
+
+    /// <summary>gRPC sends binary values as base64 without padding.</summary>
+    private static KeyValuePair<string, string> ToField(Metadata.Entry entry) =>
+        new(entry.Key, entry.IsBinary ? Convert.ToBase64String(entry.ValueBytes).TrimEnd('=') : entry.Value);
 
     /// <summary>Decodes base64 with or without padding; null if it is malformed.</summary>
     private static byte[]? TryDecode(string text)

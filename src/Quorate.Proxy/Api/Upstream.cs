@@ -1,3 +1,4 @@
+using System.Text;
 using Grpc.Core;
 using Quorate.Client;
 
@@ -23,7 +24,7 @@ internal sealed class Upstream(EtcdClient client)
         }
         catch (EtcdException error)
         {
-            throw new RpcException(new Status(error.Code, error.Message));
+            throw ToClient(new Status(error.Code, error.Message), error.Advice);
         }
     }
 
@@ -44,9 +45,12 @@ internal sealed class Upstream(EtcdClient client)
         catch (RpcException error)
         {
             // Return the member's error. The client library adds details that concern only the proxy.
-            throw new RpcException(new Status(error.StatusCode, error.Status.Detail));
+            throw ToClient(new Status(error.StatusCode, error.Status.Detail), CallFailure.AdviceOf(error));
         }
     }
+
+    private static RpcException ToClient(Status status, string? advice) => new(status,
+        advice is null ? Metadata.Empty : new Metadata { { EtcdException.AdviceTrailer, Encoding.UTF8.GetBytes(advice) } });
 
     /// <summary>Returns the headers of the client that the members need.</summary>
     public static Metadata HeadersOf(ServerCallContext context)
