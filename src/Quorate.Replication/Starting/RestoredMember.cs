@@ -19,7 +19,8 @@ public static class RestoredMember
 
     /// <summary>
     /// Turns the database in a snapshot directory into that of a member of a new cluster: replaces the old members, and creates a
-    /// log that begins with the new ones.
+    /// log that begins with the new ones. It stores the new history beside the snapshot directory; members that are restored from
+    /// the same state with the same options get the same one.
     /// </summary>
     /// <param name="own">The id of the restored member.</param>
     /// <param name="bump">
@@ -62,6 +63,11 @@ public static class RestoredMember
 
             backend.SetConsistentIndex(count, 1);
             backend.Commit();
+
+            // The amount of the bump is part of the current revision.
+            byte[] digest = StateDigest.Of(backend, [.. MetaKeys.Encode(cluster), (byte)Math.Sign(bump)]);
+            new HistoryFile(files, Path.GetDirectoryName(snapshotDirectory.TrimEnd('/')) is { Length: > 0 } above ? above : ".")
+                .Write(History.Restored(digest));
         }
 
         var metadata = new Metadata { NodeID = own, ClusterID = cluster };

@@ -1,0 +1,138 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using Quorate.Mvcc.Backing;
+using Quorate.Storage.Bolt;
+using Quorate.Storage.Schema;
+
+namespace Quorate.Server.Replication;
+
+/// <summary>
+/// Computes a digest of the state that clients see in a database: the current revision, the keys that exist at it, leases, users
+/// and roles. It leaves out what differs between files of one state: the layout, the consistent index, the remaining time of
+/// leases, and old revisions, of which a compaction may have removed any part.
+/// </summary>
+internal static class StateDigest
+{
+    /// <summary>One pass over the rows remembers at most this many keys, in about 100 MB.</summary>
+    private const int KeysInPass = 4_000_000;
+
+    private const byte KeyTag = 0x0a;
+
+    /// <param name="options">What else tells two restores apart.</param>
+    public static byte[] Of(Backend backend, ReadOnlySpan<byte> options, int keysInPass = KeysInPass)
+    {
+        using BoltReadTransaction transaction = backend.BeginCopy();
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        Add(hash, options);
+        Add(hash, MetaKeys.Encode((ulong)CurrentRevision(backend, transaction)));
+        Span<byte> sum = stackalloc byte[16];
+        BinaryPrimitives.WriteUInt128BigEndian(sum, SumOfKeys(transaction, mask: 0, part: 0, keysInPass));
+        Add(hash, sum);
+        Add(hash, backend.ReadAll(Buckets.Auth).Any(IsEnabled) ? "enabled"u8 : "disabled"u8);
+        foreach (byte[] bucket in (byte[][])[Buckets.Lease, Buckets.AuthUsers, Buckets.AuthRoles])
+        {
+            Add(hash, bucket);
+            BoltCursor cursor = transaction.Bucket(bucket)!.Cursor();
+            for (bool hasRow = cursor.First(); hasRow; hasRow = cursor.Next())
+            {
+                Add(hash, cursor.Key);
+                Add(hash, bucket == Buckets.Lease ? [] : cursor.Value);
+            }
+        }
+
+        return hash.GetHashAndReset();
+    }
+
+    private static bool IsEnabled((byte[] Key, byte[] Value) row) =>
+        row.Key.AsSpan().SequenceEqual("authEnabled"u8) && row.Value is [1];
+
+    /// <summary>A compaction can remove the last row, if that is a deletion.</summary>
+    private static long CurrentRevision(Backend backend, BoltReadTransaction transaction)
+    {
+        BoltCursor cursor = transaction.Bucket(Buckets.Key)!.Cursor();
+        byte[][] revisions =
+        [
+            cursor.Last() ? cursor.Key.ToArray() : [],
+            backend.ReadMeta(MetaKeys.ScheduledCompaction),
+            backend.ReadMeta(MetaKeys.FinishedCompaction),
+        ];
+        return revisions.Where(key => key.Length > 0).Select(key => RevisionKey.Decode(key).Main).Append(1).Max();
+    }
+
+    /// <summary>
+    /// Adds up the hashes of the newest rows of a part of the keys. If the part has too many keys, it is divided; the sum does not
+    /// depend on that.
+    /// </summary>
+    private static UInt128 SumOfKeys(BoltReadTransaction transaction, ulong mask, ulong part, int keysInPass)
+    {
+        UInt128 sum = 0;
+        var seen = new HashSet<ulong>();
+        Span<byte> digest = stackalloc byte[SHA256.HashSizeInBytes];
+        BoltCursor cursor = transaction.Bucket(Buckets.Key)!.Cursor();
+        for (bool hasRow = cursor.Last(); hasRow; hasRow = cursor.Previous())
+        {
+            ReadOnlySpan<byte> key = KeyOf(cursor.Value);
+            ulong id = Fingerprint(key);
+            if (key.IsEmpty || (id & mask) != part || !seen.Add(id))
+            {
+                continue;
+            }
+
+            if (seen.Count > keysInPass)
+            {
+                seen.Clear();
+                seen.TrimExcess();
+                ulong bit = mask + 1;
+                return SumOfKeys(transaction, mask | bit, part, keysInPass)
+                    + SumOfKeys(transaction, mask | bit, part | bit, keysInPass);
+            }
+
+            if (!RevisionKey.Decode(cursor.Key).IsTombstone)
+            {
+                SHA256.HashData(cursor.Value, digest);
+                sum += BinaryPrimitives.ReadUInt128BigEndian(digest);
+            }
+        }
+
+        return sum;
+    }
+
+    /// <summary>Returns the first field of an encoded KeyValue. It is empty in the row that raises the revision.</summary>
+    private static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> row)
+    {
+        if (row is not [KeyTag, ..])
+        {
+            return [];
+        }
+
+        long length = 0;
+        for (int position = 1; position < Math.Min(row.Length, 6); position++)
+        {
+            length |= (long)(row[position] & 0x7f) << (7 * (position - 1));
+            if (row[position] < 0x80)
+            {
+                return row.Slice(position + 1, (int)Math.Min(length, row.Length - position - 1));
+            }
+        }
+
+        return [];
+    }
+
+    /// <summary>FNV-1a, with the high half folded into the low one, which selects the part.</summary>
+    private static ulong Fingerprint(ReadOnlySpan<byte> key)
+    {
+        ulong hash = 0xcbf29ce484222325;
+        foreach (byte next in key)
+        {
+            hash = (hash ^ next) * 0x100000001b3;
+        }
+
+        return hash ^ (hash >> 32);
+    }
+
+    private static void Add(IncrementalHash hash, ReadOnlySpan<byte> field)
+    {
+        hash.AppendData(MetaKeys.Encode((ulong)field.Length));
+        hash.AppendData(field);
+    }
+}
