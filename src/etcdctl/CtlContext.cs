@@ -19,6 +19,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     private Printer? _printer;
     private WebProxies? _proxies;
     private IReadOnlyList<string>? _discovered;
+    private bool _mayLackQuorum;
 
     public CtlCommand Command => command;
 
@@ -157,6 +158,11 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// <param name="endpoint">The endpoint that was called; null for all endpoints of the command.</param>
     public async Task<string> ExplainAsync(string error, string? endpoint = null)
     {
+        if (QuorumCheck.IsSymptom(error))
+        {
+            _mayLackQuorum = true;
+        }
+
         if (!error.Contains(Unanswered, StringComparison.Ordinal) || error.Contains($"{Unanswered}: ", StringComparison.Ordinal))
         {
             return error;
@@ -173,6 +179,26 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         }
 
         return causes.Count == 0 ? error : $"{error}: {string.Join("; ", causes.Distinct())}";
+    }
+
+    /// <summary>
+    /// If an error that was explained may come from a lost quorum, says which voters are missing and what to do; otherwise null.
+    /// </summary>
+    public async Task<string?> FindMissingVotersAsync()
+    {
+        if (!_mayLackQuorum || _connections.Count == 0)
+        {
+            return null;
+        }
+
+        var options = new EtcdClientOptions
+        {
+            Endpoints = [.. _connections.SelectMany(connection => connection.Endpoints).Distinct()],
+            Token = flags.Text("auth-jwt-token") is { Length: > 0 } token ? token : null,
+            Tls = _connections[0].Tls,
+            Proxies = Proxies,
+        };
+        return await new QuorumCheck(options).ExplainAsync().ConfigureAwait(false);
     }
 
     public void Dispose()

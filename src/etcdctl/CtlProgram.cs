@@ -170,8 +170,10 @@ internal static class CtlProgram
         }
         catch (Exception error) when (error is CommandException or EtcdException or RpcException or OperationCanceledException)
         {
+            string text = await context.ExplainAsync(TextOf(error)).ConfigureAwait(false);
+            string? advice = (error as EtcdException)?.Advice ?? await context.FindMissingVotersAsync().ConfigureAwait(false);
             throw new CommandException((error as CommandException)?.ExitCode ?? ExitCodes.Error,
-                await context.ExplainAsync(TextOf(error)).ConfigureAwait(false));
+                advice is null ? text : $"{text}\n{advice}");
         }
     }
 

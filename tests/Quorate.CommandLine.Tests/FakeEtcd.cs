@@ -120,6 +120,10 @@ public sealed class FakeEtcd
         public override Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context) =>
             Task.FromResult(new MemberAddResponse { Header = s_clusterHeader, Member = Learner, Members = { Learner, Voter } });
 
+        public override Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context) =>
+            throw new RpcException(new Status(EtcdErrors.LearnerNotReady.Code, EtcdErrors.LearnerNotReady.Message),
+                new Grpc.Core.Metadata { { EtcdException.AdviceTrailer, "start nœud"u8.ToArray() } });
+
         public override Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context) =>
             Task.FromResult(new MemberRemoveResponse { Header = s_clusterHeader, Members = { Voter } });
     }

@@ -261,6 +261,14 @@ public sealed class OutputTests : IAsyncLifetime
         Assert.Contains("etcdctl get", error, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("member promote b0d729fd02cd7528", "start nœud")]
+    [InlineData("member promote b0d729fd02cd7528 --wait=1ms", "start nœud")]
+    [InlineData("member promote --name=n2", "no learner is named n2, and learner b0d729fd02cd7528 has not started: start it at "
+        + "http://127.0.0.1:21533,http://127.0.0.1:21534")]
+    public async Task Advice_follows_the_line_of_etcd(string line, string advice) =>
+        Assert.Equal((1, "", $"Error: {EtcdErrors.LearnerNotReady.Message}\n{advice}\n"), await RunAsync(line));
+
     private async Task<(int Code, string Output, string Error)> RunAsync(string line, string input = "", bool asHex = false,
         params (string Name, string Value)[] environment)
     {

@@ -11,15 +11,17 @@ internal static class MemberCommands
     [
         new("member add", "<memberName> [options]", "Adds a member into the cluster",
             "etcdctl member add etcd04 --peer-urls=http://192.168.10.117:2380",
-            flags => PeerUrls(flags).Add("learner", FlagSet.Kind.Boolean, "false",
+            flags => MemberChange.Flags(PeerUrls(flags)).Add("learner", FlagSet.Kind.Boolean, "false",
                 "indicates if the new member is raft learner"), AddAsync),
         new("member remove", "<memberID>", "Removes a member from the cluster", "etcdctl member remove 2be1eb8f84b7f63e",
-            _ => { }, RemoveAsync),
+            flags => MemberChange.Flags(flags), RemoveAsync),
         new("member update", "<memberID> [options]", "Updates a member in the cluster",
             "etcdctl member update 2be1eb8f84b7f63e --peer-urls=http://192.168.10.118:2380",
             flags => PeerUrls(flags), UpdateAsync),
         new("member promote", "<memberID>", "Promotes a non-voting member in the cluster",
-            "etcdctl member promote 2be1eb8f84b7f63e", _ => { }, PromoteAsync),
+            "etcdctl member promote 2be1eb8f84b7f63e",
+            flags => MemberChange.Flags(flags).Add("name", FlagSet.Kind.Text, "", "name of the learner, instead of its ID"),
+            PromoteAsync),
         new("member list", "", "Lists all members in the cluster", "etcdctl --write-out=table member list",
             flags => flags.Add("consistency", FlagSet.Kind.Text, "l", "Linearizable(l) or Serializable(s)"), ListAsync),
     ];
@@ -50,14 +52,21 @@ internal static class MemberCommands
         string name = context.Arguments[0];
         var request = new MemberAddRequest { IsLearner = context.Flags.Boolean("learner") };
         request.PeerURLs.AddRange(Checked(urls));
-        MemberAddResponse response = await context.CallAsync((calls, options) =>
-            new Cluster.ClusterClient(calls).MemberAddAsync(request, options)).ConfigureAwait(false);
+        MemberAddResponse response = await MemberChange.RunAsync(context, client => client.CallAsync((calls, options) =>
+            new Cluster.ClusterClient(calls).MemberAddAsync(request, options), isRead: false)).ConfigureAwait(false);
+        Member[] others = [.. response.Members.Where(member => member.ID != response.Member.ID)];
+
+        // Members with one name would count as one in ETCD_INITIAL_CLUSTER. A joining member finds the others by their URLs.
+        string NameOf(Member member) => member.Name == name || others.Count(other => other.Name == member.Name) > 1
+            ? member.ID.ToString("x")
+            : member.Name;
+
         Printer printer = context.Printer;
         printer.Print(response, () =>
         {
             printer.Line($"Member {Id(response.Member.ID)} added{(request.IsLearner ? " as learner" : "")} to cluster {Id(response.Header.ClusterId)}");
             IEnumerable<string> cluster = response.Members.SelectMany(member =>
-                member.PeerURLs.Select(url => $"{(member.ID == response.Member.ID ? name : member.Name)}={url}"));
+                member.PeerURLs.Select(url => $"{(member.ID == response.Member.ID ? name : NameOf(member))}={url}"));
             printer.Line("");
             printer.Line($"ETCD_NAME={GoText.Quote(name)}");
             printer.Line($"ETCD_INITIAL_CLUSTER={GoText.Quote(string.Join(',', cluster))}");
@@ -70,15 +79,25 @@ internal static class MemberCommands
             json.Name("member").Member(response.Member, context.IsHex);
             Members(json, response.Members, context.IsHex);
         }));
+
+        // Not an error: scripts add a replacement under the name of the member that they remove afterwards.
+        foreach (Member namesake in others.Where(member => member.Name == name))
+        {
+            await Console.Error.WriteLineAsync($"Warning: member {namesake.ID:x} at {string.Join(',', namesake.PeerURLs)} is "
+                + $"also named {name}, so ETCD_INITIAL_CLUSTER must list it under another name, such as its ID. If the new member "
+                + $"replaces it, start the new one and then run `etcdctl member remove {namesake.ID:x}`. Otherwise give the new "
+                + "one another name in ETCD_NAME and ETCD_INITIAL_CLUSTER.").ConfigureAwait(false);
+        }
+
         return ExitCodes.Success;
     }
 
     private static async Task<int> RemoveAsync(CtlContext context)
     {
         ulong id = IdOf(context);
-        MemberRemoveResponse response = await context
-            .CallAsync((calls, options) => new Cluster.ClusterClient(calls)
-                .MemberRemoveAsync(new MemberRemoveRequest { ID = id }, options)).ConfigureAwait(false);
+        MemberRemoveResponse response = await MemberChange.RunAsync(context, client => client.CallAsync((calls, options) =>
+            new Cluster.ClusterClient(calls).MemberRemoveAsync(new MemberRemoveRequest { ID = id }, options), isRead: false))
+            .ConfigureAwait(false);
         Print(context, response, response.Header, response.Members,
             $"Member {Id(id)} removed from cluster {Id(response.Header.ClusterId)}");
         return ExitCodes.Success;
@@ -105,10 +124,19 @@ internal static class MemberCommands
 
     private static async Task<int> PromoteAsync(CtlContext context)
     {
-        ulong id = IdOf(context);
-        MemberPromoteResponse response = await context
-            .CallAsync((calls, options) => new Cluster.ClusterClient(calls)
-                .MemberPromoteAsync(new MemberPromoteRequest { ID = id }, options)).ConfigureAwait(false);
+        string name = context.Flags.Text("name");
+        if (name.Length > 0 && context.Arguments.Count > 0)
+        {
+            throw CommandException.BadArguments("give a member ID or --name, not both");
+        }
+
+        ulong id = name.Length > 0 ? 0 : IdOf(context);
+        MemberPromoteResponse response = await MemberChange.RunAsync(context, async client =>
+        {
+            id = name.Length > 0 ? await MemberChange.FindLearnerAsync(client, name).ConfigureAwait(false) : id;
+            return await client.CallAsync((calls, options) => new Cluster.ClusterClient(calls)
+                .MemberPromoteAsync(new MemberPromoteRequest { ID = id }, options), isRead: false).ConfigureAwait(false);
+        }).ConfigureAwait(false);
         Print(context, response, response.Header, response.Members,
             $"Member {Id(id)} promoted in cluster {Id(response.Header.ClusterId)}");
         return ExitCodes.Success;
