@@ -14,7 +14,8 @@ internal static class PeerCheck
     /// <summary>Returns a text such as "m2 answers at URL" for each peer URL that accepts a connection.</summary>
     public static IReadOnlyList<string> FindAnswering(IEnumerable<ClusterMember> members) =>
     [
-        .. Task.WhenAll(members.SelectMany(member => member.PeerUrls.Select(async url =>
+        .. Task.WhenAll(members.DistinctBy(member => string.Join(',', member.PeerUrls))
+            .SelectMany(member => member.PeerUrls.Select(async url =>
             await AnswersAsync(url).ConfigureAwait(false)
                 ? $"{(member.IsStarted ? member.Name : member.HexId)} answers at {url}" : null)))
             .GetAwaiter().GetResult().OfType<string>(),

@@ -1,6 +1,8 @@
 using Quorate.CommandLine;
-using Quorate.Server.Membership;
+using Quorate.Mvcc.Backing;
 using Quorate.Server.Replication;
+using Quorate.Storage;
+using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 
 namespace Quorate.Etcdutl;
@@ -15,6 +17,8 @@ internal static class Recovery
         .Add("wal-dir", FlagSet.Kind.List, "",
         "Paths to the WAL directories, if they are not in the data directories, in the same order")
         .Add("apply", FlagSet.Kind.Boolean, "false", "Make the new cluster of one member in --data-dir")
+        .Add("new-peer-urls", FlagSet.Kind.Text, "",
+        "Moves members to other addresses, even if they have a quorum: NAME=URL,... as in --initial-cluster")
         .Add("skip-peer-check", FlagSet.Kind.Boolean, "false", "Do not check whether members still listen at their peer URLs")
         .Add("data-dir", FlagSet.Kind.Text, "", "Path to the output data directory, for --apply");
 
@@ -32,26 +36,56 @@ internal static class Recovery
         }
 
         var survivors = new Survivors(ReadAll(context, logs));
+        var addresses = new NewAddresses(context.Flags.Text("new-peer-urls"), survivors);
         string output = context.Flags.Text("data-dir") is { Length: > 0 } given ? given
-            : $"{survivors.Best.Path.TrimEnd('/')}-recovered";
-        IReadOnlyList<string> answering = survivors.HasQuorum || context.Flags.Boolean("skip-peer-check") ? []
-            : PeerCheck.FindAnswering(survivors.Best.Cluster.Sorted);
-        Explain(survivors, answering);
-        if (!context.Flags.Boolean("apply"))
+            : RecoverySteps.Unused($"{survivors.Best.Path.TrimEnd('/')}-recovered");
+        bool restarts = survivors.HasQuorum && addresses.IsEmpty;
+        IReadOnlyList<string> answering = restarts || context.Flags.Boolean("skip-peer-check") ? []
+            : PeerCheck.FindAnswering(survivors.AllMembers);
+        Print(RecoveryFindings.Describe(survivors, answering, makesNewCluster: !restarts));
+        var steps = new RecoverySteps(survivors, addresses, output);
+        if (restarts)
         {
-            Console.Out.WriteLine(answering.Count == 0 ? "\nNext:"
-                : "\nAsk the running members with `etcdctl endpoint health`. Only if they have no quorum, stop them, "
-                    + "and add their directories to:");
-            Advise(survivors, context.Arguments, logs, output);
+            if (context.Flags.Boolean("apply"))
+            {
+                throw new CommandException(ExitCodes.Error,
+                    "there is a quorum, and a new cluster would lose what it keeps: start the members instead");
+            }
+
+            Print(steps.Restart(report => LogOf(report, context.Arguments, logs)));
             return ExitCodes.Success;
         }
 
-        if (survivors.HasQuorum)
+        IReadOnlyList<string> peerUrls = addresses.Move(survivors.Best.LastKnown).PeerUrls;
+        if (peerUrls.Count == 0)
         {
-            throw new CommandException(ExitCodes.Error,
-                "there is a quorum, and a new cluster would lose what it keeps: start the members instead");
+            throw new CommandException(ExitCodes.Error, $"{survivors.Best.Path} does not tell the peer URL of its member: add "
+                + $"--new-peer-urls={survivors.NameOf(survivors.Best.MemberId)}=URL");
         }
 
+        if (!context.Flags.Boolean("apply"))
+        {
+            Advise(context, survivors, answering, output);
+            return ExitCodes.Success;
+        }
+
+        CheckStopped(survivors, answering);
+        if (context.Arguments.Concat(logs).FirstOrDefault(path => path.Length > 0 && RealPath.IsWithin(output, path)) is { } held)
+        {
+            throw new CommandException(ExitCodes.Error,
+                $"--data-dir {output} is inside {held}, which must stay unchanged: choose another place");
+        }
+
+        string? log = LogOf(survivors.Best, context.Arguments, logs);
+        Apply(survivors.Best, log ?? $"{survivors.Best.Path}/member/wal", output, peerUrls);
+        Print(steps.Grow(hadSeparateLog: log is not null));
+        return ExitCodes.Success;
+    }
+
+    private static void Print(IEnumerable<string> lines) => Console.Out.WriteLine(string.Join('\n', lines));
+
+    private static void CheckStopped(Survivors survivors, IReadOnlyList<string> answering)
+    {
         if (survivors.Reports.FirstOrDefault(report => PrivateFile.IsInUse($"{report.Path}/member/snap/db")) is { } running)
         {
             throw new CommandException(ExitCodes.Error,
@@ -63,34 +97,6 @@ internal static class Recovery
             throw new CommandException(ExitCodes.Error, $"{string.Join(", ", answering)}: stop all members first, or there "
                 + "would be two clusters. If what answers is no member, or this is a drill with copies, add --skip-peer-check");
         }
-
-        if (context.Arguments.Concat(logs).FirstOrDefault(path => path.Length > 0 && RealPath.IsWithin(output, path)) is { } held)
-        {
-            throw new CommandException(ExitCodes.Error,
-                $"--data-dir {output} is inside {held}, which must stay unchanged: choose another place");
-        }
-
-        Apply(survivors.Best, LogOf(survivors.Best, context.Arguments, logs) ?? $"{survivors.Best.Path}/member/wal", output);
-        Console.Out.WriteLine($"\n{output} is a cluster of one member now; the originals are as they were. Next:");
-        Console.Out.WriteLine($"  {StartOf(survivors.Best, output, log: null)}");
-        if (logs.Count > 0)
-        {
-            Console.Out.WriteLine($"but without --wal-dir: the new log is in {output}/member/wal;");
-        }
-
-        Console.Out.WriteLine("and, for each further member, with an empty directory:");
-        foreach (ClusterMember member in survivors.Best.Cluster.Sorted.Where(member => member.Id != survivors.Best.MemberId))
-        {
-            Console.Out.WriteLine($"  etcdctl member add {(member.IsStarted ? member.Name : "NAME")} --peer-urls={string.Join(',', member.PeerUrls)}");
-        }
-
-        Console.Out.WriteLine("Never start a member on its old directory again: it is of the old cluster.");
-        if (survivors.MayHaveLost)
-        {
-            Console.Out.WriteLine("Clients that keep what they have read, such as Kubernetes' API servers, must be restarted: revisions may be given out again.");
-        }
-
-        return ExitCodes.Success;
     }
 
     /// <summary>Reads all directories. None may be skipped: it could be the only one with an acknowledged write.</summary>
@@ -102,7 +108,8 @@ internal static class Recovery
         {
             try
             {
-                reports.Add(Survivors.Read(path, logs.Count > 0 ? logs[index] : "", context.Flags.Duration("timeout")));
+                reports.Add(Survivors.Read(path, logs.Count > 0 ? logs[index] : "", context.Flags.Duration("timeout"),
+                    salvages: true));
             }
             catch (CommandException error)
             {
@@ -110,96 +117,87 @@ internal static class Recovery
             }
         }
 
-        return faults.Count == 0 ? reports : throw new CommandException(ExitCodes.Error, string.Join('\n', faults)
-            + (reports.Count == 0
-                ? "\nNo directory can be used. If that cannot be corrected, restore a snapshot with `etcdutl snapshot restore`"
-                : "\nCorrect that, or leave the directory out. Acknowledged writes that only it has are lost then"));
+        if (faults.Count == 0)
+        {
+            return reports;
+        }
+
+        if (reports.Count > 0)
+        {
+            faults.Add("Correct that, or leave the directory out. Acknowledged writes that only it has are lost then");
+        }
+        else if (context.Arguments.FirstOrDefault(path => HasDatabase(path, context.Flags.Duration("timeout"))) is { } path)
+        {
+            faults.Add("No log can be used. If that cannot be corrected, restore the database, which lacks only the last writes; "
+                + "add the flags with the member's name and URL:");
+            faults.Add("  " + RecoverySteps.Command("etcdutl", "snapshot", "restore", $"{path}/member/snap/db", "--skip-hash-check",
+                "--data-dir", RecoverySteps.Unused($"{path.TrimEnd('/')}-recovered")));
+        }
+        else
+        {
+            faults.Add("No directory can be used. If that cannot be corrected, restore a snapshot with `etcdutl snapshot restore`");
+        }
+
+        throw new CommandException(ExitCodes.Error, string.Join('\n', faults));
+    }
+
+    /// <summary>Whether a data directory has a database that is whole and not empty.</summary>
+    private static bool HasDatabase(string path, TimeSpan patience)
+    {
+        try
+        {
+            using Backend backend = Backend.Open(new PrivateFiles(patience), $"{path}/member/snap/db",
+                new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
+            return backend.ConsistentIndex > 0;
+        }
+        catch (Exception error) when (error is StorageException or IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
     }
 
     /// <summary>The separate WAL directory of a member; null if it has none.</summary>
     private static string? LogOf(DirectoryReport report, IReadOnlyList<string> directories, IReadOnlyList<string> logs) =>
         directories.Zip(logs).FirstOrDefault(pair => pair.First == report.Path && pair.Second.Length > 0).Second;
 
-    private static void Explain(Survivors survivors, IReadOnlyList<string> answering)
+    /// <summary>Prints the command that makes the new cluster.</summary>
+    private static void Advise(UtlContext context, Survivors survivors, IReadOnlyList<string> answering, string output)
     {
-        foreach (DirectoryReport report in survivors.Reports)
-        {
-            Console.Out.WriteLine(Survivors.Describe(report));
-        }
-
-        string verdict = survivors.HasQuorum ? "there is a quorum"
-            : answering.Count > 0 ? $"the cluster may still be running, since {string.Join(", ", answering)}"
-            : "the quorum is lost";
-        Console.Out.WriteLine($"\nThe cluster has {survivors.Best.Voters.Count} voting members, and needs {survivors.Quorum} of them. "
-            + $"{survivors.Present.Count} {(survivors.Present.Count == 1 ? "is" : "are")} here: {verdict}.");
-        if (survivors.Reports.Count > 1)
-        {
-            Console.Out.WriteLine($"{Survivors.NameOf(survivors.Best)} has the most complete data.");
-        }
-
+        IEnumerable<string> flags = ((string[])["wal-dir", "new-peer-urls", "skip-peer-check"]).Where(context.Flags.IsSet)
+            .Select(name => $"--{name}={context.Flags.Text(name)}");
+        Console.Out.WriteLine(answering.Count == 0 ? "\nNext:"
+            : "\nAsk the running members with `etcdctl endpoint health`. Only if they have no quorum, stop them, "
+                + "and add their directories to:");
+        Console.Out.WriteLine(
+            "  " + RecoverySteps.Command(["etcdutl", "recover", .. context.Arguments, .. flags, "--apply", "--data-dir", output]));
         if (!survivors.HasQuorum)
         {
-            Console.Out.WriteLine(survivors.MayHaveLost
-                ? $"Writes that were acknowledged after entry {survivors.Best.LastIndex} (revision {survivors.Best.Revision} or a little later) could be lost: "
-                    + $"{string.Join(", ", survivors.Missing.Select(Describe))} may have agreed on them without the members that are left."
-                : "No acknowledged write is lost: each of them is on one of the members that are left.");
-        }
-    }
-
-    /// <summary>The commands that come next.</summary>
-    private static void Advise(Survivors survivors, IReadOnlyList<string> directories, IReadOnlyList<string> logs, string output)
-    {
-        if (!survivors.HasQuorum)
-        {
-            Console.Out.WriteLine($"  etcdutl recover {string.Join(' ', directories)}{(logs.Count > 0 ? $" --wal-dir={string.Join(',', logs)}" : "")} --apply --data-dir {output}");
             Console.Out.WriteLine("if the missing members will not come back. If one of them will, wait for it: then nothing is lost.");
-            return;
-        }
-
-        foreach (DirectoryReport report in survivors.Reports.DistinctBy(report => report.MemberId))
-        {
-            Console.Out.WriteLine(survivors.Best.Cluster.Members.ContainsKey(report.MemberId)
-                ? $"  {StartOf(report, report.Path, LogOf(report, directories, logs))}"
-                : $"  # never start {report.Path} again: its member was removed. Add it anew, with an empty directory");
-        }
-
-        foreach (ClusterMember member in survivors.Missing)
-        {
-            Console.Out.WriteLine($"  etcdctl member remove {member.HexId}");
-            Console.Out.WriteLine($"  etcdctl member add {(member.IsStarted ? member.Name : "NAME")} --peer-urls={string.Join(',', member.PeerUrls)}");
         }
     }
 
-    private static string StartOf(DirectoryReport report, string directory, string? log)
-    {
-        string clients = string.Join(',', report.Member.ClientUrls), peers = string.Join(',', report.Member.PeerUrls);
-        return $"etcd --name {(report.Member.IsStarted ? report.Member.Name : "default")} --data-dir {directory}"
-            + (log is null ? "" : $" --wal-dir {log}")
-            + (clients.Length > 0 ? $" --listen-client-urls {clients} --advertise-client-urls {clients}" : "")
-            + (peers.Length > 0 ? $" --listen-peer-urls {peers}" : "") + "   # and its other flags, as before";
-    }
-
-    private static string Describe(ClusterMember member) => member.IsStarted ? member.Name : member.HexId;
-
-    private static void Apply(DirectoryReport best, string log, string output)
+    private static void Apply(DirectoryReport best, string log, string output, IReadOnlyList<string> peerUrls)
     {
         using var target = RestoreTarget.Claim(output, wal: null);
-        CopyAll($"{best.Path}/member/snap", target.SnapshotDirectory, name => name == "db"
-            || name.EndsWith(".snap", StringComparison.Ordinal)
-            || name.EndsWith(".snap.db", StringComparison.Ordinal));
-        CopyAll(log, target.WalDirectory, name => name.EndsWith(".wal", StringComparison.Ordinal));
-        RecoveredMember.Write(LocalFileSystem.Instance, target.WalDirectory, best);
+        Copy([best.DatabasePath], target.SnapshotDirectory, _ => "db");
+        if (!best.NeedsNewLog)
+        {
+            Copy(Directory.GetFiles($"{best.Path}/member/snap", "*.snap"), target.SnapshotDirectory, Path.GetFileName);
+            Copy(Directory.GetFiles(log, "*.wal"), target.WalDirectory, Path.GetFileName);
+        }
+
+        RecoveredMember.Write(LocalFileSystem.Instance, target.WalDirectory, best, peerUrls);
         target.Complete();
     }
 
-    private static void CopyAll(string from, string to, Func<string, bool> isWanted)
+    private static void Copy(string[] paths, string to, Func<string, string?> nameOf)
     {
         LocalFileSystem files = LocalFileSystem.Instance;
         files.CreateDurableDirectory(to);
-        foreach (string name in files.List(from).Where(isWanted))
+        foreach (string path in paths)
         {
-            File.Copy($"{from}/{name}", $"{to}/{name}");
-            using IFile copy = files.Open($"{to}/{name}", OpenMode.ReadWrite);
+            File.Copy(path, $"{to}/{nameOf(path)}");
+            using IFile copy = files.Open($"{to}/{nameOf(path)}", OpenMode.ReadWrite);
             copy.Sync();
         }
 

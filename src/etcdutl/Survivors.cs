@@ -18,13 +18,23 @@ internal sealed class Survivors
                 + string.Join('\n', reports.Select(report => $"  {report.Path}: cluster {report.ClusterId:x}")));
         }
 
-        // By the rule of elections, that one has every acknowledged entry which any of them has.
+        if (reports.Any(one => reports.Any(other => History.Differ(one.History, other.History))))
+        {
+            throw new CommandException(ExitCodes.Error, "the directories are of different foundings, restores or recoveries, "
+                + "and would each become a cluster of their own. Decide for one history, and name only its directories:\n"
+                + string.Join('\n', reports.Select(report => $"  {report.Path}: history {report.History?.ToString() ?? "unknown"}")));
+        }
+
+        // By the rule of elections, the first one has every acknowledged entry which any of them has.
         Reports = [.. reports.OrderByDescending(report => report.LastTerm).ThenByDescending(report => report.LastIndex)
-            .ThenByDescending(report => report.DatabaseIndex)];
+            .ThenBy(report => report.NeedsNewLog).ThenByDescending(report => report.DatabaseIndex)];
         CheckForSecondCluster();
-        Present = [.. Best.Cluster.Sorted.Where(member => !member.IsLearner
-            && Reports.Any(report => report.MemberId == member.Id))];
-        Missing = [.. Best.Cluster.Sorted.Where(member => Reports.All(report => report.MemberId != member.Id))];
+        Whole = [.. Reports.Where(report => report.Damage is null).DistinctBy(report => report.MemberId)];
+        Candidate = Whole.Count > 0 ? Whole[0] : Best;
+
+        // The candidate needs votes by the membership that it knows, even if another member knows of a later one.
+        Memberships = [.. Candidate.Memberships.Views.Concat(Reports.SelectMany(report => report.Memberships.Views))
+            .Where(each => each.Index >= Candidate.State.Commit).Select(each => each.View)];
     }
 
     /// <summary>The most complete one first.</summary>
@@ -32,23 +42,58 @@ internal sealed class Survivors
 
     public DirectoryReport Best => Reports[0];
 
-    /// <summary>Voting members whose directories are here.</summary>
-    public IReadOnlyList<ClusterMember> Present { get; }
+    /// <summary>One directory of each member that can start, because its log is whole.</summary>
+    public IReadOnlyList<DirectoryReport> Whole { get; }
 
-    public IReadOnlyList<ClusterMember> Missing { get; }
+    /// <summary>The most complete directory on which a member can start, if there is one.</summary>
+    public DirectoryReport Candidate { get; }
 
-    public int Quorum => (Best.Voters.Count / 2) + 1;
+    /// <summary>The memberships that may be in force. The first one is known to be committed.</summary>
+    public IReadOnlyList<ClusterView> Memberships { get; }
 
-    public bool HasQuorum => Present.Count >= Quorum;
+    /// <summary>The members of any of the <see cref="Memberships"/>.</summary>
+    public IEnumerable<ClusterMember> AllMembers => Memberships.SelectMany(view => view.Sorted);
+
+    /// <summary>Whether the directories do not tell who the members are, because a change may or may not be committed.</summary>
+    public bool IsChanging => Memberships.Select(view => string.Join(' ',
+        view.Sorted.Select(member => $"{member.HexId} {member.IsLearner} {string.Join(',', member.PeerUrls)}"))).Distinct().Count() > 1;
+
+    /// <summary>Whether these members can elect a leader and commit entries, whichever membership is in force.</summary>
+    public bool HasQuorum => Memberships.Select(VotersOf).All(voters => CountPresent(voters) >= QuorumOf(voters));
 
     /// <summary>
-    /// Whether the missing members could have agreed on entries without these. Each entry that was acknowledged is on a quorum,
-    /// so it is here too if fewer than that are missing.
+    /// Whether other members could have agreed on entries without these. Each entry that was acknowledged is on a quorum, so it
+    /// is here too if fewer than that are missing, under every membership that may have been in force.
     /// </summary>
-    public bool MayHaveLost => Best.Voters.Count - Present.Count >= Quorum;
+    public bool MayHaveLost => Electorates.Any(voters => voters.Count == 0 || voters.Count - CountPresent(voters) >= QuorumOf(voters));
 
+    /// <summary>The voters that may have entries which are not here.</summary>
+    public IEnumerable<ulong> AbsentVoters => Electorates.SelectMany(voters => voters).Distinct().Where(id => !IsPresent(id));
+
+    private IEnumerable<IReadOnlyList<ulong>> Electorates =>
+        Memberships.Select(VotersOf).Append(Candidate.Memberships.FormerVoters).OfType<IReadOnlyList<ulong>>();
+
+    public static IReadOnlyList<ulong> VotersOf(ClusterView view) => view.ToConfState().Voters;
+
+    public static int QuorumOf(IReadOnlyList<ulong> voters) => (voters.Count / 2) + 1;
+
+    public bool IsPresent(ulong id) => Whole.Any(report => report.MemberId == id);
+
+    public int CountPresent(IReadOnlyList<ulong> voters) => voters.Count(IsPresent);
+
+    /// <summary>The name of a member, or its id if it has no name of its own.</summary>
+    public string NameOf(ulong id)
+    {
+        ClusterMember[] named = [.. Reports.Select(report => report.LastKnown).Concat(AllMembers)
+            .Where(member => member.IsStarted).DistinctBy(member => member.Id)];
+        return named.FirstOrDefault(member => member.Id == id) is { } own && named.Count(each => each.Name == own.Name) == 1
+            ? own.Name
+            : id.ToString("x");
+    }
+
+    /// <param name="salvages">Whether to report what is left of a damaged log.</param>
     /// <exception cref="CommandException">It cannot be read; the message says why.</exception>
-    public static DirectoryReport Read(string path, string wal, TimeSpan patience)
+    public static DirectoryReport Read(string path, string wal, TimeSpan patience, bool salvages = false)
     {
         if (!Directory.Exists($"{path}/member"))
         {
@@ -63,7 +108,9 @@ internal sealed class Survivors
 
         try
         {
-            return DirectoryReport.Read(new PrivateFiles(patience), path, wal.Length > 0 ? wal : null);
+            var files = new PrivateFiles(patience);
+            string? log = wal.Length > 0 ? wal : null;
+            return salvages ? DirectoryReport.ReadOrSalvage(files, path, log) : DirectoryReport.Read(files, path, log);
         }
         catch (Exception error) when (error is StorageException or IOException or FormatException or UnauthorizedAccessException)
         {
@@ -75,12 +122,13 @@ internal sealed class Survivors
         $"{report.Path}: member {NameOf(report)} ({report.MemberId:x}), log up to entry {report.LastIndex} of term {report.LastTerm}, "
             + $"database at revision {report.Revision}{(report.DatabaseIndex < report.LastIndex ? $" and {report.LastIndex - report.DatabaseIndex} entries behind" : "")}";
 
-    public static string NameOf(DirectoryReport report) => report.Member.IsStarted ? report.Member.Name : "without a name";
+    private static string NameOf(DirectoryReport report) => report.LastKnown.IsStarted ? report.LastKnown.Name : "without a name";
 
     /// <summary>One that was already made a cluster by itself must not get a twin.</summary>
     private void CheckForSecondCluster()
     {
-        DirectoryReport[] alone = [.. Reports.Where(report => report.Voters.Count == 1 && report.Voters[0] == report.MemberId)
+        DirectoryReport[] alone = [.. Reports
+            .Where(report => VotersOf(report.Memberships.Views[0].View) is [ulong only] && only == report.MemberId)
             .DistinctBy(report => report.MemberId)];
         DirectoryReport? other = Reports.FirstOrDefault(report => Reports.Any(report.Contradicts));
         if (alone.Length > 1 || other is not null)

@@ -156,21 +156,22 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         CheckVersions(backend, cluster.View);
         List<Entry> entries = contents.Entries;
         HardState state = contents.HardState;
-        if (options.ForceNewCluster)
-        {
-            int known;
-            (entries, known, state) = ForceNewCluster(metadata.NodeID, start, cluster.View, entries, state,
-                backend.ConsistentIndex);
-            wal.Append(state, entries[known..]);
-            wal.Sync();
-        }
-
         ulong last = entries.Count > 0 ? entries[^1].Index : start.Index;
         if (backend.ConsistentIndex > last)
         {
             // Entries are applied only after they are durable here, so acknowledged entries are missing from the log.
             throw new BootstrapException($"the log {options.LogDirectory} ends at index {last}, but the database {options.DatabasePath} has the "
                 + $"effects of entries up to {backend.ConsistentIndex}: the end of the log is lost; {Remedy}");
+        }
+
+        if (options.ForceNewCluster)
+        {
+            var recovery = new ForcedRecovery(metadata.NodeID, cluster.View,
+                entries.Where(entry => entry.Index > backend.ConsistentIndex), state,
+                (last, entries.Count > 0 ? entries[^1].Term : start.Term));
+            (state, Entry[] appended) = Force(recovery, wal);
+            entries.AddRange(appended);
+            last = state.Commit;
         }
 
         // Everything in the database was committed, even if the last hard state has a lower commit index.
@@ -350,45 +351,15 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         }
     }
 
-    /// <summary>
-    /// Reduces the cluster to this member: drops entries that are not known to be committed, and appends entries that remove
-    /// every other member (spec 04 §8.9).
-    /// </summary>
-    private static (List<Entry> Entries, int Known, HardState State) ForceNewCluster(ulong own, WalSnapshot start,
-        ClusterView view, List<Entry> entries,
-        HardState state, ulong consistentIndex)
+    private (HardState State, Entry[] Entries) Force(ForcedRecovery recovery, WriteAheadLog wal)
     {
-        ulong last = entries.Count > 0 ? entries[^1].Index : start.Index;
-        ulong commit = Math.Min(Math.Max(state.Commit, consistentIndex), last);
-        List<Entry> kept = [.. entries.Where(entry => entry.Index <= commit)];
-        int known = kept.Count;
-        HashSet<ulong> ids = [.. (start.ConfState ?? view.ToConfState()).Voters,
-            .. (start.ConfState ?? view.ToConfState()).Learners];
-        foreach (Entry entry in kept.Where(entry => entry.Type == EntryType.ConfChange))
+        if (recovery.IsRemoved)
         {
-            ConfChange change = RaftWire.DecodeConfChange(entry.Data);
-            if (change.Type == ConfChangeType.RemoveNode)
-            {
-                ids.Remove(change.NodeId);
-            }
-            else
-            {
-                ids.Add(change.NodeId);
-            }
+            string separate = string.IsNullOrEmpty(options.WalDirectory) ? "" : $" --wal-dir={options.WalDirectory}";
+            throw new BootstrapException("--force-new-cluster cannot continue a log that removes this member. To make a cluster "
+                + $"of its data in a new directory, run `etcdutl recover {options.DataDirectory}{separate}`");
         }
 
-        void Add(ConfChange change) => kept.Add(new Entry(state.Term, ++commit, EntryType.ConfChange, RaftWire.Encode(change)));
-        if (!ids.Contains(own))
-        {
-            Add(new ConfChange(0, ConfChangeType.AddNode, own,
-                new ClusterMember(own, ["http://localhost:2380"], "", [], false).ToJson()));
-        }
-
-        foreach (ulong id in ids.Where(id => id != own).Order())
-        {
-            Add(new ConfChange(0, ConfChangeType.RemoveNode, id, default));
-        }
-
-        return (kept, known, state with { Commit = commit });
+        return recovery.Write(wal, _history, options.Random, recovery.IsListed ? null : options.PeerUrls);
     }
 }

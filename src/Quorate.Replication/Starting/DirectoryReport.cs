@@ -3,6 +3,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Server.Membership;
+using Quorate.Storage;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
@@ -13,15 +14,13 @@ namespace Quorate.Server.Replication;
 /// <summary>The state of a member according to the log and the database in its data directory.</summary>
 public sealed record DirectoryReport
 {
-    private readonly List<Entry> _entries = [];
-
     public required string Path { get; init; }
 
     public required ulong MemberId { get; init; }
 
     public required ulong ClusterId { get; init; }
 
-    /// <summary>The membership after all changes in the log.</summary>
+    /// <summary>The membership after all changes in the log, even those that are not known to be committed.</summary>
     public required ClusterView Cluster { get; init; }
 
     /// <summary>The members in the database, which is where etcd 3.6 and later read them.</summary>
@@ -54,10 +53,38 @@ public sealed record DirectoryReport
 
     public IReadOnlyList<ulong> Voters => Cluster.ToConfState().Voters;
 
+    internal History? History { get; private init; }
+
+    /// <summary>Why no member can start on this log; null if the log is whole.</summary>
+    internal string? Damage { get; private init; }
+
+    internal PossibleMemberships Memberships { get; private init; } = new([], null);
+
+    /// <summary>The file that the database was read from.</summary>
+    internal string DatabasePath { get; private init; } = "";
+
+    /// <summary>Like <see cref="Member"/>, but with what the directory still knows about a member that was removed.</summary>
+    internal ClusterMember LastKnown => Cluster.Members.GetValueOrDefault(MemberId) ?? Former ?? Member;
+
+    /// <summary>The entries whose effects are not in the database.</summary>
+    internal IEnumerable<Entry> Pending => Entries.Where(entry => entry.Index > DatabaseIndex);
+
+    internal ForcedRecovery Recovery => new(MemberId, Applied ?? Cluster, Pending, State, (LastIndex, LastTerm));
+
+    /// <summary>Whether a recovery cannot continue the log, and makes a <see cref="RebuiltLog"/>.</summary>
+    internal bool NeedsNewLog => Damage is not null || Recovery.IsRemoved;
+
+    private List<Entry> Entries { get; init; } = [];
+
+    /// <summary>The membership at <see cref="DatabaseIndex"/>.</summary>
+    private ClusterView? Applied { get; init; }
+
+    private ClusterMember? Former { get; init; }
+
     /// <summary>Reads a data directory without changing it.</summary>
     /// <param name="databases">The file system to open databases in. It must not make writes permanent.</param>
     /// <param name="wal">The directory of the write-ahead log; null for the one in the data directory.</param>
-    /// <exception cref="Storage.StorageException">The log or the database is damaged or missing.</exception>
+    /// <exception cref="StorageException">The log or the database is damaged or missing.</exception>
     /// <exception cref="FormatException">The log or the database contains data that etcd does not write.</exception>
     public static DirectoryReport Read(IFileSystem databases, string path, string? wal)
     {
@@ -65,36 +92,82 @@ public sealed record DirectoryReport
         string logs = wal ?? $"{path}/member/wal", snapshots = $"{path}/member/snap";
         WalSnapshot start = WriteAheadLog.Snapshots(files, logs).MaxBy(snapshot => snapshot.Index);
         WalContents contents = WriteAheadLog.Read(files, logs, start);
-        Metadata metadata = Metadata.Parser.ParseFrom(contents.Metadata);
         var saved = new SnapshotFiles(files, snapshots);
         Snapshot? snapshot = start.Index == 0 ? null : saved.Load($"{snapshots}/{start.Term:x16}-{start.Index:x16}.snap");
 
         // A crash may have come after a database was received and before it was installed.
         string received = saved.DatabasePathOf(start.Index);
-        using Backend backend = Backend.Open(databases, start.Index > 0 && files.FileExists(received) ? received
-            : $"{snapshots}/db",
-            new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
-        var cluster = new ClusterStore(metadata.ClusterID, backend, int.MaxValue);
-        IReadOnlyList<ClusterMember> stored = cluster.View.Sorted;
-        MembershipHistory.Restore(cluster, backend, snapshot, contents.Entries);
-        foreach (Entry entry in contents.Entries.Where(entry => entry.Type == EntryType.ConfChange
-            && entry.Index > backend.ConsistentIndex))
+        string database = start.Index > 0 && files.FileExists(received) ? received : $"{snapshots}/db";
+        using Backend backend = Open(databases, database);
+        return Of(path, backend, start, contents, (snapshot, IsComplete: true)) with { DatabasePath = database };
+    }
+
+    /// <summary>
+    /// Like <see cref="Read"/>, but if only the log is damaged, reports the database and the entries after it that are left.
+    /// </summary>
+    internal static DirectoryReport ReadOrSalvage(IFileSystem databases, string path, string? wal)
+    {
+        string damage;
+        try
         {
-            ConfChange change = RaftWire.DecodeConfChange(entry.Data);
-            if (cluster.Validate(change, out ClusterMember? member, out bool isPromotion) is null)
+            DirectoryReport report = Read(databases, path, wal);
+            ulong first = report.LastIndex - (ulong)report.Entries.Count;
+            if (report.DatabaseIndex >= first && report.DatabaseIndex <= report.LastIndex)
             {
-                cluster.Apply(change, member, isPromotion);
+                return report;
             }
+
+            damage = $"the log goes from entry {first} to {report.LastIndex}, but the database is at {report.DatabaseIndex}";
+        }
+        catch (Exception error) when (error is StorageException or FormatException or FileNotFoundException)
+        {
+            // If the database is at fault, it fails again below.
+            damage = error.Message;
         }
 
-        var report = new DirectoryReport
+        string database = $"{path}/member/snap/db";
+        using Backend backend = Open(databases, database);
+        WalContents left = WriteAheadLog.Salvage(LocalFileSystem.Instance, wal ?? $"{path}/member/wal", backend.ConsistentIndex,
+            backend.ConsistentTerm);
+        if (backend.ConsistentIndex == 0 && left.Entries.Count == 0)
+        {
+            throw new StorageException($"{damage}, and the database is empty");
+        }
+
+        var start = new WalSnapshot(backend.ConsistentIndex, backend.ConsistentTerm, null);
+        return Of(path, backend, start, left, (null, IsComplete: false)) with
+        {
+            DatabasePath = database,
+            Damage = damage,
+        };
+    }
+
+    private static Backend Open(IFileSystem databases, string path) =>
+        Backend.Open(databases, path, new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
+
+    /// <param name="before">The snapshot before the entries, and whether the two have all changes of the membership.</param>
+    private static DirectoryReport Of(string path, Backend backend, WalSnapshot start, WalContents contents,
+        (Snapshot? Snapshot, bool IsComplete) before)
+    {
+        Metadata metadata = Metadata.Parser.ParseFrom(contents.Metadata);
+        var cluster = new ClusterStore(metadata.ClusterID, backend, int.MaxValue);
+        IReadOnlyList<ClusterMember> stored = cluster.View.Sorted;
+        if (before.IsComplete)
+        {
+            MembershipHistory.Restore(cluster, backend, before.Snapshot, contents.Entries);
+        }
+
+        ClusterView applied = cluster.View;
+        ulong commit = Math.Max(contents.HardState.Commit, backend.ConsistentIndex);
+        var memberships = PossibleMemberships.Replay(cluster, contents.Entries, backend.ConsistentIndex, commit);
+        return new DirectoryReport
         {
             Path = path,
             MemberId = metadata.NodeID,
             ClusterId = metadata.ClusterID,
             Cluster = cluster.View,
             StoredMembers = stored,
-            State = contents.HardState with { Commit = Math.Max(contents.HardState.Commit, backend.ConsistentIndex) },
+            State = contents.HardState with { Commit = commit },
             LastIndex = contents.Entries.Count > 0 ? contents.Entries[^1].Index : start.Index,
             LastTerm = contents.Entries.Count > 0 ? contents.Entries[^1].Term : start.Term,
             DatabaseIndex = backend.ConsistentIndex,
@@ -103,10 +176,40 @@ public sealed record DirectoryReport
                 backend.ReadMeta(MetaKeys.StorageVersion))),
             OldEntries = contents.Entries.Count(entry => entry.Type == EntryType.Normal
                 && EntryPayload.TryReadId(entry.Data.Span, out _, out bool isOld) && isOld),
-            HasOldKeys = snapshot is { Data.Length: > 0 } && HasKeysOfV2(snapshot.Data),
+            HasOldKeys = before.Snapshot is { Data.Length: > 0 } && HasKeysOfV2(before.Snapshot.Data),
+            History = new HistoryFile(LocalFileSystem.Instance, $"{path}/member").Read().History,
+            Memberships = memberships,
+            Entries = contents.Entries,
+            Applied = applied,
+            Former = cluster.View.Members.ContainsKey(metadata.NodeID) ? null
+                : FindFormer(metadata.NodeID, applied, before.Snapshot, contents.Entries),
         };
-        report._entries.AddRange(contents.Entries);
-        return report;
+    }
+
+    /// <summary>Collects the name and the URLs of a member that the membership does not list; null without peer URLs.</summary>
+    private static ClusterMember? FindFormer(ulong id, ClusterView applied, Snapshot? snapshot, List<Entry> entries)
+    {
+        IEnumerable<ClusterMember> saved = snapshot is { Data.Length: > 0 } ? V2Membership.Parse(snapshot.Data).Members : [];
+        ClusterMember member = applied.Sorted.Concat(saved).FirstOrDefault(each => each.Id == id)
+            ?? new ClusterMember(id, [], "", [], false);
+        foreach (Entry entry in entries)
+        {
+            if (entry.Type == EntryType.ConfChange)
+            {
+                if (RaftWire.DecodeConfChange(entry.Data) is { Context.Length: > 0 } change && change.NodeId == id
+                    && ClusterMember.FromJson(change.Context.Span, out bool isPromotion) is var changed && !isPromotion)
+                {
+                    member = member with { PeerUrls = changed.PeerUrls };
+                }
+            }
+            else if (EntryPayload.ReadMembership(entry.Data)?.ClusterMemberAttrSet is { MemberAttributes: { } attributes } set
+                && set.MemberID == id)
+            {
+                member = member with { Name = attributes.Name, ClientUrls = [.. attributes.ClientUrls] };
+            }
+        }
+
+        return member.PeerUrls.Count > 0 ? member : null;
     }
 
     /// <summary>
@@ -119,8 +222,8 @@ public sealed record DirectoryReport
     }
 
     private ulong? TermAt(ulong index) =>
-        _entries.Count > 0 && index >= _entries[0].Index && index <= _entries[^1].Index
-            ? _entries[(int)(index - _entries[0].Index)].Term : null;
+        Entries.Count > 0 && index >= Entries[0].Index && index <= Entries[^1].Index
+            ? Entries[(int)(index - Entries[0].Index)].Term : null;
 
     private static long RevisionOf(Backend backend)
     {

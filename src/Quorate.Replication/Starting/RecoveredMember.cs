@@ -1,4 +1,3 @@
-using Quorate.Raft;
 using Quorate.Server.Membership;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
@@ -10,40 +9,37 @@ namespace Quorate.Server.Replication;
 /// </summary>
 public static class RecoveredMember
 {
+    private const string DefaultPeerUrl = "http://localhost:2380";
+
     /// <summary>
     /// Appends entries to the log that remove all other members. All existing entries stay: any of them may have been
     /// acknowledged to a client without this member knowing.
     /// </summary>
-    /// <param name="wal">The directory that contains the copy of the log.</param>
+    /// <param name="wal">The directory that contains the copy of the log, beside the copy of the directory "snap".</param>
     /// <param name="report">The state of the original data directory.</param>
-    public static void Write(IFileSystem files, string wal, DirectoryReport report)
+    public static void Write(IFileSystem files, string wal, DirectoryReport report) =>
+        Write(files, wal, report, report.LastKnown.PeerUrls is { Count: > 0 } known ? known : [DefaultPeerUrl]);
+
+    /// <summary>As above. If the log <see cref="DirectoryReport.NeedsNewLog"/>, its copy is replaced and may be missing.</summary>
+    /// <param name="peerUrls">The URLs that the member has afterwards.</param>
+    internal static void Write(IFileSystem files, string wal, DirectoryReport report, IReadOnlyList<string> peerUrls)
     {
-        WalSnapshot start = WriteAheadLog.Snapshots(files, wal).MaxBy(snapshot => snapshot.Index);
-        (WriteAheadLog log, _) = WriteAheadLog.Open(files, wal, start);
-        using (log)
+        string member = Path.GetDirectoryName(Path.GetFullPath(wal).TrimEnd('/'))!;
+        ForcedRecovery recovery = report.Recovery;
+        if (report.NeedsNewLog)
         {
-            ulong index = report.LastIndex, term = Math.Max(report.State.Term, report.LastTerm);
-            var entries = new List<Entry>();
-            void Add(ConfChange change) => entries.Add(new Entry(term, ++index, EntryType.ConfChange, RaftWire.Encode(change)));
-            ClusterMember own = report.Member;
-            if (own.PeerUrls.Count == 0)
+            if (files.DirectoryExists(wal))
             {
-                Add(new ConfChange(0, ConfChangeType.AddNode, own.Id,
-                    (own with { PeerUrls = ["http://localhost:2380"] }).ToJson()));
-            }
-            else if (own.IsLearner)
-            {
-                Add(new ConfChange(0, ConfChangeType.AddNode, own.Id,
-                    (own with { IsLearner = false }).ToJson(isPromotion: true)));
+                files.DeleteDirectory(wal);
             }
 
-            foreach (ClusterMember member in report.Cluster.Sorted.Where(member => member.Id != own.Id))
-            {
-                Add(new ConfChange(0, ConfChangeType.RemoveNode, member.Id, default));
-            }
-
-            log.Append(new HardState(term, own.Id, index), entries);
-            log.Sync();
+            recovery = RebuiltLog.Write(files, $"{member}/snap", wal, report, report.LastKnown with { PeerUrls = peerUrls });
         }
+
+        var history = new HistoryFile(files, member);
+        history.Write(report.History);
+        WalSnapshot start = WriteAheadLog.Snapshots(files, wal).MaxBy(snapshot => snapshot.Index);
+        using WriteAheadLog log = WriteAheadLog.Open(files, wal, start).Log;
+        recovery.Write(log, history, Random.Shared, peerUrls);
     }
 }

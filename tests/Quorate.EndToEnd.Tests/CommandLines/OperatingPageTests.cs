@@ -12,6 +12,10 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 /// </summary>
 public sealed partial class OperatingPageTests : IDisposable
 {
+    private const string LostQuorum = "A lost quorum\n", ChangeAddresses = "Change addresses\n";
+
+    /// <summary>The hosts from 10.0.0.4 on, to which members move.</summary>
+    private readonly Host[] _newHosts = Host.Loopbacks(4);
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
     private readonly List<string> _exports = [];
     private TestCluster? _cluster;
@@ -21,8 +25,10 @@ public sealed partial class OperatingPageTests : IDisposable
     [Fact]
     public async Task Each_section_solves_its_problem()
     {
-        string page = await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operating.md"));
-        string[] blocks = [.. DocumentTests.BlocksOf(page)];
+        string[] blocks = [.. (await SectionsAsync())
+            .Where(section => !section.StartsWith(LostQuorum, StringComparison.Ordinal)
+                && !section.StartsWith(ChangeAddresses, StringComparison.Ordinal))
+            .SelectMany(DocumentTests.BlocksOf)];
         Assert.Equal(10, blocks.Length);
         await using TestCluster cluster = _cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
 
@@ -67,6 +73,62 @@ public sealed partial class OperatingPageTests : IDisposable
         Assert.Contains("Authentication Disabled", await TypeAsync(blocks[9]), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_lost_quorum_comes_back()
+    {
+        string block = Assert.Single(await BlocksOfAsync(LostQuorum));
+        await using TestCluster cluster = await StartLinkedAsync();
+        await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "k", "kept");
+        await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
+
+        string[] lines = block.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        Assert.Contains("the quorum is lost", await TypeAsync(lines[0]), StringComparison.Ordinal);
+        await using var printed = new PrintedCommands(_folder);
+        await printed.RunAsync(await TypeAsync(lines[1]));
+        await PrintedCommands.AssertVotersAsync([.. cluster.Members.Select(member => member.Host)], "k", "kept");
+    }
+
+    [Fact]
+    public async Task One_member_moves_and_then_all_of_them()
+    {
+        string[] blocks = await BlocksOfAsync(ChangeAddresses);
+        Assert.Equal(3, blocks.Length);
+        await using TestCluster cluster = await StartLinkedAsync();
+        await cluster.Members[2].Program!.StopAsync();
+        await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "k", "first");
+        await TypeAsync($"export ETCDCTL_ENDPOINTS={Ctl.EndpointsOf(cluster.Members)}\n{blocks[0]}");
+        await using (RunningProgram moved = Start(blocks[1]))
+        {
+            await PrintedCommands.AssertVotersAsync([cluster.Members[0].Host, cluster.Members[1].Host, _newHosts[0]], "k", "first");
+
+            // The first directory of the command lacks the last write.
+            await cluster.Members[0].KillAsync();
+            await Ctl.To(cluster.Members[1]).UntilAsync(_ => true, "put", "k", "last");
+            await cluster.Members[1].KillAsync();
+            await moved.KillAsync();
+        }
+
+        string output = await TypeAsync(blocks[2]);
+        Assert.Contains("No acknowledged write is lost", output, StringComparison.Ordinal);
+        await using var printed = new PrintedCommands(_folder, string.Join('\n', _exports));
+        await printed.RunAsync(output);
+        await PrintedCommands.AssertVotersAsync(_newHosts[1..], "k", "last");
+    }
+
+    private static async Task<string[]> SectionsAsync() =>
+        (await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operating.md"))).Split("\n## ");
+
+    private static async Task<string[]> BlocksOfAsync(string heading) =>
+        [.. DocumentTests.BlocksOf((await SectionsAsync()).Single(section => section.StartsWith(heading, StringComparison.Ordinal)))];
+
+    /// <summary>Starts a cluster whose data directories are m1.etcd to m3.etcd.</summary>
+    private async Task<TestCluster> StartLinkedAsync()
+    {
+        _cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
+        _cluster.Members.ForEach(member => Directory.CreateSymbolicLink($"{_folder}/{member.Name}.etcd", member.DataDirectory));
+        return _cluster;
+    }
+
     private async Task<string> TypeAsync(string block)
     {
         Command command = await TryAsync(block);
@@ -76,22 +138,17 @@ public sealed partial class OperatingPageTests : IDisposable
     }
 
     private Task<Command> TryAsync(string block) => Command.RunAsync("bash",
-        ["-ec", $"cd {_folder}\n{string.Join('\n', _exports)}\n{OnHosts(block)}"], environment: Environment());
+        ["-ec", $"cd {_folder}\n{string.Join('\n', _exports)}\n{OnHosts(block)}"], environment: PrintedCommands.Variables());
 
     private RunningProgram Start(string block) => RunningProgram.Start("bash",
-        ["-ec", $"cd {_folder}\n{string.Join('\n', _exports)}\nexec {OnHosts(block)}"], environment: Environment());
+        ["-ec", $"cd {_folder}\n{string.Join('\n', _exports)}\nexec {OnHosts(block)}"], environment: PrintedCommands.Variables());
 
     private string OnHosts(string block) =>
-        Address().Replace(block, match => _cluster!.Members[match.Groups[1].Value[0] - '1'].Host.Address);
-
-    private static Dictionary<string, string> Environment() => new()
-    {
-        ["PATH"] = string.Join(':', Path.GetDirectoryName(Programs.Etcd), Path.GetDirectoryName(Programs.Etcdctl),
-            Path.GetDirectoryName(Programs.Etcdutl), System.Environment.GetEnvironmentVariable("PATH")),
-    };
+        Address().Replace(block, match =>
+            _cluster!.Members.Select(member => member.Host).Concat(_newHosts).ElementAt(match.Groups[1].Value[0] - '1').Address);
 
     private static int Count(string text, string part) => text.Split(part).Length - 1;
 
-    [GeneratedRegex(@"10\.0\.0\.([123])")]
+    [GeneratedRegex(@"10\.0\.0\.([1-7])")]
     private static partial Regex Address();
 }

@@ -66,7 +66,10 @@ public sealed class LostQuorumTests
         await CheckAsync(Programs.Etcd, members[0], output);
 
         // A second one beside it is refused, and the originals are still what they were.
-        Assert.Contains($"never start {paths[1]} ", (await RecoverAsync(output, paths[1])).Output, StringComparison.Ordinal);
+        Command mixed = await RecoverAsync(output, paths[1]);
+        Assert.Equal(1, mixed.ExitCode);
+        Assert.Contains($"{output}: history recovered-", mixed.Error, StringComparison.Ordinal);
+        Assert.Contains($"{paths[1]}: history founded-", mixed.Error, StringComparison.Ordinal);
         Command twins = await RecoverAsync(output, output + "2");
         Assert.Equal(1, twins.ExitCode);
         Assert.Contains("would each become a cluster of their own", twins.Error, StringComparison.Ordinal);
@@ -122,21 +125,12 @@ public sealed class LostQuorumTests
         await voter.KillAsync();
         await learner.KillAsync();
 
-        // Damage in the middle of the log, and a database that is gone.
-        string path = voter.DataDirectory, file = Directory.EnumerateFiles($"{path}/member/wal", "*.wal").Single();
-        byte[] content = await File.ReadAllBytesAsync(file);
-        byte[] damaged = [.. content];
-        damaged[content.AsSpan().IndexOf("peerURLs"u8)] ^= 1;
-        await File.WriteAllBytesAsync(file, damaged);
-        Command refused = await RecoverAsync(path);
-        Assert.Equal(1, refused.ExitCode);
-        Assert.Contains(Path.GetFileName(file), refused.Output + refused.Error, StringComparison.Ordinal);
-        Assert.Contains("restore a snapshot", refused.Error, StringComparison.Ordinal);
-        await File.WriteAllBytesAsync(file, content);
+        string path = voter.DataDirectory;
         File.Delete($"{path}/member/snap/db");
-        refused = await RecoverAsync(path, "--apply", "--data-dir", path + ".new");
+        Command refused = await RecoverAsync(path, "--apply", "--data-dir", path + ".new");
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains("member/snap/db", refused.Output + refused.Error, StringComparison.Ordinal);
+        Assert.Contains("restore a snapshot", refused.Error, StringComparison.Ordinal);
         Assert.False(Directory.Exists(path + ".new"));
 
         Command applied = await RecoverAsync(learner.DataDirectory, "--wal-dir", log, "--apply", "--data-dir", path + ".new");

@@ -1,0 +1,106 @@
+using Quorate.Raft;
+using Quorate.Server.Membership;
+using Quorate.Storage.Wal;
+
+namespace Quorate.Server.Replication;
+
+/// <summary>
+/// Makes one member a cluster of its own, for --force-new-cluster and "etcdutl recover" (spec 04 §8.9). It keeps every entry of
+/// the log, because any of them may have been acknowledged without this member knowing, and appends changes of the membership.
+/// </summary>
+/// <remarks>
+/// Only applying a change shows whether it is valid. So this appends every change that may be needed; a needless one has no
+/// effect.
+/// </remarks>
+internal sealed class ForcedRecovery
+{
+    /// <summary>The URL of the member until the others are removed, since one of them may have its real URL.</summary>
+    private const string InterimUrl = "http://127.0.0.1:0";
+
+    private readonly ulong _own;
+    private readonly ClusterView _applied;
+    private readonly ConfChange[] _pending;
+    private readonly HardState _end;
+
+    /// <param name="applied">The membership in the database.</param>
+    /// <param name="pending">The entries of the log whose effects are not in the database.</param>
+    /// <param name="last">The end of the log.</param>
+    public ForcedRecovery(ulong own, ClusterView applied, IEnumerable<Entry> pending, HardState state,
+        (ulong Index, ulong Term) last)
+    {
+        _own = own;
+        _applied = applied;
+        _pending = [.. pending.Where(entry => entry.Type == EntryType.ConfChange)
+            .Select(entry => RaftWire.DecodeConfChange(entry.Data))];
+        _end = new HardState(Math.Max(Math.Max(state.Term, last.Term), 1), own, last.Index);
+    }
+
+    /// <summary>
+    /// Whether the database or the log removes this member. No later entry can undo that, so the member needs a
+    /// <see cref="RebuiltLog"/> first.
+    /// </summary>
+    public bool IsRemoved => _applied.Removed.Contains(_own) || Pending(ConfChangeType.RemoveNode).Contains(_own);
+
+    /// <summary>Whether the membership has this member. One that is joining may not have received its own addition.</summary>
+    public bool IsListed => Ids.Contains(_own);
+
+    private IEnumerable<ulong> Ids =>
+        _applied.Members.Keys.Union(Pending(ConfChangeType.AddNode)).Union(Pending(ConfChangeType.AddLearnerNode));
+
+    private IEnumerable<ulong> Others => Ids.Where(id => id != _own).Order();
+
+    private bool MayBeLearner => _applied.Members.GetValueOrDefault(_own) is { IsLearner: true }
+        || Pending(ConfChangeType.AddLearnerNode).Contains(_own);
+
+    /// <summary>Begins a new history and appends the changes. Returns what it has appended, which is durable.</summary>
+    /// <param name="peerUrls">New peer URLs of the member; null keeps them. Required unless it <see cref="IsListed"/>.</param>
+    public (HardState State, Entry[] Entries) Write(WriteAheadLog log, HistoryFile history, Random random,
+        IReadOnlyList<string>? peerUrls)
+    {
+        Entry[] entries = [.. Changes(peerUrls).Select((change, offset) =>
+            new Entry(_end.Term, _end.Commit + (ulong)offset + 1, EntryType.ConfChange, RaftWire.Encode(change)))];
+        HardState state = _end with { Commit = _end.Commit + (ulong)entries.Length };
+
+        // The history comes first: after a crash, a changed log must not pass for one of the former cluster.
+        history.Write(Next(history.Read().History, random));
+        log.Append(state, entries);
+        log.Sync();
+        return (state, entries);
+    }
+
+    /// <summary>If the flag stays in a unit file, each start recovers again, and still replaces the same history.</summary>
+    private History Next(History? former, Random random)
+    {
+        History next = History.Recovered(former, random);
+        bool isAlone = !Others.Except(Pending(ConfChangeType.RemoveNode)).Any();
+        return isAlone && former is { Origin: HistoryOrigin.Recovered } ? next with { Source = former.Source } : next;
+    }
+
+    private IEnumerable<ConfChange> Changes(IReadOnlyList<string>? peerUrls)
+    {
+        var own = new ClusterMember(_own, peerUrls ?? [InterimUrl], "", [], IsLearner: false);
+
+        // The member must be a voter before the removals, because the last voter cannot be removed.
+        if (!IsListed)
+        {
+            yield return new ConfChange(0, ConfChangeType.AddNode, _own, (own with { PeerUrls = [InterimUrl] }).ToJson());
+        }
+        else if (MayBeLearner)
+        {
+            yield return new ConfChange(0, ConfChangeType.AddNode, _own, own.ToJson(isPromotion: true));
+        }
+
+        foreach (ulong id in Others)
+        {
+            yield return new ConfChange(0, ConfChangeType.RemoveNode, id, default);
+        }
+
+        if (peerUrls is not null)
+        {
+            yield return new ConfChange(0, ConfChangeType.UpdateNode, _own, own.ToJson());
+        }
+    }
+
+    private IEnumerable<ulong> Pending(ConfChangeType type) =>
+        _pending.Where(change => change.Type == type).Select(change => change.NodeId);
+}

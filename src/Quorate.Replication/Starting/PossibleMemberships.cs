@@ -1,0 +1,77 @@
+using Quorate.Raft;
+using Quorate.Server.Membership;
+
+namespace Quorate.Server.Replication;
+
+/// <summary>
+/// The memberships that may be in force according to one log. A change after the commit index may have taken effect elsewhere,
+/// or may have been overwritten.
+/// </summary>
+/// <param name="Views">
+/// The membership at the commit index, and that after each later change, with the index. The last one also has the names and
+/// client URLs of the entries that the database lacks.
+/// </param>
+/// <param name="FormerVoters">
+/// The voters before the last committed entry, if that is a change; otherwise null. A leader counts majorities of these until it
+/// has applied the change.
+/// </param>
+internal sealed record PossibleMemberships(IReadOnlyList<(ulong Index, ClusterView View)> Views,
+    IReadOnlyList<ulong>? FormerVoters)
+{
+    /// <summary>The term of the entries with which the members of a new cluster begin. No leader has it.</summary>
+    private const ulong FoundingTerm = 1;
+
+    /// <param name="cluster">The membership at the index <paramref name="applied"/>; it gets all later changes.</param>
+    public static PossibleMemberships Replay(ClusterStore cluster, IReadOnlyList<Entry> entries, ulong applied, ulong commit)
+    {
+        List<(ulong Index, ClusterView View)> views = [(commit, cluster.View)];
+        foreach (Entry entry in entries.Where(entry => entry.Index > applied))
+        {
+            if (Apply(cluster, entry) && entry.Index > commit)
+            {
+                views.Add((entry.Index, cluster.View));
+            }
+
+            views[^1] = (views[^1].Index, cluster.View);
+        }
+
+        IEnumerable<Entry> last = entries.Where(entry => entry.Index == commit && entry.Type == EntryType.ConfChange
+            && entry.Term > FoundingTerm);
+        return new PossibleMemberships(views,
+            last.Select(entry => VotersBefore(RaftWire.DecodeConfChange(entry.Data), views[0].View)).FirstOrDefault());
+    }
+
+    /// <summary>Returns whether the entry has changed the members or their peer URLs.</summary>
+    private static bool Apply(ClusterStore cluster, Entry entry)
+    {
+        if (entry.Type != EntryType.ConfChange)
+        {
+            if (EntryPayload.ReadMembership(entry.Data)?.ClusterMemberAttrSet is { MemberAttributes: { } attributes } published)
+            {
+                cluster.SetAttributes(published.MemberID, attributes.Name, [.. attributes.ClientUrls]);
+            }
+
+            return false;
+        }
+
+        ConfChange change = RaftWire.DecodeConfChange(entry.Data);
+        if (cluster.Validate(change, out ClusterMember? member, out bool isPromotion) is not null)
+        {
+            return false;
+        }
+
+        cluster.Apply(change, member, isPromotion);
+        return true;
+    }
+
+    private static IReadOnlyList<ulong> VotersBefore(ConfChange change, ClusterView after)
+    {
+        IReadOnlyList<ulong> voters = after.ToConfState().Voters;
+        return change.Type switch
+        {
+            ConfChangeType.RemoveNode => [.. voters.Union([change.NodeId])],
+            ConfChangeType.AddNode => [.. voters.Except([change.NodeId])],
+            _ => voters,
+        };
+    }
+}

@@ -1,0 +1,169 @@
+using System.Buffers.Binary;
+using Quorate.Raft;
+using Quorate.Storage.Files;
+
+namespace Quorate.Storage.Wal;
+
+/// <summary>Reading what is left of a damaged log.</summary>
+public sealed partial class WriteAheadLog
+{
+    /// <summary>
+    /// Reads a damaged log without changing it, and skips the records whose checksums are wrong. Returns the entries after an
+    /// index up to the first one that is lost. The member's last votes and entries may be missing, so it must never continue in
+    /// its cluster with the result.
+    /// </summary>
+    /// <param name="index">The last entry whose effects are in the database.</param>
+    /// <param name="term">The term of that entry; 0 if it is unknown.</param>
+    /// <exception cref="WalException">No record says which member the log belongs to.</exception>
+    public static WalContents Salvage(IFileSystem files, string directory, ulong index, ulong term)
+    {
+        var salvaging = new Salvaging(index, term);
+        ulong next = 0;
+        foreach (string name in files.List(directory))
+        {
+            if (WalSegmentName.TryParse(name, out WalSegmentName segment))
+            {
+                using IFile file = files.Open($"{directory}/{name}", OpenMode.Read);
+                salvaging.Read(file, followsGap: segment.Sequence != next);
+                next = segment.Sequence + 1;
+            }
+        }
+
+        return new WalContents(salvaging.Metadata ?? throw new WalException($"wal: no metadata: {directory}"), salvaging.State,
+            salvaging.Entries, WasRepaired: false);
+    }
+
+    private sealed class Salvaging(ulong applied, ulong appliedTerm)
+    {
+        private const int Alignment = 8, SearchedAtOnce = 64 * 1024;
+
+        /// <summary>The bytes of a record up to the end of its checksum: the length, and two fields with their tags.</summary>
+        private const int HeadLength = 16;
+
+        /// <summary>Whether records were skipped since the last entry that was taken.</summary>
+        private bool _hasGap;
+
+        public byte[]? Metadata { get; private set; }
+
+        public HardState State { get; private set; }
+
+        public List<Entry> Entries { get; } = [];
+
+        public void Read(IFile segment, bool followsGap)
+        {
+            _hasGap |= followsGap;
+            for (var reader = new WalReader(segment, isLast: false, checksum: 0); reader is not null;)
+            {
+                while (TryTake(reader))
+                {
+                }
+
+                _hasGap |= reader.Offset < segment.Length;
+                reader = Resume(segment, reader.Offset);
+            }
+        }
+
+        /// <summary>
+        /// Finds the next record head from an offset on, and returns a reader for what follows that record. A head has the
+        /// running checksum, so the next record can be verified even if the data between them is damaged.
+        /// </summary>
+        private WalReader? Resume(IFile segment, long from)
+        {
+            var window = new byte[SearchedAtOnce + HeadLength];
+            for (long start = from; start < segment.Length; start += SearchedAtOnce)
+            {
+                int count = segment.Read(start, window);
+                for (int offset = 0; offset < SearchedAtOnce && offset + HeadLength <= count; offset += Alignment)
+                {
+                    if (ReadHead(window.AsSpan(offset, HeadLength)) is (long length, uint checksum)
+                        && start + offset + length < segment.Length
+                        && new WalReader(segment, isLast: false, checksum, start + offset + length) is var reader
+                        && TryTake(reader))
+                    {
+                        return reader;
+                    }
+                }
+            }
+
+            return null;
+        }
+
+        /// <summary>Returns the length of a record with its padding, and its checksum; null for other bytes.</summary>
+        private static (long Length, uint Checksum)? ReadHead(ReadOnlySpan<byte> head)
+        {
+            if (head[Alignment..] is not [0x08, _, 0x10, .. var varint])
+            {
+                return null;
+            }
+
+            uint checksum = 0;
+            for (int index = 0; index < varint.Length && (index == 0 || varint[index - 1] >= 0x80); index++)
+            {
+                checksum |= (uint)(varint[index] & 0x7f) << (7 * index);
+            }
+
+            long size = BinaryPrimitives.ReadInt64LittleEndian(head) & 0x00ff_ffff_ffff_ffff;
+            return (Alignment + ((size + Alignment - 1) / Alignment * Alignment), checksum);
+        }
+
+        private bool TryTake(WalReader reader)
+        {
+            try
+            {
+                if (!reader.TryRead(out WalRecordType type, out ReadOnlyMemory<byte> data))
+                {
+                    return false;
+                }
+
+                Take(type, data);
+                return true;
+            }
+            catch (Exception error) when (error is WalException or FormatException)
+            {
+                return false;
+            }
+        }
+
+        private void Take(WalRecordType type, ReadOnlyMemory<byte> data)
+        {
+            switch (type)
+            {
+                case WalRecordType.Metadata:
+                    Metadata ??= data.ToArray();
+                    break;
+                case WalRecordType.State:
+                    State = RaftWire.DecodeHardState(data);
+                    break;
+                case WalRecordType.Entry:
+                    Take(RaftWire.DecodeEntry(data));
+                    break;
+            }
+        }
+
+        private void Take(Entry entry)
+        {
+            // An entry of an older term than the database's belongs to a log that a snapshot has replaced.
+            if (entry.Index <= applied || entry.Term < appliedTerm)
+            {
+                Entries.Clear();
+                return;
+            }
+
+            ulong position = entry.Index - applied - 1;
+            if (position > (ulong)Entries.Count)
+            {
+                return;
+            }
+
+            // A skipped record may have replaced the entry before this one, unless the same leader has written both.
+            if (_hasGap && position > 0 && Entries[(int)position - 1].Term != entry.Term)
+            {
+                return;
+            }
+
+            _hasGap = false;
+            Entries.RemoveRange((int)position, Entries.Count - (int)position);
+            Entries.Add(entry);
+        }
+    }
+}

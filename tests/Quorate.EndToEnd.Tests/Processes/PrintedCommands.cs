@@ -1,0 +1,65 @@
+namespace Quorate.EndToEnd.Tests.Processes;
+
+/// <summary>Runs the commands that a tool has printed in a shell, in their order and without pauses.</summary>
+/// <param name="folder">The working directory.</param>
+/// <param name="preamble">Lines that the shell has run before.</param>
+public sealed class PrintedCommands(string folder, string preamble = "") : IAsyncDisposable
+{
+    private readonly List<RunningProgram> _members = [];
+
+    /// <summary>An environment in which a shell finds the three programs.</summary>
+    public static Dictionary<string, string> Variables() => new()
+    {
+        ["PATH"] = string.Join(':', Path.GetDirectoryName(Programs.Etcd), Path.GetDirectoryName(Programs.Etcdctl),
+            Path.GetDirectoryName(Programs.Etcdutl), Environment.GetEnvironmentVariable("PATH")),
+    };
+
+    /// <summary>Asserts that these hosts have the only members, that all vote, and that each has a key and takes writes.</summary>
+    public static async Task AssertVotersAsync(Host[] hosts, string key, string value)
+    {
+        foreach (Host host in hosts)
+        {
+            var ctl = new Ctl(Programs.Etcdctl, host.ClientUrl);
+            await ctl.UntilAsync(_ => true, "put", "after", "1");
+            Assert.Equal($"{key}\n{value}\n", await ctl.UntilAsync(_ => true, "get", key));
+        }
+
+        string list = await new Ctl(Programs.Etcdctl, hosts[0].ClientUrl).UntilAsync(_ => true, "member", "list");
+        Assert.Equal(hosts.Select(host => (host.PeerUrl, "false")).Order(),
+            list.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split(", "))
+                .Select(cells => (cells[3], cells[5])).Order());
+    }
+
+    /// <summary>Runs the lines that are indented by two spaces, and those that these print. Members keep running.</summary>
+    public async Task RunAsync(string output)
+    {
+        string[] lines = [.. output.Split('\n').Where(line => line is [' ', ' ', not ' ', ..]).Select(line => line[2..])];
+        foreach (string line in lines)
+        {
+            if (line.StartsWith("unset ", StringComparison.Ordinal))
+            {
+                preamble += $"\n{line}";
+            }
+            else if (line.StartsWith("etcd ", StringComparison.Ordinal))
+            {
+                _members.Add(RunningProgram.Start("bash", Shell($"exec {line}"), environment: Variables()));
+            }
+            else
+            {
+                Command command = await Command.RunAsync("bash", Shell(line), environment: Variables());
+                Assert.True(command.ExitCode == 0, $"{line}: {command}\n{string.Join('\n', _members.Select(each => each.Output))}");
+                await RunAsync(command.Output);
+            }
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (RunningProgram member in _members)
+        {
+            await member.DisposeAsync();
+        }
+    }
+
+    private string[] Shell(string line) => ["-ec", $"cd {folder}\n{preamble}\n{line}"];
+}

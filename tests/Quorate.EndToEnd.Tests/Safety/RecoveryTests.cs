@@ -1,0 +1,157 @@
+using System.Text;
+using Quorate.EndToEnd.Tests.Processes;
+
+namespace Quorate.EndToEnd.Tests.Safety;
+
+/// <summary>etcdutl recover with unusual directories. Each test runs the commands that it prints.</summary>
+public sealed class RecoveryTests : IAsyncDisposable
+{
+    private const int Stop = 19;
+
+    private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
+    private readonly PrintedCommands _printed;
+    private TestCluster? _cluster;
+
+    public RecoveryTests() => _printed = new PrintedCommands(_folder);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _printed.DisposeAsync();
+        await (_cluster?.DisposeAsync() ?? default);
+        Directory.Delete(_folder, recursive: true);
+    }
+
+    [Fact]
+    public async Task With_a_quorum_the_members_restart_and_the_lost_one_is_replaced()
+    {
+        ClusterMember[] members = await StartAsync(3);
+        await KillAllAsync();
+        string output = await RecoverAsync(members[0].DataDirectory, members[1].DataDirectory);
+        Assert.Contains("there is a quorum", output, StringComparison.Ordinal);
+        await _printed.RunAsync(output);
+        await PrintedCommands.AssertVotersAsync([.. members.Select(member => member.Host)], "k", "kept");
+    }
+
+    [Fact]
+    public async Task Host_names_and_paths_with_spaces_give_a_start_line_that_works()
+    {
+        // The member will listen on all addresses, so the port must be free on all of them.
+        var probe = System.Net.Sockets.TcpListener.Create(0);
+        probe.Start();
+        int port = ((System.Net.IPEndPoint)probe.LocalEndpoint).Port;
+        probe.Dispose();
+        ClusterMember member = (await StartAsync(1, $"--advertise-client-urls=http://m1.etcd.invalid:{port}"))[0];
+        await KillAllAsync();
+        string link = Directory.CreateSymbolicLink($"{_folder}/m1's data", member.DataDirectory).FullName;
+        string output = await RecoverAsync(link);
+        Assert.Contains($"--listen-client-urls http://0.0.0.0:{port} ", output, StringComparison.Ordinal);
+        await _printed.RunAsync(output);
+        await new Ctl(Programs.Etcdctl, $"127.0.0.1:{port}").UntilAsync(found => found == "k\nkept\n", "get", "k");
+    }
+
+    /// <summary>The others may have gone on with or without the change.</summary>
+    [Theory]
+    [InlineData(3, "could be lost")]
+    [InlineData(2, "No acknowledged write is lost")]
+    public async Task A_removal_that_is_not_committed_is_no_fact(int count, string claim)
+    {
+        // The leader must keep its role until it has the request.
+        await StartAsync(count, "--election-timeout=5000", "--strict-reconfig-check=false");
+        ClusterMember leader = await _cluster!.LeaderAsync();
+        ClusterMember[] others = [.. _cluster.Members.Where(member => member != leader)];
+        using var connection = new Connection(leader);
+        ulong id = (await connection.Cluster.MemberListAsync(new Protocol.MemberListRequest())).Members
+            .Single(member => member.Name == others[0].Name).ID;
+        Array.ForEach(others, member => member.Program!.Signal(Stop));
+        using var removal = connection.Cluster.MemberRemoveAsync(new Protocol.MemberRemoveRequest { ID = id });
+        string output = "";
+        await Eventually.HoldsAsync(async () =>
+        {
+            output = (await Command.RunAsync(Programs.Etcdutl, ["recover", leader.DataDirectory, "--skip-peer-check"])).Output;
+            return output.Contains($"has {count - 1} voting members", StringComparison.Ordinal);
+        }, () => output);
+        await KillAllAsync();
+
+        output = await RecoverAsync(leader.DataDirectory);
+        Assert.Contains("the quorum is lost", output, StringComparison.Ordinal);
+        Assert.Contains(claim, output, StringComparison.Ordinal);
+        await _printed.RunAsync(output);
+        await PrintedCommands.AssertVotersAsync([leader.Host, .. others[1..].Select(member => member.Host)], "k", "kept");
+    }
+
+    [Fact]
+    public async Task A_damaged_log_gives_the_database_and_the_entries_after_it()
+    {
+        ClusterMember member = (await StartAsync(1))[0];
+        await member.Program!.StopAsync();
+        string database = $"{member.DataDirectory}/member/snap/db";
+        File.Copy(database, $"{_folder}/db");
+        member.Restart();
+        await Ctl.To(member).UntilAsync(_ => true, "put", "late", "only in the log");
+        await KillAllAsync();
+        File.Copy($"{_folder}/db", database, overwrite: true);
+        await DamageAsync(member, "kept");
+
+        string output = await RecoverAsync(member.DataDirectory);
+        Assert.Contains("Its log is damaged", output, StringComparison.Ordinal);
+        Assert.Contains("could be lost", output, StringComparison.Ordinal);
+        await _printed.RunAsync(output);
+        await PrintedCommands.AssertVotersAsync([member.Host], "k", "kept");
+        await PrintedCommands.AssertVotersAsync([member.Host], "late", "only in the log");
+    }
+
+    [Fact]
+    public async Task Without_a_log_the_database_is_restored()
+    {
+        ClusterMember member = (await StartAsync(1))[0];
+        await member.Program!.StopAsync();
+        Directory.Delete($"{member.DataDirectory}/member/wal", recursive: true);
+        Command refused = await Command.RunAsync(Programs.Etcdutl, ["recover", member.DataDirectory]);
+        Assert.Equal(1, refused.ExitCode);
+        await _printed.RunAsync(refused.Error);
+        Directory.Delete(member.DataDirectory, recursive: true);
+        Directory.Move($"{member.DataDirectory}-recovered", member.DataDirectory);
+        member.Restart();
+        await Ctl.To(member).UntilAsync(found => found == "k\nkept\n", "get", "k");
+    }
+
+    [Fact]
+    public async Task A_removed_member_is_refused_in_place_and_serves_after_the_remedy()
+    {
+        ClusterMember[] members = await StartAsync(2, "--strict-reconfig-check=false");
+        using var connection = new Connection(members[1]);
+        ulong id = (await connection.Maintenance.StatusAsync(new Protocol.StatusRequest())).Header.MemberId;
+        await Ctl.To(members[0]).RunAsync("member", "remove", $"{id:x}", "--command-timeout=60s");
+        await members[1].Program!.ExitAsync();
+        await members[0].KillAsync();
+
+        members[1].ExtraArguments.Add("--force-new-cluster");
+        members[1].Restart();
+        Assert.Equal(1, await members[1].Program!.ExitAsync(seconds: 20));
+        Assert.Contains($"run `etcdutl recover {members[1].DataDirectory}`", members[1].Program!.Output, StringComparison.Ordinal);
+        await _printed.RunAsync(await RecoverAsync(members[1].DataDirectory));
+        await PrintedCommands.AssertVotersAsync([.. members.Select(member => member.Host)], "k", "kept");
+    }
+
+    private static Task<string> RecoverAsync(params string[] words) => Command.OutputAsync(Programs.Etcdutl, ["recover", .. words]);
+
+    /// <summary>Flips a bit in the record of the log that has a text.</summary>
+    private static async Task DamageAsync(ClusterMember member, string text)
+    {
+        string file = Directory.EnumerateFiles($"{member.DataDirectory}/member/wal", "*.wal").Single();
+        byte[] content = await File.ReadAllBytesAsync(file);
+        content[content.AsSpan().IndexOf(Encoding.UTF8.GetBytes(text))] ^= 1;
+        await File.WriteAllBytesAsync(file, content);
+    }
+
+    /// <summary>Starts a cluster in which every member has the key k.</summary>
+    private async Task<ClusterMember[]> StartAsync(int count, params string[] arguments)
+    {
+        _cluster = await TestCluster.StartAsync([.. Enumerable.Repeat(Programs.Etcd, count)], arguments);
+        await Ctl.To(_cluster.Members[0]).UntilAsync(_ => true, "put", "k", "kept");
+        await _cluster.HealthyAsync();
+        return [.. _cluster.Members];
+    }
+
+    private Task KillAllAsync() => Task.WhenAll(_cluster!.Members.Select(member => member.KillAsync()));
+}

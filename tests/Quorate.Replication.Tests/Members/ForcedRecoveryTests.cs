@@ -1,0 +1,110 @@
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Tests.Replication;
+
+/// <summary>A start with --force-new-cluster.</summary>
+public sealed class ForcedRecoveryTests
+{
+    [Fact]
+    public void The_only_member_keeps_the_write_just_before_its_crash()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a");
+        cluster.Put(cluster[0], "key", "last");
+        Force(cluster, cluster[0]);
+        Assert.Equal("last", cluster.Get(cluster[0], "key"));
+    }
+
+    [Fact]
+    public void A_follower_keeps_a_write_that_it_does_not_know_to_be_committed()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b");
+        VirtualMember leader = cluster.Leader, follower = cluster.Machines.Single(machine => machine != leader);
+        cluster.RunFor(TimeSpan.FromSeconds(1));
+        ulong commit = leader.Sent.Max(message => message.Commit);
+        cluster.Loses = message => message.From == leader.Running.Id && message.Commit > commit;
+        cluster.Put(leader, "key", "acknowledged");
+        Assert.Null(VirtualCluster.Peek(follower, "key"));
+        cluster.Loses = null;
+        Force(cluster, follower);
+        Assert.Equal("acknowledged", cluster.Get(follower, "key"));
+    }
+
+    [Fact]
+    public void A_learner_becomes_the_only_voter()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a");
+        VirtualMember learner = cluster.AddMachine("b");
+        cluster.Wait(cluster[0].Running.AddMemberAsync([learner.PeerUrl], isLearner: true, default));
+        learner.Start(joins: true);
+        cluster.Put(cluster[0], "key", "value");
+        cluster.Until(() => VirtualCluster.Peek(learner, "key") is not null);
+        Force(cluster, learner);
+        Assert.Equal("value", cluster.Get(learner, "key"));
+    }
+
+    [Fact]
+    public void An_addition_that_is_not_committed_is_undone()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        cluster.RunFor(TimeSpan.FromSeconds(6));
+        VirtualMember leader = cluster.Leader;
+        cluster.Loses = _ => true;
+        _ = leader.Running.AddMemberAsync(["http://10.0.0.9:2380"], isLearner: false, default);
+        cluster.Settle();
+        Force(cluster, leader);
+        Assert.Equal(3, leader.Running.Cluster.Removed.Count);
+    }
+
+    [Fact]
+    public void A_member_that_has_not_received_its_own_addition_gets_its_advertised_URL()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a");
+        VirtualMember joining = cluster.AddMachine("b");
+        cluster.Wait(cluster[0].Running.AddMemberAsync([joining.PeerUrl], isLearner: true, default));
+        cluster.Loses = _ => true;
+        joining.Start(joins: true);
+        Force(cluster, joining);
+        Assert.Equal([joining.PeerUrl], joining.Running.Cluster.Sorted[0].PeerUrls);
+    }
+
+    [Fact]
+    public void Each_recovery_is_a_new_history_that_replaces_the_one_of_the_lost_cluster()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b");
+        cluster.Machines.ForEach(machine => machine.Crash());
+        var lost = new History(HistoryOrigin.Founded, 0, 7);
+        HistoryOf(cluster[0]).Write(lost, "a conflict");
+        Force(cluster, cluster[0]);
+        (History? first, string? conflict) = HistoryOf(cluster[0]).Read();
+        Assert.Null(conflict);
+        Assert.True(first!.Replaces(lost));
+
+        Force(cluster, cluster[0]);
+        History second = HistoryOf(cluster[0]).Read().History!;
+        Assert.True(second.Replaces(lost));
+        Assert.True(History.Differ(first, second));
+    }
+
+    private static HistoryFile HistoryOf(VirtualMember machine)
+    {
+        MemberOptions options = machine.Options(joins: false);
+        return new HistoryFile(options.Files, $"{options.DataDirectory}/member");
+    }
+
+    /// <summary>Crashes all members, and makes one a cluster that takes writes.</summary>
+    private static void Force(VirtualCluster cluster, VirtualMember machine)
+    {
+        cluster.RunningMachines.ToList().ForEach(running => running.Crash());
+        var random = new Random(machine.Lines.Count);
+        machine.Adjust = options => options with
+        {
+            ForceNewCluster = true,
+            Random = random,
+        };
+        machine.Start();
+        cluster.Until(() => machine.Running.IsReady);
+        Assert.False(Assert.Single(machine.Running.Cluster.Sorted).IsLearner);
+        cluster.Put(machine, "after", "1");
+    }
+}

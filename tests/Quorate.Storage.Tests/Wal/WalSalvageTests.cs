@@ -1,0 +1,72 @@
+using System.Text;
+using Quorate.Raft;
+using Quorate.Simulation.Disks;
+using Quorate.Storage.Files;
+using Quorate.Storage.Wal;
+
+namespace Quorate.Storage.Tests.Wal;
+
+/// <summary>What is left of a damaged log, for a database that has the entries up to <see cref="Applied"/>.</summary>
+public sealed class WalSalvageTests
+{
+    private const string Directory = "/wal";
+    private const ulong Applied = 20, Last = 30;
+
+    private readonly IFileSystem _files = new SimulatedDisk(1).Mount();
+
+    [Theory]
+    [InlineData(5, 0, 1, Last)]
+    [InlineData(20, 0, 1, Last)]
+    [InlineData(5, -40, 200, Last)]
+    [InlineData(25, 0, 1, 24)]
+    [InlineData(21, 0, 1, Applied)]
+    public void Entries_are_kept_up_to_the_first_lost_one(ulong damaged, int offset, int length, ulong last)
+    {
+        Write(Entries(2, 1, Last));
+        Erase($"<2 {damaged}>", offset, length);
+        WalContents left = WriteAheadLog.Salvage(_files, Directory, Applied, 2);
+        Assert.Equal([1, 2, 3], left.Metadata);
+        Assert.Equal(Texts(Entries(2, Applied + 1, last)), Texts(left.Entries));
+    }
+
+    [Fact]
+    public void Entries_of_a_new_leader_do_not_follow_one_that_a_lost_record_replaced()
+    {
+        Write([.. Entries(2, 1, 25), .. Entries(3, 25, Last)]);
+        Erase("<3 25>", 0, 1);
+        Assert.Equal(Texts(Entries(2, Applied + 1, 25)), Texts(WriteAheadLog.Salvage(_files, Directory, Applied, 2).Entries));
+    }
+
+    [Fact]
+    public void Damage_before_the_database_does_not_hide_later_terms()
+    {
+        Write([.. Entries(2, 1, 25), .. Entries(3, 24, Last)]);
+        Erase("<2 3>", 0, 1);
+        Assert.Equal(Texts([.. Entries(2, Applied + 1, 23), .. Entries(3, 24, Last)]),
+            Texts(WriteAheadLog.Salvage(_files, Directory, Applied, 2).Entries));
+    }
+
+    private static Entry[] Entries(ulong term, ulong first, ulong last) =>
+    [
+        .. Enumerable.Range((int)first, (int)(last + 1 - first)).Select(index =>
+            new Entry(term, (ulong)index, EntryType.Normal, Encoding.ASCII.GetBytes($"<{term} {index}>"))),
+    ];
+
+    private static string[] Texts(IEnumerable<Entry> entries) => [.. entries.Select(entry => Encoding.ASCII.GetString(entry.Data.Span))];
+
+    /// <summary>Writes one batch, which has no checksum records between its entries, like a log of etcd.</summary>
+    private void Write(Entry[] entries)
+    {
+        using WriteAheadLog log = WriteAheadLog.Create(_files, Directory, [1, 2, 3], segmentLimit: 8192);
+        log.Append(new HardState(3, 0, Applied), entries);
+        log.Sync();
+    }
+
+    private void Erase(string text, int offset, int length)
+    {
+        using IFile file = _files.Open($"{Directory}/{_files.List(Directory).Single()}", OpenMode.ReadWrite);
+        var content = new byte[file.Length];
+        file.Read(0, content);
+        file.Write(content.AsSpan().IndexOf(Encoding.ASCII.GetBytes(text)) + offset, new byte[length]);
+    }
+}
