@@ -132,7 +132,15 @@ public sealed partial class RaftNode
         Log($"{Id:x} [term: {_term}] received a Msg{message.Type} message with higher term from {message.From:x} "
             + $"[term: {message.Term}]");
         bool fromLeader = message.Type is MessageType.App or MessageType.Heartbeat or MessageType.Snap;
+        int elapsed = _electionElapsed;
         BecomeFollower(message.Term, fromLeader ? message.From : 0);
+        if (message.Type == MessageType.Vote && _options.WaitsForSlowVotes)
+        {
+            // Only a vote that is granted restarts the timer. Otherwise a candidate that cannot win, and has a shorter timeout,
+            // would keep this member from ever starting an election.
+            _electionElapsed = elapsed;
+        }
+
         return true;
     }
 

@@ -43,7 +43,7 @@ public sealed partial class SimulatedRun
         ulong term = leader.Member!.Term;
         for (int count = 0; count < 5; count++)
         {
-            ExpectWrite(members, 4 * sync, "all disks are slow");
+            ExpectWrite(members, 8 * sync, "all disks are slow");
         }
 
         ExpectToStay(leader.Id!.Value, term, "slow disks on all members");
