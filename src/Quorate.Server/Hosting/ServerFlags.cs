@@ -193,7 +193,7 @@ internal static class ServerFlags
             "Defragment at the start if that frees as much; 0 for never."),
         new("max-learners", FlagKind.Integer, "1", "Features", "Learners that the cluster may have; the same for all members."),
         new("force-new-cluster", FlagKind.Boolean, "false", "Unsafe feature",
-            "Make a cluster of one member from the data directory: the way back from a lost quorum."),
+            "Remove all other members at this start, and keep every entry of the log: the way back from a lost quorum."),
         new("unsafe-no-fsync", FlagKind.Boolean, "false", "Unsafe feature",
             "Do not wait for the disk. Data is lost when the machine fails."),
         new("compat-version", FlagKind.Text, "3.7", "Features",
