@@ -44,6 +44,9 @@ public sealed partial class SimulatedRun
                 Truth.Expect(bytes <= 2 * Settings.EntryBytes,
                     $"machine {machine.Number} holds {bytes} bytes of its log while the {what} of {hung.Number} hangs");
             }
+
+            // Half a minute of writes fills the memory many times over. The rest only has to outlast the limits.
+            _cluster.Run(_cluster.Scheduler.Now > end - TimeSpan.FromSeconds(150) ? TimeSpan.FromSeconds(1) : TimeSpan.Zero);
         }
 
         EndFaults();
