@@ -101,7 +101,8 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// <summary>
     /// Creates a client for the endpoints. Also checks the output format, so that a wrong one fails before any call.
     /// </summary>
-    public async Task<EtcdClient> ConnectAsync(IReadOnlyList<string>? endpoints = null)
+    /// <param name="wait">How long the login may wait for a member, if that is longer than --dial-timeout.</param>
+    public async Task<EtcdClient> ConnectAsync(IReadOnlyList<string>? endpoints = null, TimeSpan wait = default)
     {
         _ = Printer;
         IReadOnlyList<string> targets = endpoints ?? await TargetsAsync().ConfigureAwait(false);
@@ -128,7 +129,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
             MaxReceiveBytes = flags.Integer("max-recv-bytes") is > 0 and long receive ? (int)receive : null,
             MaxSendBytes = flags.Integer("max-request-bytes") is > 0 and long send ? (int)send : null,
         });
-        await AuthenticateAsync(client, flags.Duration("dial-timeout")).ConfigureAwait(false);
+        await AuthenticateAsync(client, Max(flags.Duration("dial-timeout"), wait)).ConfigureAwait(false);
         return client;
     }
 

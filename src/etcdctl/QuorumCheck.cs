@@ -43,14 +43,14 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
         Member[] present = [.. voters.Where((_, index) => answers[index])], absent = [.. voters.Except(present)];
         if (present.Length >= quorum)
         {
-            return $"Member {status.Header.MemberId:x} has no leader, although {present.Length} of {voters.Length} voters answer. "
-                + "If that lasts, check that they reach each other at their peer URLs: "
+            return $"Member {status.Header.MemberId:x} has no leader, although {present.Length} of {voters.Length} voters "
+                + "answer. If that lasts, check that they reach each other at their peer URLs: "
                 + string.Join(", ", voters.SelectMany(voter => voter.PeerURLs));
         }
 
         return string.Join('\n',
         [
-            $"The cluster has no quorum: it needs {quorum} of its {voters.Length} voters.",
+            $"The cluster has no quorum, as seen from here: it needs {quorum} of its {voters.Length} voters.",
             .. absent.Select(Describe),
             WayBack(present, absent),
         ]);
@@ -86,10 +86,14 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
         new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), call));
 
     /// <summary>A member checks the header "hasleader" before the permissions.</summary>
-    private async Task<bool> LacksLeaderAsync(string endpoint) =>
-        (await CallAsync(endpoint, (calls, call) => new Maintenance.MaintenanceClient(calls)
-            .StatusAsync(new StatusRequest(), call.WithHeaders(new Grpc.Core.Metadata { { "hasleader", "true" } }))).ConfigureAwait(false))
-        .Error == EtcdErrors.NoLeader.Message;
+    private async Task<bool> LacksLeaderAsync(string endpoint)
+    {
+        var headers = new Grpc.Core.Metadata { { "hasleader", "true" } };
+        (_, string? error) = await CallAsync(endpoint, (calls, call) =>
+            new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), call.WithHeaders(headers)))
+            .ConfigureAwait(false);
+        return error == EtcdErrors.NoLeader.Message;
+    }
 
     private async Task<T?> TryAsync<T>(string endpoint, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call)
         where T : class => (await CallAsync(endpoint, call).ConfigureAwait(false)).Answer;

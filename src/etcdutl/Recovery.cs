@@ -130,12 +130,13 @@ internal static class Recovery
         {
             faults.Add("No log can be used. If that cannot be corrected, restore the database, which lacks only the last writes; "
                 + "add the flags with the member's name and URL:");
-            faults.Add("  " + RecoverySteps.Command("etcdutl", "snapshot", "restore", $"{path}/member/snap/db", "--skip-hash-check",
-                "--data-dir", RecoverySteps.Unused($"{path.TrimEnd('/')}-recovered")));
+            faults.Add("  " + RecoverySteps.Command("etcdutl", "snapshot", "restore", $"{path}/member/snap/db",
+                "--skip-hash-check", "--data-dir", RecoverySteps.Unused($"{path.TrimEnd('/')}-recovered")));
         }
         else
         {
-            faults.Add("No directory can be used. If that cannot be corrected, restore a snapshot with `etcdutl snapshot restore`");
+            faults.Add("No directory can be used. If that cannot be corrected, restore a snapshot with "
+                + "`etcdutl snapshot restore`");
         }
 
         throw new CommandException(ExitCodes.Error, string.Join('\n', faults));
@@ -168,11 +169,12 @@ internal static class Recovery
         Console.Out.WriteLine(answering.Count == 0 ? "\nNext:"
             : "\nAsk the running members with `etcdctl endpoint health`. Only if they have no quorum, stop them, "
                 + "and add their directories to:");
-        Console.Out.WriteLine(
-            "  " + RecoverySteps.Command(["etcdutl", "recover", .. context.Arguments, .. flags, "--apply", "--data-dir", output]));
+        string[] words = ["etcdutl", "recover", .. context.Arguments, .. flags, "--apply", "--data-dir", output];
+        Console.Out.WriteLine($"  {RecoverySteps.Command(words)}");
         if (!survivors.HasQuorum)
         {
-            Console.Out.WriteLine("if the missing members will not come back. If one of them will, wait for it: then nothing is lost.");
+            Console.Out.WriteLine("if the missing members will not come back. If one of them will, wait for it: "
+                + "then nothing is lost.");
         }
     }
 

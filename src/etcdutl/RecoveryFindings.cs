@@ -19,7 +19,8 @@ internal static class RecoveryFindings
             }
             else if (report.Cluster.Removed.Contains(report.MemberId))
             {
-                yield return "    Its log removes this member from the cluster. If the other members went on, they have later writes.";
+                yield return "    Its log removes this member from the cluster. If the other members went on, "
+                    + "they have later writes.";
             }
         }
 

@@ -14,8 +14,8 @@ internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses,
 {
     private const string EndpointsVariable = "ETCDCTL_ENDPOINTS", Wait = "--wait=1h";
 
-    private const string Hosts = "Run each `etcd` on the host of its member, with its other flags as before, such as certificates "
-        + "and listen URLs.";
+    private const string Hosts = "Run each `etcd` on the host of its member, with its other flags as before, such as "
+        + "certificates and listen URLs.";
 
     /// <summary>Formats a command for a POSIX shell.</summary>
     public static string Command(params IEnumerable<string> words) => string.Join(' ', words.Select(word =>
@@ -41,7 +41,7 @@ internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses,
 
         if (survivors.IsChanging)
         {
-            lines.Add("Their leader decides about the open change. Then see `etcdctl member list`, and replace the lost members.");
+            lines.Add("Their leader decides about the change. Then see `etcdctl member list`, and replace the lost members.");
             return lines;
         }
 
@@ -72,8 +72,8 @@ internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses,
         lines.Add("Never start a member on its old directory again: it is of the old cluster.");
         if (survivors.MayHaveLost)
         {
-            lines.Add("Clients that keep what they have read, such as Kubernetes' API servers, must be restarted: revisions may be "
-                + "given out again.");
+            lines.Add("Clients that keep what they have read, such as Kubernetes' API servers, must be restarted: revisions "
+                + "may be given out again.");
         }
 
         return lines;
@@ -109,7 +109,8 @@ internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses,
     {
         ClusterMember[] first = [.. running];
         bool allowsLearner = !running.Any(member => member.IsLearner);
-        foreach (ClusterMember member in members.OrderBy(member => member.IsLearner).ThenBy(member => member.Name, StringComparer.Ordinal))
+        foreach (ClusterMember member in members.OrderBy(member => member.IsLearner)
+            .ThenBy(member => member.Name, StringComparer.Ordinal))
         {
             string name = survivors.NameOf(member.Id), urls = string.Join(',', member.PeerUrls);
             if (!member.IsStarted)

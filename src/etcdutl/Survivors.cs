@@ -22,7 +22,8 @@ internal sealed class Survivors
         {
             throw new CommandException(ExitCodes.Error, "the directories are of different foundings, restores or recoveries, "
                 + "and would each become a cluster of their own. Decide for one history, and name only its directories:\n"
-                + string.Join('\n', reports.Select(report => $"  {report.Path}: history {report.History?.ToString() ?? "unknown"}")));
+                + string.Join('\n', reports.Select(report =>
+                    $"  {report.Path}: history {report.History?.ToString() ?? "unknown"}")));
         }
 
         // By the rule of elections, the first one has every acknowledged entry which any of them has.
@@ -55,8 +56,8 @@ internal sealed class Survivors
     public IEnumerable<ClusterMember> AllMembers => Memberships.SelectMany(view => view.Sorted);
 
     /// <summary>Whether the directories do not tell who the members are, because a change may or may not be committed.</summary>
-    public bool IsChanging => Memberships.Select(view => string.Join(' ',
-        view.Sorted.Select(member => $"{member.HexId} {member.IsLearner} {string.Join(',', member.PeerUrls)}"))).Distinct().Count() > 1;
+    public bool IsChanging => Memberships.DistinctBy(view => string.Join(' ', view.Sorted.Select(member =>
+        $"{member.HexId} {member.IsLearner} {string.Join(',', member.PeerUrls)}"))).Count() > 1;
 
     /// <summary>Whether these members can elect a leader and commit entries, whichever membership is in force.</summary>
     public bool HasQuorum => Memberships.Select(VotersOf).All(voters => CountPresent(voters) >= QuorumOf(voters));
@@ -65,7 +66,8 @@ internal sealed class Survivors
     /// Whether other members could have agreed on entries without these. Each entry that was acknowledged is on a quorum, so it
     /// is here too if fewer than that are missing, under every membership that may have been in force.
     /// </summary>
-    public bool MayHaveLost => Electorates.Any(voters => voters.Count == 0 || voters.Count - CountPresent(voters) >= QuorumOf(voters));
+    public bool MayHaveLost =>
+        Electorates.Any(voters => voters.Count == 0 || voters.Count - CountPresent(voters) >= QuorumOf(voters));
 
     /// <summary>The voters that may have entries which are not here.</summary>
     public IEnumerable<ulong> AbsentVoters => Electorates.SelectMany(voters => voters).Distinct().Where(id => !IsPresent(id));
@@ -118,11 +120,15 @@ internal sealed class Survivors
         }
     }
 
-    public static string Describe(DirectoryReport report) =>
-        $"{report.Path}: member {NameOf(report)} ({report.MemberId:x}), log up to entry {report.LastIndex} of term {report.LastTerm}, "
-            + $"database at revision {report.Revision}{(report.DatabaseIndex < report.LastIndex ? $" and {report.LastIndex - report.DatabaseIndex} entries behind" : "")}";
-
-    private static string NameOf(DirectoryReport report) => report.LastKnown.IsStarted ? report.LastKnown.Name : "without a name";
+    public static string Describe(DirectoryReport report)
+    {
+        string name = report.LastKnown.IsStarted ? report.LastKnown.Name : "without a name";
+        string lag = report.DatabaseIndex < report.LastIndex
+            ? $" and {report.LastIndex - report.DatabaseIndex} entries behind"
+            : "";
+        return $"{report.Path}: member {name} ({report.MemberId:x}), log up to entry {report.LastIndex} of term "
+            + $"{report.LastTerm}, database at revision {report.Revision}{lag}";
+    }
 
     /// <summary>One that was already made a cluster by itself must not get a twin.</summary>
     private void CheckForSecondCluster()

@@ -20,7 +20,7 @@ public static class RecoveredMember
     public static void Write(IFileSystem files, string wal, DirectoryReport report) =>
         Write(files, wal, report, report.LastKnown.PeerUrls is { Count: > 0 } known ? known : [DefaultPeerUrl]);
 
-    /// <summary>As above. If the log <see cref="DirectoryReport.NeedsNewLog"/>, its copy is replaced and may be missing.</summary>
+    /// <summary>As above. With <see cref="DirectoryReport.NeedsNewLog"/>, the copy of the log may be missing.</summary>
     /// <param name="peerUrls">The URLs that the member has afterwards.</param>
     internal static void Write(IFileSystem files, string wal, DirectoryReport report, IReadOnlyList<string> peerUrls)
     {

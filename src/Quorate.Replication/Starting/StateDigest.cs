@@ -60,8 +60,8 @@ internal static class StateDigest
     }
 
     /// <summary>
-    /// Adds up the hashes of the newest rows of a part of the keys. If the part has too many keys, it is divided; the sum does not
-    /// depend on that.
+    /// Adds up the hashes of the newest rows of a part of the keys. If the part has too many keys, it is divided; the sum does
+    /// not depend on that.
     /// </summary>
     private static UInt128 SumOfKeys(BoltReadTransaction transaction, ulong mask, ulong part, int keysInPass)
     {

@@ -28,7 +28,7 @@ internal static class MemberChange
     {
         TimeSpan wait = context.Flags.Duration("wait");
         long start = Stopwatch.GetTimestamp();
-        await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+        await using EtcdClient client = await context.ConnectAsync(wait: wait).ConfigureAwait(false);
         while (true)
         {
             bool isRequested = false;

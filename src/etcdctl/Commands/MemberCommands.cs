@@ -84,9 +84,9 @@ internal static class MemberCommands
         foreach (Member namesake in others.Where(member => member.Name == name))
         {
             await Console.Error.WriteLineAsync($"Warning: member {namesake.ID:x} at {string.Join(',', namesake.PeerURLs)} is "
-                + $"also named {name}, so ETCD_INITIAL_CLUSTER must list it under another name, such as its ID. If the new member "
-                + $"replaces it, start the new one and then run `etcdctl member remove {namesake.ID:x}`. Otherwise give the new "
-                + "one another name in ETCD_NAME and ETCD_INITIAL_CLUSTER.").ConfigureAwait(false);
+                + $"also named {name}, so ETCD_INITIAL_CLUSTER lists it under its ID. If the new member replaces it, start "
+                + $"the new one and then run `etcdctl member remove {namesake.ID:x}`. Otherwise give the new one another name "
+                + "in ETCD_NAME and ETCD_INITIAL_CLUSTER.").ConfigureAwait(false);
         }
 
         return ExitCodes.Success;

@@ -99,7 +99,8 @@ public sealed partial class OperatingPageTests : IDisposable
         await TypeAsync($"export ETCDCTL_ENDPOINTS={Ctl.EndpointsOf(cluster.Members)}\n{blocks[0]}");
         await using (RunningProgram moved = Start(blocks[1]))
         {
-            await PrintedCommands.AssertVotersAsync([cluster.Members[0].Host, cluster.Members[1].Host, _newHosts[0]], "k", "first");
+            Host[] hosts = [cluster.Members[0].Host, cluster.Members[1].Host, _newHosts[0]];
+            await PrintedCommands.AssertVotersAsync(hosts, "k", "first");
 
             // The first directory of the command lacks the last write.
             await cluster.Members[0].KillAsync();
@@ -119,7 +120,8 @@ public sealed partial class OperatingPageTests : IDisposable
         (await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operating.md"))).Split("\n## ");
 
     private static async Task<string[]> BlocksOfAsync(string heading) =>
-        [.. DocumentTests.BlocksOf((await SectionsAsync()).Single(section => section.StartsWith(heading, StringComparison.Ordinal)))];
+        [.. DocumentTests.BlocksOf((await SectionsAsync())
+            .Single(section => section.StartsWith(heading, StringComparison.Ordinal)))];
 
     /// <summary>Starts a cluster whose data directories are m1.etcd to m3.etcd.</summary>
     private async Task<TestCluster> StartLinkedAsync()

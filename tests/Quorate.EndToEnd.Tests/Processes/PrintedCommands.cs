@@ -14,7 +14,7 @@ public sealed class PrintedCommands(string folder, string preamble = "") : IAsyn
             Path.GetDirectoryName(Programs.Etcdutl), Environment.GetEnvironmentVariable("PATH")),
     };
 
-    /// <summary>Asserts that these hosts have the only members, that all vote, and that each has a key and takes writes.</summary>
+    /// <summary>Asserts that these hosts have the only members, and that each votes, has a key and takes writes.</summary>
     public static async Task AssertVotersAsync(Host[] hosts, string key, string value)
     {
         foreach (Host host in hosts)
@@ -47,7 +47,8 @@ public sealed class PrintedCommands(string folder, string preamble = "") : IAsyn
             else
             {
                 Command command = await Command.RunAsync("bash", Shell(line), environment: Variables());
-                Assert.True(command.ExitCode == 0, $"{line}: {command}\n{string.Join('\n', _members.Select(each => each.Output))}");
+                Assert.True(command.ExitCode == 0,
+                    $"{line}: {command}\n{string.Join('\n', _members.Select(each => each.Output))}");
                 await RunAsync(command.Output);
             }
         }

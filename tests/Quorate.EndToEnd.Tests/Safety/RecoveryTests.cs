@@ -128,12 +128,44 @@ public sealed class RecoveryTests : IAsyncDisposable
         members[1].ExtraArguments.Add("--force-new-cluster");
         members[1].Restart();
         Assert.Equal(1, await members[1].Program!.ExitAsync(seconds: 20));
-        Assert.Contains($"run `etcdutl recover {members[1].DataDirectory}`", members[1].Program!.Output, StringComparison.Ordinal);
+        Assert.Contains($"run `etcdutl recover {members[1].DataDirectory}`", members[1].Program!.Output,
+            StringComparison.Ordinal);
         await _printed.RunAsync(await RecoverAsync(members[1].DataDirectory));
         await PrintedCommands.AssertVotersAsync([.. members.Select(member => member.Host)], "k", "kept");
     }
 
-    private static Task<string> RecoverAsync(params string[] words) => Command.OutputAsync(Programs.Etcdutl, ["recover", .. words]);
+    [Fact]
+    public async Task Restores_of_one_state_share_a_history_and_others_are_not_recovered_with_them()
+    {
+        ClusterMember[] members = await StartAsync(2);
+        await Ctl.To(members[0]).RunAsync("snapshot", "save", $"{_folder}/same.db");
+        await members[1].Program!.StopAsync();
+        members[1].Restart();
+        await _cluster!.HealthyAsync();
+        await members[1].Program!.StopAsync();
+        File.Copy($"{members[1].DataDirectory}/member/snap/db", $"{_folder}/own.db");
+        members[1].Restart();
+        await Ctl.To(members[0]).UntilAsync(_ => true, "put", "k", "later");
+        await Ctl.To(members[0]).RunAsync("snapshot", "save", $"{_folder}/later.db");
+        foreach ((string file, ClusterMember member) in ((string, ClusterMember)[])
+            [("same", members[0]), ("own", members[1]), ("later", members[1])])
+        {
+            await Command.OutputAsync(Programs.Etcdutl,
+            [
+                "snapshot", "restore", $"{_folder}/{file}.db", "--skip-hash-check", $"--data-dir={_folder}/{file}",
+                $"--name={member.Name}", $"--initial-advertise-peer-urls={member.Host.PeerUrl}",
+                $"--initial-cluster={_cluster.InitialCluster}",
+            ]);
+        }
+
+        Assert.Contains("there is a quorum", await RecoverAsync($"{_folder}/same", $"{_folder}/own"), StringComparison.Ordinal);
+        Command mixed = await Command.RunAsync(Programs.Etcdutl, ["recover", $"{_folder}/same", $"{_folder}/later"]);
+        Assert.Equal(1, mixed.ExitCode);
+        Assert.Contains($"{_folder}/later: history restored-", mixed.Error, StringComparison.Ordinal);
+    }
+
+    private static Task<string> RecoverAsync(params string[] words) =>
+        Command.OutputAsync(Programs.Etcdutl, ["recover", .. words]);
 
     /// <summary>Flips a bit in the record of the log that has a text.</summary>
     private static async Task DamageAsync(ClusterMember member, string text)

@@ -95,8 +95,8 @@ public sealed class RestoredHistoryTests
             ModRevision = revision,
         }.ToByteArray());
 
-    private static void PutLease(Backend backend, long id, long remaining) => backend.Put(Buckets.Lease, MetaKeys.Encode((ulong)id),
-        new Protocol.Leases.Lease
+    private static void PutLease(Backend backend, long id, long remaining) =>
+        backend.Put(Buckets.Lease, MetaKeys.Encode((ulong)id), new Protocol.Leases.Lease
         {
             ID = id,
             TTL = 60,

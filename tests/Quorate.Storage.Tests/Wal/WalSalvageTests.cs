@@ -52,7 +52,8 @@ public sealed class WalSalvageTests
             new Entry(term, (ulong)index, EntryType.Normal, Encoding.ASCII.GetBytes($"<{term} {index}>"))),
     ];
 
-    private static string[] Texts(IEnumerable<Entry> entries) => [.. entries.Select(entry => Encoding.ASCII.GetString(entry.Data.Span))];
+    private static string[] Texts(IEnumerable<Entry> entries) =>
+        [.. entries.Select(entry => Encoding.ASCII.GetString(entry.Data.Span))];
 
     /// <summary>Writes one batch, which has no checksum records between its entries, like a log of etcd.</summary>
     private void Write(Entry[] entries)
