@@ -37,9 +37,6 @@ internal sealed class HistoryHash
 
     public uint Value => _hash;
 
-    /// <summary>The oldest revision at which keys are looked up. A compaction beyond it makes the hash wrong.</summary>
-    public long Needs => _keepsAll ? _compacted : _at;
-
     /// <summary>Adds a row to the hash. Returns false if its revision is above the last one to hash.</summary>
     public bool Add(long main, long sub, bool isTombstone, ReadOnlySpan<byte> value)
     {
@@ -49,7 +46,7 @@ internal sealed class HistoryHash
         }
 
         // The index decides, because rows that the last compaction does not keep may still be in the database.
-        if (main <= _compacted && (isTombstone || !IsCurrent(value, main, (int)sub, Needs)))
+        if (main <= _compacted && (isTombstone || !IsCurrent(value, main, (int)sub, _keepsAll ? _compacted : _at)))
         {
             return true;
         }

@@ -149,7 +149,7 @@ public sealed partial class Keyspace
     /// <summary>Removes the old revisions of some more keys from the index. Returns false after the last key.</summary>
     private bool CompactIndex(long revision, int keys)
     {
-        // A published tree never changes, so it can be enumerated over many steps. Keys that are added later have no history
+        // A published view never changes, so it can be enumerated over many steps. Keys that are added later have no history
         // before the compaction.
         _keysToCompact ??= Index.Published.Histories().GetEnumerator();
         long start = Stopwatch.GetTimestamp();

@@ -31,27 +31,20 @@ public sealed partial class Keyspace
         return HashAsync(revision, () => pace.CountAsync(BackgroundPace.BytesPerStep, cancellation));
     }
 
-    private async Task<KeyHash> HashAsync(long revision, Func<ValueTask> afterStep)
+    internal async Task<KeyHash> HashAsync(long revision, Func<ValueTask> afterStep)
     {
-        while (true)
+        StoreReading reading = BeginRead();
+        try
         {
-            StoreReading reading = BeginRead();
-            try
-            {
-                // Start again if a compaction has removed revisions from the index that the hash needs.
-                if (await HashAsync(revision, reading, afterStep).ConfigureAwait(false) is { } hash)
-                {
-                    return hash;
-                }
-            }
-            finally
-            {
-                reading.Rows.Release();
-            }
+            return await HashAsync(revision, reading, afterStep).ConfigureAwait(false);
+        }
+        finally
+        {
+            reading.Rows.Release();
         }
     }
 
-    private static async Task<KeyHash?> HashAsync(long revision, StoreReading reading, Func<ValueTask> afterStep)
+    private static async Task<KeyHash> HashAsync(long revision, StoreReading reading, Func<ValueTask> afterStep)
     {
         long current = reading.Revision;
         KeyHash known = reading.State.CompactionHashes.LastOrDefault(stored => stored.HashRevision == revision);
@@ -80,8 +73,7 @@ public sealed partial class Keyspace
             await afterStep().ConfigureAwait(false);
         }
 
-        return reading.Compacted > Math.Max(hash.Needs, revision < 0 ? compacted : 0)
-            ? null : new KeyHash(hash.Value, at, compacted, current);
+        return new KeyHash(hash.Value, at, compacted, current);
     }
 
     private void AddCompactionHash(KeyHash hash)

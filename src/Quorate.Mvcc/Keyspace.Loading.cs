@@ -47,13 +47,14 @@ public sealed partial class Keyspace
             // The order of these reads matters. Each value can only be newer than the one before it, and readers ignore
             // everything that is newer than the revision.
             StoreState state = State;
+            long compacted = state.Compacted;
             long revision = state.Revision;
             KeyIndexView root = state.Index.Published;
             if (state.Kept is { } kept)
             {
-                if (!state.IsEnding && kept.TryAcquire())
+                if (!state.IsEnding && state.Compacted == compacted && kept.TryAcquire())
                 {
-                    return new StoreReading(state, revision, root, kept);
+                    return new StoreReading(state, revision, compacted, root, kept);
                 }
 
                 spinner.SpinOnce();
@@ -61,10 +62,10 @@ public sealed partial class Keyspace
             }
 
             BackendView view = _backend.AcquireView();
-            if (state.Kept is null)
+            if (state.Kept is null && state.Compacted == compacted)
             {
-                // The database had not been replaced when the view was acquired, so the view belongs to this state.
-                return new StoreReading(state, revision, root, view);
+                // When the view was acquired, the database had not been replaced, and no later compaction had removed anything.
+                return new StoreReading(state, revision, compacted, root, view);
             }
 
             view.Release();

@@ -16,42 +16,15 @@ public sealed partial class Keyspace
     /// </summary>
     public RangeResult Range(RangeRequest request)
     {
-        while (true)
+        StoreReading reading = BeginRead();
+        try
         {
-            StoreReading reading = BeginRead();
-            RangeResult? result = null;
-            try
-            {
-                result = Read(reading, request);
-            }
-            catch (RowMissingException) when (reading.Compacted > reading.Revision)
-            {
-                // A compaction removed rows of what was the newest revision when this read began. Try again with the present one.
-            }
-            finally
-            {
-                if (result is null)
-                {
-                    reading.Rows.Release();
-                }
-            }
-
-            if (result is null)
-            {
-                continue;
-            }
-
-            long at = request.Revision > 0 ? request.Revision : reading.Revision;
-            if (reading.Compacted <= at)
-            {
-                return result;
-            }
-
-            result.Dispose();
-            if (request.Revision > 0)
-            {
-                throw EtcdErrors.Compacted;
-            }
+            return Read(reading, request);
+        }
+        catch
+        {
+            reading.Rows.Release();
+            throw;
         }
     }
 
@@ -185,14 +158,8 @@ public sealed partial class Keyspace
     private static Row RowOf(BackendView view, Revision revision) => RowOf(view, revision, null);
 
     private static Row RowOf(BackendView view, Revision revision, BoltFinder? finder) =>
-        view.TryGetRow(revision.Main, revision.Sub, out Row row, finder) ? row : throw new RowMissingException(revision);
-
-    /// <summary>
-    /// The index has a revision for which the database has no row. Either a compaction has removed the row in the meantime, or
-    /// the file is damaged.
-    /// </summary>
-    private sealed class RowMissingException(Revision revision)
-        : Storage.StorageException($"bucket key has no row of revision {revision.Main}_{revision.Sub}");
+        view.TryGetRow(revision.Main, revision.Sub, out Row row, finder) ? row
+            : throw new Storage.StorageException($"bucket key has no row of revision {revision.Main}_{revision.Sub}");
 
     /// <summary>
     /// Compares rows by the requested field. The sort is stable, so rows with equal fields stay in the order of their keys.

@@ -33,34 +33,23 @@ public sealed partial class Keyspace
     /// <summary>Runs a transaction that only reads, all of it on one view of the store. It is thread-safe.</summary>
     public TxnResponse ReadTxn(TxnRequest request)
     {
-        while (true)
+        StoreReading reading = BeginRead();
+        try
         {
-            StoreReading reading = BeginRead();
             long revision = reading.Revision;
-            BackendView view = reading.Rows;
-            try
+            bool succeeded = request.Compare.All(compare => Holds(compare, reading.Root, reading.Rows, revision));
+            var response = new TxnResponse { Header = new ResponseHeader { Revision = revision }, Succeeded = succeeded };
+            foreach (RequestOp operation in succeeded ? request.Success : request.Failure)
             {
-                bool succeeded = request.Compare.All(compare => Holds(compare, reading.Root, view, revision));
-                var response = new TxnResponse { Header = new ResponseHeader { Revision = revision }, Succeeded = succeeded };
-                foreach (RequestOp operation in succeeded ? request.Success : request.Failure)
-                {
-                    CheckRange(operation.RequestRange, revision, reading.Compacted);
-                    response.Responses.Add(new ResponseOp { ResponseRange = Read(reading, operation.RequestRange).ToResponse() });
-                }
+                CheckRange(operation.RequestRange, revision, reading.Compacted);
+                response.Responses.Add(new ResponseOp { ResponseRange = Read(reading, operation.RequestRange).ToResponse() });
+            }
 
-                if (reading.Compacted <= revision)
-                {
-                    return response;
-                }
-            }
-            catch (RowMissingException) when (reading.Compacted > revision)
-            {
-                // As in Range: a compaction interfered, so try again with the present revision.
-            }
-            finally
-            {
-                view.Release();
-            }
+            return response;
+        }
+        finally
+        {
+            reading.Rows.Release();
         }
     }
 
@@ -198,7 +187,8 @@ public sealed partial class Keyspace
 
     private RangeResponse RangeInside(RangeRequest request)
     {
-        using RangeResult result = Read(new StoreReading(_state, ReadRevision, Index.Working, _backend.AcquireView()), request);
+        var reading = new StoreReading(_state, ReadRevision, _state.Compacted, Index.Working, _backend.AcquireView());
+        using RangeResult result = Read(reading, request);
         return result.ToResponse();
     }
 

@@ -8,12 +8,9 @@ namespace Quorate.Mvcc;
 /// which the reader must ignore.
 /// </summary>
 /// <param name="Revision">The newest revision that the reader may use.</param>
+/// <param name="Compacted">
+/// The revision of the last compaction when the read began. The reader may use it and all later ones, however long it takes.
+/// </param>
 /// <param name="Rows">The view that has the rows. The reader must release it.</param>
-internal readonly record struct StoreReading(StoreState State, long Revision, KeyIndexView Root, BackendView Rows)
-{
-    /// <summary>
-    /// The revision of the last compaction; it can change during the read. If it is not above a revision when the read ends, no
-    /// row of that revision or a later one was missing.
-    /// </summary>
-    public long Compacted => State.Compacted;
-}
+internal readonly record struct StoreReading(
+    StoreState State, long Revision, long Compacted, KeyIndexView Root, BackendView Rows);

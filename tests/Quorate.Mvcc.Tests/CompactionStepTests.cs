@@ -4,7 +4,7 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>No step of a compaction grows with the store.</summary>
+/// <summary>No step of a compaction grows with the store, and none disturbs a reader.</summary>
 public sealed class CompactionStepTests
 {
     [Fact]
@@ -45,6 +45,53 @@ public sealed class CompactionStepTests
         Assert.Equal(2, store.Keyspace.ScanCompacted(1000));
         store.Backend.Commit();
         Assert.Equal(1, store.Backend.OpenReads);
+    }
+
+    [Fact]
+    public async Task A_hash_reads_the_history_once_while_compactions_pass_its_revision()
+    {
+        using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
+        for (int count = 0; count < 12; count++)
+        {
+            store.Put($"k{count % 6}", new string('x', 1 << 19));
+        }
+
+        store.Compact(4);
+
+        // This packs the keys, each with its history next to the run.
+        store.Keyspace.Reload();
+        KeyHash expected = store.Keyspace.HashKv(0);
+        int steps = 0;
+        KeyHash found = await store.Keyspace.HashAsync(0, () =>
+        {
+            Assert.InRange(++steps, 1, 6);
+            for (int key = 0; key < 6; key++)
+            {
+                store.Put($"k{key}", new string('y', 1 << 19));
+            }
+
+            store.Compact(store.Keyspace.Revision);
+            store.Backend.Commit();
+            return default;
+        });
+        Assert.True(steps > 1);
+        Assert.Equal(expected, found);
+    }
+
+    [Fact]
+    public void A_reader_keeps_its_revisions_when_a_compaction_passes_them()
+    {
+        using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
+        long first = store.Put("key", "first").Header.Revision;
+        store.Put("key", "second");
+        store.Keyspace.Reload();
+        StoreReading reading = store.Keyspace.BeginRead();
+        store.Compact(store.Keyspace.Revision);
+        store.Backend.Commit();
+        byte[]? pair = Keyspace.PairAt(reading, [.. "key"u8], first);
+        reading.Rows.Release();
+        Assert.NotNull(pair);
+        Assert.Equal("first", Protocol.KeyValues.KeyValue.Parser.ParseFrom(pair).Value.ToStringUtf8());
     }
 
     private static TestStore Filled()

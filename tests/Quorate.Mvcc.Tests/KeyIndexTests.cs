@@ -40,7 +40,6 @@ public sealed class KeyIndexTests
                     case < 97 when revision > compacted + 1:
                         compacted = random.NextInt64(compacted + 1, revision + 1);
                         Compact(index, compacted);
-                        views.Clear();
                         break;
                     default:
                         index = random.Next(4) == 0 ? Reloaded(leastChanged, runLength) : index;
@@ -93,6 +92,22 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
+    public void The_first_keys_of_all_runs_may_exceed_2_GiB()
+    {
+        static PackedRun RunOf(byte letter)
+        {
+            var builder = new PackedRunBuilder(1);
+            builder.Add(Enumerable.Repeat(letter, 1 << 20).ToArray(), new Revision(letter, 0, false), letter, 1);
+            return builder.Build()[0];
+        }
+
+        // One run stands for many, which saves the memory.
+        PackedRun last = RunOf(2);
+        var keys = new PackedKeys([.. Enumerable.Repeat(RunOf(1), 2100), last]);
+        Assert.Equal(2100, keys.CountBelow(last.Keys[0]));
+    }
+
+    [Fact]
     public async Task Readers_see_whole_revisions_while_keys_are_written_packed_and_compacted()
     {
         const int Keys = 300, Changes = 20_000;
@@ -107,9 +122,10 @@ public sealed class KeyIndexTests
             {
                 long at = Volatile.Read(ref revision);
                 KeyIndexView view = index.Published;
+                bool isReadable = Volatile.Read(ref compacted) <= at;
                 string[] found = [.. view.Range([], null).Select(entry => entry.TryGet(at, out Revision newest)
                     ? $"{Encoding.UTF8.GetString(entry.Key)}@{newest.Main}" : "").Where(text => text.Length > 0)];
-                if (Volatile.Read(ref compacted) <= at)
+                if (isReadable)
                 {
                     Assert.Equal(keys.Where(key => history.ValueOf(key, at) is not null)
                         .Select(key => $"{key}@{history.ValueOf(key, at)}"), found);

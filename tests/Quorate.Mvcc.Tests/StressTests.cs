@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
@@ -7,8 +8,8 @@ namespace Quorate.Mvcc.Tests;
 
 /// <summary>
 /// Real threads on one store: it is written, committed, compacted, defragmented and replaced by snapshots, while readers compare
-/// each answer with the history and watchers each event. <c>QUORATE_STRESS_SECONDS=3600</c> lets it run for an hour,
-/// <c>QUORATE_FIRST_SEED</c> draws other requests.
+/// each range, transaction and hash with the history, and watchers each event with its previous value.
+/// <c>QUORATE_STRESS_SECONDS=3600</c> lets it run for an hour, <c>QUORATE_FIRST_SEED</c> draws other requests.
 /// </summary>
 public sealed class StressTests : IDisposable
 {
@@ -22,6 +23,9 @@ public sealed class StressTests : IDisposable
     private readonly History _history = new();
     private readonly TestStore _ahead;
     private readonly TestStore _store;
+
+    /// <summary>By the revision of a compaction: a hash that the other store computed after it, while nothing changed.</summary>
+    private readonly ConcurrentDictionary<long, KeyHash> _hashes = new();
     private long _reads, _events, _replacements, _compactions, _cancelled;
 
     public StressTests()
@@ -116,6 +120,7 @@ public sealed class StressTests : IDisposable
                 {
                     // Both have one log, so no later snapshot has less compacted.
                     _ahead.Compact(revision);
+                    _hashes[revision] = _ahead.Keyspace.HashKv(0);
                 }
 
                 _store.Keyspace.Compact(revision);
@@ -174,21 +179,23 @@ public sealed class StressTests : IDisposable
             long past = random.Next(4) == 0 ? Math.Max(1, _store.Keyspace.Revision - random.Next(100)) : 0;
             try
             {
-                if (random.Next(10) == 0)
+                switch (random.Next(10))
                 {
-                    RangeResponse all = _store.Read("k", "l", past);
-                    long at = past > 0 ? past : all.Header.Revision;
-                    string[] expected = [.. Enumerable.Range(0, Keys).Select(key => $"k{key}").Order(StringComparer.Ordinal)
-                        .Select(key => _history.ValueOf(key, at)).OfType<string>()];
-                    Assert.Equal(expected, all.Kvs.Select(pair => pair.Value.ToStringUtf8()));
-                    Assert.Equal(expected.Length, all.Count);
-                }
-                else
-                {
-                    string key = $"k{random.Next(Keys)}";
-                    RangeResponse one = _store.Read(key, revision: past);
-                    Assert.Equal(_history.ValueOf(key, past > 0 ? past : one.Header.Revision),
-                        one.Kvs.SingleOrDefault()?.Value.ToStringUtf8());
+                    case 0:
+                        CompareAll(_store.Read("k", "l", past), past);
+                        break;
+                    case < 4:
+                        CompareTransaction(past);
+                        break;
+                    case 4:
+                        CompareHash();
+                        break;
+                    default:
+                        string key = $"k{random.Next(Keys)}";
+                        RangeResponse one = _store.Read(key, revision: past);
+                        Assert.Equal(_history.ValueOf(key, past > 0 ? past : one.Header.Revision),
+                            one.Kvs.SingleOrDefault()?.Value.ToStringUtf8());
+                        break;
                 }
 
                 Interlocked.Increment(ref _reads);
@@ -197,6 +204,40 @@ public sealed class StressTests : IDisposable
             {
                 Assert.True(_store.Keyspace.CompactedRevision > past);
             }
+        }
+    }
+
+    private void CompareAll(RangeResponse all, long past)
+    {
+        long at = past > 0 ? past : all.Header.Revision;
+        string[] expected = [.. Enumerable.Range(0, Keys).Select(key => $"k{key}").Order(StringComparer.Ordinal)
+            .Select(key => _history.ValueOf(key, at)).OfType<string>()];
+        Assert.Equal(expected, all.Kvs.Select(pair => pair.Value.ToStringUtf8()));
+        Assert.Equal(expected.Length, all.Count);
+    }
+
+    private void CompareTransaction(long past)
+    {
+        var range = new RangeRequest { Key = TestStore.Bytes("k"), RangeEnd = TestStore.Bytes("l"), Revision = past };
+        TxnResponse response = _store.Keyspace.ReadTxn(new TxnRequest { Success = { new RequestOp { RequestRange = range } } });
+        CompareAll(response.Responses[0].ResponseRange, past);
+    }
+
+    private void CompareHash()
+    {
+        if (!_hashes.TryGetValue(_store.Keyspace.CompactedRevision, out KeyHash expected))
+        {
+            return;
+        }
+
+        try
+        {
+            KeyHash found = _store.Keyspace.HashKv(expected.HashRevision);
+            Assert.True(found.CompactRevision != expected.CompactRevision || found.Hash == expected.Hash, $"{found} {expected}");
+        }
+        catch (EtcdException error) when (error.Message == EtcdErrors.Compacted.Message)
+        {
+            Assert.True(_store.Keyspace.CompactedRevision > expected.HashRevision);
         }
     }
 
@@ -265,7 +306,20 @@ public sealed class StressTests : IDisposable
             $"{each.Revision} {System.Text.Encoding.UTF8.GetString(each.Change.Key)}="
             + (each.Change.Row is null ? "" : Protocol.KeyValues.KeyValue.Parser.ParseFrom(
                 each.Change.Row).Value.ToStringUtf8())));
+        ComparePrevious(output.Events);
         Interlocked.Add(ref _events, output.Events.Count);
         return Math.Max(next, through + 1);
+    }
+
+    private void ComparePrevious(IReadOnlyList<WatchEvent> events)
+    {
+        foreach ((WatchEvent change, byte[]? pair) in events.Zip(_store.Watches.PreviousOf(events, 0, long.MaxValue)))
+        {
+            if (pair is not null || _store.Keyspace.CompactedRevision < change.Revision)
+            {
+                Assert.Equal(_history.ValueOf(System.Text.Encoding.UTF8.GetString(change.Change.Key), change.Revision - 1),
+                    pair is null ? null : Protocol.KeyValues.KeyValue.Parser.ParseFrom(pair).Value.ToStringUtf8());
+            }
+        }
     }
 }

@@ -8,8 +8,8 @@ namespace Quorate.Mvcc.Indexing;
 /// </summary>
 /// <remarks>
 /// One writer changes the index, and readers use no lock. They read the published view, which the writer replaces with a volatile
-/// write after each complete change. The tree is copied on write: the writer changes only nodes that it has created since the
-/// last publication, as their epoch shows.
+/// write after each complete change. The tree and the runs are copied on write: the writer changes only those that it has created
+/// since the last publication, as their epoch shows. So a view keeps every revision that it had, whatever is compacted later.
 /// </remarks>
 internal sealed class KeyIndex
 {
@@ -108,10 +108,11 @@ internal sealed class KeyIndex
                 Replace(compacted);
             }
         }
-        else if (_packed.TryFind(key, out PackedRun? run, out int index) && run!.HistoryAt(index) is { } history)
+        else if (_packed.TryFind(key, out PackedRun? run, out int index) && run!.HistoryAt(index) is { } history
+            && history.Compact(at, removed) is { } left && left != history)
         {
-            // The key is live, because deleted keys are in the tree. So the result is never null.
-            run.SetHistory(index, history.Compact(at, removed)!);
+            _packed = _packed == _published.Packed ? _packed.Copy() : _packed;
+            _packed.Own(_packed.RunOf(key), _epoch).SetHistory(index, left);
         }
     }
 

@@ -1,28 +1,27 @@
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// The immutable list of all packed runs, in the order of their keys. <see cref="With"/> creates a changed copy.
+/// The list of all packed runs, in the order of their keys. It does not change once it is published: <see cref="With"/> and
+/// <see cref="Copy"/> create new ones.
 /// </summary>
 internal sealed class PackedKeys
 {
     private readonly PackedRun[] _runs;
-    private readonly SortedKeys _firsts;
     private readonly long[] _before;
 
     public PackedKeys(PackedRun[] runs)
-        : this(runs, FirstsOf(runs))
+        : this(runs, new long[runs.Length + 1])
     {
-    }
-
-    private PackedKeys(PackedRun[] runs, SortedKeys firsts)
-    {
-        _runs = runs;
-        _firsts = firsts;
-        _before = new long[runs.Length + 1];
         for (int index = 0; index < runs.Length; index++)
         {
             _before[index + 1] = _before[index] + runs[index].Count;
         }
+    }
+
+    private PackedKeys(PackedRun[] runs, long[] before)
+    {
+        _runs = runs;
+        _before = before;
     }
 
     public static PackedKeys Empty { get; } = new([]);
@@ -38,13 +37,26 @@ internal sealed class PackedKeys
     public PackedRun this[int run] => _runs[run];
 
     /// <summary>Returns the first key of a run; null after the last run.</summary>
-    public byte[]? FirstOf(int run) => run < _runs.Length ? _firsts[run] : null;
+    public byte[]? FirstOf(int run) => run < _runs.Length ? _runs[run].First : null;
 
     /// <summary>Returns the run to which a key belongs. A key before all others belongs to the first run.</summary>
     public int RunOf(ReadOnlySpan<byte> key)
     {
-        int run = _firsts.LowerBound(key);
-        return _firsts.IsAt(run, key) ? run : Math.Max(run - 1, 0);
+        int low = 0, high = _runs.Length - 1;
+        while (low < high)
+        {
+            int middle = (low + high + 1) >>> 1;
+            if (key.SequenceCompareTo(_runs[middle].First) < 0)
+            {
+                high = middle - 1;
+            }
+            else
+            {
+                low = middle;
+            }
+        }
+
+        return low;
     }
 
     public bool TryFind(ReadOnlySpan<byte> key, out PackedRun? found, out int index)
@@ -75,33 +87,19 @@ internal sealed class PackedKeys
     /// <summary>
     /// Returns a copy in which other runs replace one run. If there were no runs, the copy has only the others.
     /// </summary>
-    public PackedKeys With(int run, IReadOnlyList<PackedRun> others)
+    public PackedKeys With(int run, IReadOnlyList<PackedRun> others) =>
+        new(_runs.Length == 0 ? [.. others] : [.. _runs.AsSpan(0, run), .. others, .. _runs.AsSpan(run + 1)]);
+
+    public PackedKeys Copy() => new([.. _runs], _before);
+
+    /// <summary>Returns a run whose histories the writer may replace. The list must not be published yet.</summary>
+    public PackedRun Own(int run, long epoch)
     {
-        if (_runs.Length == 0)
+        if (_runs[run].Epoch != epoch)
         {
-            return new PackedKeys([.. others]);
+            _runs[run] = _runs[run].Copy(epoch);
         }
 
-        PackedRun[] runs = [.. _runs[..run], .. others, .. _runs[(run + 1)..]];
-        bool startsAlike = others.Count == 1 && _firsts.IsAt(run, others[0].Keys[0]);
-        return new PackedKeys(runs, startsAlike ? _firsts : FirstsOf(runs));
-    }
-
-    private static SortedKeys FirstsOf(PackedRun[] runs)
-    {
-        int[] ends = new int[runs.Length];
-        int length = 0;
-        for (int index = 0; index < runs.Length; index++)
-        {
-            ends[index] = length += runs[index].Keys.LengthAt(0);
-        }
-
-        byte[] keys = new byte[length];
-        for (int index = 0; index < runs.Length; index++)
-        {
-            runs[index].Keys.CopyTo(0, keys.AsSpan(index == 0 ? 0 : ends[index - 1]));
-        }
-
-        return new SortedKeys(keys, ends);
+        return _runs[run];
     }
 }

@@ -7,7 +7,8 @@ namespace Quorate.Mvcc.Indexing;
 /// </summary>
 /// <remarks>
 /// The packed data never change. Only the writer adds histories, with volatile writes after a history is complete. Readers use no
-/// lock; a reader that does not yet see a new history uses the packed revision, which is correct for its revision.
+/// lock; a reader that does not yet see a new history uses the packed revision, which is correct for its revision. A history
+/// is replaced only in a <see cref="Copy"/> that no reader has yet.
 /// </remarks>
 internal sealed class PackedRun
 {
@@ -25,6 +26,7 @@ internal sealed class PackedRun
     public PackedRun(SortedKeys keys, long lowest, ReadOnlySpan<(uint Main, ushort Sub, uint Created, uint Version)> revisions)
     {
         Keys = keys;
+        First = keys[0];
         _lowest = lowest;
         _mains = new uint[revisions.Length];
         for (int index = 0; index < revisions.Length; index++)
@@ -57,6 +59,11 @@ internal sealed class PackedRun
 
     public SortedKeys Keys { get; }
 
+    public byte[] First { get; }
+
+    /// <summary>The epoch in which this copy was made, as for <see cref="KeyNode"/>; -1 if it is no copy.</summary>
+    public long Epoch { get; private set; } = -1;
+
     public int Count => _mains.Length;
 
     public Revision RevisionAt(int index) => new(_lowest + _mains[index], _subs?[index] ?? 0, false);
@@ -82,5 +89,14 @@ internal sealed class PackedRun
 
         HistoryCount += _histories![index] is null ? 1 : 0;
         Volatile.Write(ref _histories[index], history);
+    }
+
+    /// <summary>Returns a run with the same packed data and a list of histories of its own.</summary>
+    public PackedRun Copy(long epoch)
+    {
+        var copy = (PackedRun)MemberwiseClone();
+        copy._histories = _histories?.ToArray();
+        copy.Epoch = epoch;
+        return copy;
     }
 }

@@ -13,12 +13,12 @@ internal sealed class SortedKeys
     private readonly int[] _ends;
     private readonly ulong[] _heads;
 
-    /// <param name="keys">The keys in order, one directly after the other.</param>
+    /// <param name="keys">The keys in order, one directly after the other. There is at least one.</param>
     /// <param name="ends">The end of each key in <paramref name="keys"/>.</param>
     public SortedKeys(ReadOnlySpan<byte> keys, ReadOnlySpan<int> ends)
     {
         int count = ends.Length;
-        ReadOnlySpan<byte> first = count == 0 ? default : keys[..ends[0]], last = count < 2 ? first : keys[ends[^2]..ends[^1]];
+        ReadOnlySpan<byte> first = keys[..ends[0]], last = count < 2 ? first : keys[ends[^2]..ends[^1]];
         int common = first.CommonPrefixLength(last);
         _prefix = first[..common].ToArray();
         _rests = new byte[keys.Length - (common * count)];
