@@ -65,6 +65,27 @@ public sealed class CheckpointTests
         Assert.True(quick > crashes / 2, $"only {quick} of {crashes} starts used the stored index");
     }
 
+    [Theory]
+    [InlineData(2, false)]
+    [InlineData(8, true)]
+    public void An_index_of_long_keys_is_stored_only_if_it_leaves_room_on_the_disk(long spareMebibytes, bool isStored)
+    {
+        SimulatedDisk disk = NewDisk();
+        using (var store = new TestStore(disk.Mount(), Database, Index))
+        {
+            for (int key = 0; key < 50; key++)
+            {
+                store.Put($"{key}".PadRight(100_000), "");
+            }
+
+            store.Backend.Commit();
+            disk.Capacity = disk.Used + ((256 + spareMebibytes) << 20);
+            store.Keyspace.StoreCheckpoint(1);
+        }
+
+        AssertStarts(disk, isQuick: isStored);
+    }
+
     [Fact]
     public void A_stored_index_with_a_changed_or_missing_byte_is_not_used()
     {

@@ -29,10 +29,10 @@ namespace Quorate.Mvcc.Backing;
 /// </remarks>
 internal sealed class Checkpoint(IFileSystem files, string path)
 {
-    /// <summary>The disk space in bytes that must remain for the log and the database.</summary>
+    /// <summary>The disk space in bytes that must remain for the log and the database. Each step checks it.</summary>
     private const long Reserve = 256L << 20;
 
-    private const int BytesOfKey = 64, BytesOfRow = 64;
+    private const int BytesOfRow = 64;
 
     private UInt128 _id;
     private long _revision, _length, _rows;
@@ -148,6 +148,11 @@ internal sealed class Checkpoint(IFileSystem files, string path)
             {
                 if (!draft.IsWhole)
                 {
+                    if (files.FreeSpace(Path.GetDirectoryName(path)!) is < Reserve and long left)
+                    {
+                        throw new IOException($"{PathOf(draft.Place)}: only {left} bytes are free on the disk");
+                    }
+
                     draft.Writer ??= Create(draft);
                     if (!draft.Writer.Step())
                     {
@@ -223,12 +228,6 @@ internal sealed class Checkpoint(IFileSystem files, string path)
     private StoredIndexWriter Create(Draft draft)
     {
         string target = PathOf(draft.Place);
-        long needed = (draft.View.Live * BytesOfKey) + Reserve;
-        if (files.FreeSpace(Path.GetDirectoryName(path)!) is var left && left < needed)
-        {
-            throw new IOException($"{target}: {left} bytes are free on the disk, {needed} needed");
-        }
-
         Delete(target);
         IFile file = files.Open(target, OpenMode.Create);
         try

@@ -81,7 +81,7 @@ internal sealed class StagedDatabase : IDisposable
                     _files.Delete($"{_directory}/{name}");
                 }
             }
-            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+            catch (IOException error)
             {
                 _transport.Log.Warn("failed to delete a partly received database", ("error", error.Message));
             }

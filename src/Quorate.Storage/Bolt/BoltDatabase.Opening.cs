@@ -46,21 +46,13 @@ public sealed unsafe partial class BoltDatabase
     {
         while (true)
         {
-            IFile? file = null;
-            try
+            IFile file = files.Open(path, OpenMode.Create);
+            if (file.TryLock(LockKind.Whole))
             {
-                file = files.Open(path, OpenMode.Create);
-                if (file.TryLock(LockKind.Whole))
-                {
-                    return file;
-                }
-            }
-            catch (IOException error) when (error.HResult == Posix.Again)
-            {
-                // When .NET opens a file, it requests a shared lock. That fails while another process holds the exclusive lock.
+                return file;
             }
 
-            file?.Dispose();
+            file.Dispose();
             if (waitForLock is null)
             {
                 throw new BoltException($"{path}: the file is locked by another process");

@@ -49,7 +49,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
         _seals.AreComplete = _meta.IsSealed;
         _seals.Grow(_fileLength / PageSize);
-        _mapping = file.Map(options.ReadOnly ? needed : Math.Max(options.InitialMapSize, _fileLength));
+        _mapping = Map(needed, options.ReadOnly ? needed : Math.Max(options.InitialMapSize, _fileLength));
     }
 
     /// <summary>Raised on the writing thread when a commit is durable, before any reader can see it.</summary>
@@ -329,7 +329,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         if (needed > _mapping.Length)
         {
             // Readers continue to use the mapping that they started with. It is released when the database is closed.
-            IFileMapping larger = _file.Map(Math.Max(needed, _mapping.Length) * 2);
+            IFileMapping larger = Map(needed, 2 * needed);
             _oldMappings.Add(_mapping);
             lock (_readersLock)
             {
@@ -365,6 +365,19 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _file.SetLength(length);
         _fileLength = length;
         return true;
+    }
+
+    /// <summary>Maps the file with room to grow, or with less room if the address space is limited (ulimit -v).</summary>
+    private IFileMapping Map(long needed, long wanted)
+    {
+        try
+        {
+            return _file.Map(wanted);
+        }
+        catch (IOException) when (wanted > needed)
+        {
+            return Map(needed, needed + ((wanted - needed) / 8));
+        }
     }
 
     private void Publish()

@@ -7,7 +7,8 @@ public sealed record BoltOptions
     public bool ReadOnly { get; init; }
 
     /// <summary>
-    /// The address space to reserve for the file, in bytes. If the file grows beyond it, the file is mapped again.
+    /// The address space to reserve for the file, in bytes; less if the process may not have so much. If the file grows beyond
+    /// it, the file is mapped again.
     /// </summary>
     public long InitialMapSize { get; init; } = 10L * 1024 * 1024 * 1024;
 

@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace Quorate.Storage.Files;
 
 /// <summary>
-/// Returns the space of large deleted files to the file system piece by piece, on a thread of its own. Freeing it at once stops a
-/// disk with TRIM for half a millisecond per MB, and every sync of the log waits behind that.
+/// Returns the space of large files that this process deletes to the file system piece by piece, in the background. Freeing it at
+/// once stops a disk with TRIM for half a millisecond per MB, and every sync of the log waits behind that.
 /// </summary>
 internal static class DeletedFiles
 {
@@ -13,65 +13,73 @@ internal static class DeletedFiles
     public const long Piece = 1 << 20;
 
     /// <summary>Files up to this size in bytes are freed at once.</summary>
-    public const long Small = 8 * Piece;
+    private const long Small = 8 * Piece;
 
     /// <summary>With more waiting files than this, the space is needed more than the pauses.</summary>
     private const int FewFiles = 4;
 
-    private static readonly Queue<SafeFileHandle> s_files = [];
+    /// <summary>How long to wait for the last reader of a file. If it stays longer, its end frees the file at once.</summary>
+    private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(1);
+
+    private static readonly Lock s_turn = new();
+    private static int s_waiting;
 
     /// <summary>
-    /// Closes a file that is open for writing and not mapped. If nothing else refers to it, that takes a while.
+    /// Runs an action that deletes or replaces a file. The file is emptied only if it had one name before and has none
+    /// afterwards, which also shows that the file system counts names. The task ends when the file is closed.
     /// </summary>
-    public static void Close(SafeFileHandle file)
+    public static Task Unlink(string path, Action unlink)
     {
-        if (!OperatingSystem.IsLinux() || Posix.SizeOfOrphan(file) is not > Small)
+        // While the file is open, it keeps its space.
+        SafeFileHandle? file = OpenIfLarge(path);
+        try
         {
-            file.Dispose();
-            return;
-        }
-
-        lock (s_files)
-        {
-            s_files.Enqueue(file);
-            if (s_files.Count == 1)
+            bool hadOneName = file is not null && Posix.CountNames(file) == 1;
+            unlink();
+            if (!hadOneName || Posix.CountNames(file!) != 0)
             {
-                new Thread(FreeAll) { Name = "deleted-files", IsBackground = true }.UnsafeStart();
+                return Task.CompletedTask;
             }
+
+            SafeFileHandle orphan = file!;
+            file = null;
+            return Task.Factory.StartNew(() => Free(orphan), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        }
+        finally
+        {
+            file?.Dispose();
         }
     }
 
-    private static void FreeAll()
+    private static SafeFileHandle? OpenIfLarge(string path)
     {
-        for (bool hasMore = true; hasMore;)
+        try
         {
-            SafeFileHandle file;
-            lock (s_files)
-            {
-                file = s_files.Peek();
-            }
-
-            Free(file);
-            lock (s_files)
-            {
-                s_files.Dequeue();
-                hasMore = s_files.Count > 0;
-            }
+            return OperatingSystem.IsLinux() && new FileInfo(path) is { Exists: true, Length: > Small }
+                ? Posix.Open(path, OpenMode.ReadWrite) : null;
+        }
+        catch (IOException)
+        {
+            // It can be deleted all the same.
+            return null;
         }
     }
 
     private static void Free(SafeFileHandle file)
     {
+        Interlocked.Increment(ref s_waiting);
         try
         {
-            for (long length = RandomAccess.GetLength(file) - Piece; length > 0; length -= Piece)
+            bool? isShared;
+            long start = Stopwatch.GetTimestamp();
+            while ((isShared = Posix.IsOpenElsewhere(file)) == true && Stopwatch.GetElapsedTime(start) < s_patience)
             {
-                long start = Stopwatch.GetTimestamp();
-                RandomAccess.SetLength(file, length);
-                if (s_files.Count <= FewFiles)
-                {
-                    Thread.Sleep(2 * Stopwatch.GetElapsedTime(start));
-                }
+                Thread.Sleep(100);
+            }
+
+            if (isShared == false)
+            {
+                Empty(file);
             }
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
@@ -81,6 +89,23 @@ internal static class DeletedFiles
         finally
         {
             file.Dispose();
+            Interlocked.Decrement(ref s_waiting);
+        }
+    }
+
+    private static void Empty(SafeFileHandle file)
+    {
+        lock (s_turn)
+        {
+            for (long length = RandomAccess.GetLength(file) - Piece; length > 0; length -= Piece)
+            {
+                long start = Stopwatch.GetTimestamp();
+                RandomAccess.SetLength(file, length);
+                if (Volatile.Read(ref s_waiting) <= FewFiles)
+                {
+                    Thread.Sleep(2 * Stopwatch.GetElapsedTime(start));
+                }
+            }
         }
     }
 }

@@ -31,7 +31,7 @@ public static class DurableDirectories
         {
             files.SyncDirectory(ParentOf(path));
         }
-        catch (UnauthorizedAccessException)
+        catch (IOException error) when (error.InnerException is UnauthorizedAccessException)
         {
             // Nothing to do, see above.
         }

@@ -3,7 +3,7 @@ namespace Quorate.Storage.Files;
 /// <summary>
 /// The file system operations that the storage engine needs. The simulator implements them too, with lost, torn and misdirected
 /// writes. Paths are plain strings joined with '/'. Every method may throw <see cref="IOException"/> with a message that names
-/// the path.
+/// the path. If permission is denied, its inner exception is an <see cref="UnauthorizedAccessException"/>.
 /// </summary>
 public interface IFileSystem
 {
@@ -34,6 +34,8 @@ public interface IFileSystem
     /// <summary>Makes the names of the files in a directory durable.</summary>
     void SyncDirectory(string path);
 
-    /// <summary>The free space in bytes on the file system that contains the path.</summary>
+    /// <summary>
+    /// The free space in bytes on the file system that contains the path; <see cref="long.MaxValue"/> if it reports no size.
+    /// </summary>
     long FreeSpace(string path);
 }

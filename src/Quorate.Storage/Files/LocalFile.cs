@@ -3,70 +3,52 @@ using Microsoft.Win32.SafeHandles;
 namespace Quorate.Storage.Files;
 
 /// <summary>A file in the file system of the operating system.</summary>
-internal sealed class LocalFile : IFile
+internal sealed class LocalFile(string path, OpenMode mode) : IFile
 {
-    private readonly SafeFileHandle _handle;
+    private readonly SafeFileHandle _handle = OperatingSystem.IsLinux() ? Posix.Open(path, mode)
+        : FileErrors.Run("open", path, () => OpenPortably(path, mode));
     private readonly List<LockKind> _locks = [];
-    private readonly bool _isWritable;
     private int _isDisposed;
 
-    private LocalFile(string path, SafeFileHandle handle, bool isWritable)
-    {
-        _isWritable = isWritable;
-        Path = path;
-        _handle = handle;
-    }
+    public string Path => path;
 
-    public string Path { get; }
-
-    public long Length => RandomAccess.GetLength(_handle);
-
-    public static LocalFile Open(string path, OpenMode mode)
-    {
-        FileMode fileMode = mode switch
-        {
-            OpenMode.Create => FileMode.OpenOrCreate,
-            OpenMode.CreateNew => FileMode.CreateNew,
-            _ => FileMode.Open,
-        };
-        FileAccess access = mode == OpenMode.Read ? FileAccess.Read : FileAccess.ReadWrite;
-        bool isNew = mode != OpenMode.Read && mode != OpenMode.ReadWrite && !File.Exists(path);
-
-        // .NET locks each file that it opens. These flags make that lock shared, so that it has no effect. TryLock takes the lock
-        // that counts.
-        SafeFileHandle handle = File.OpenHandle(path, fileMode, access, FileShare.ReadWrite | FileShare.Delete);
-        if (isNew && !OperatingSystem.IsWindows())
-        {
-            File.SetUnixFileMode(handle, UnixFileMode.UserRead | UnixFileMode.UserWrite);
-        }
-
-        return new LocalFile(path, handle, isWritable: mode != OpenMode.Read);
-    }
+    public long Length => FileErrors.Run("stat", path, () => RandomAccess.GetLength(_handle));
 
     public int Read(long offset, Span<byte> buffer)
     {
-        int total = 0;
-        while (total < buffer.Length)
+        try
         {
-            int count = RandomAccess.Read(_handle, buffer[total..], offset + total);
-            if (count == 0)
+            int total = 0;
+            while (total < buffer.Length && RandomAccess.Read(_handle, buffer[total..], offset + total) is > 0 and int count)
             {
-                break;
+                total += count;
             }
 
-            total += count;
+            return total;
         }
-
-        return total;
+        catch (Exception error) when (FileErrors.NeedsTranslation(error, path))
+        {
+            throw FileErrors.Translate("read", path, error);
+        }
     }
 
-    public void Write(long offset, ReadOnlySpan<byte> data) => RandomAccess.Write(_handle, data, offset);
+    public void Write(long offset, ReadOnlySpan<byte> data)
+    {
+        try
+        {
+            RandomAccess.Write(_handle, data, offset);
+        }
+        catch (Exception error) when (FileErrors.NeedsTranslation(error, path))
+        {
+            throw FileErrors.Translate("write", path, error);
+        }
+    }
 
-    public void SetLength(long length) => RandomAccess.SetLength(_handle, length);
+    public void SetLength(long length) => FileErrors.Run("truncate", path, () => RandomAccess.SetLength(_handle, length));
 
     public void Preallocate(long length)
     {
-        if (OperatingSystem.IsWindows() || !Posix.TryAllocate(_handle, length))
+        if (OperatingSystem.IsWindows() || !Posix.TryAllocate(_handle, path, length))
         {
             // This file system cannot reserve space, so only set the length.
             SetLength(Math.Max(length, Length));
@@ -124,14 +106,26 @@ internal sealed class LocalFile : IFile
                 Posix.Unlock(_handle, kind);
             }
 
-            if (_isWritable)
-            {
-                DeletedFiles.Close(_handle);
-            }
-            else
-            {
-                _handle.Dispose();
-            }
+            _handle.Dispose();
         }
+    }
+
+    private static SafeFileHandle OpenPortably(string path, OpenMode mode)
+    {
+        FileMode fileMode = mode switch
+        {
+            OpenMode.Create => FileMode.OpenOrCreate,
+            OpenMode.CreateNew => FileMode.CreateNew,
+            _ => FileMode.Open,
+        };
+        FileAccess access = mode == OpenMode.Read ? FileAccess.Read : FileAccess.ReadWrite;
+        bool isNew = fileMode != FileMode.Open && !File.Exists(path);
+        SafeFileHandle handle = File.OpenHandle(path, fileMode, access, FileShare.ReadWrite | FileShare.Delete);
+        if (isNew && !OperatingSystem.IsWindows())
+        {
+            File.SetUnixFileMode(handle, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        }
+
+        return handle;
     }
 }

@@ -9,41 +9,24 @@ public sealed class LocalFileSystem : IFileSystem
     {
     }
 
-    public IFile Open(string path, OpenMode mode) => LocalFile.Open(path, mode);
+    public IFile Open(string path, OpenMode mode) => new LocalFile(path, mode);
 
     public bool FileExists(string path) => File.Exists(path);
 
     public bool DirectoryExists(string path) => Directory.Exists(path);
 
-    public IReadOnlyList<string> List(string directory)
-    {
-        string[] names = [.. Directory.EnumerateFileSystemEntries(directory).Select(entry => Path.GetFileName(entry)!)];
-        Array.Sort(names, string.CompareOrdinal);
-        return names;
-    }
+    public IReadOnlyList<string> List(string directory) => FileErrors.Run<IReadOnlyList<string>>("open", directory, () =>
+        [.. Directory.EnumerateFileSystemEntries(directory).Select(Path.GetFileName).Order(StringComparer.Ordinal)!]);
 
-    public void CreateDirectory(string path)
-    {
-        if (OperatingSystem.IsWindows())
-        {
-            Directory.CreateDirectory(path);
-        }
-        else
-        {
-            Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        }
-    }
+    public void CreateDirectory(string path) => FileErrors.Run("mkdir", path, () => OperatingSystem.IsWindows()
+        ? Directory.CreateDirectory(path)
+        : Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute));
 
-    public void Delete(string path)
-    {
-        // While the file is open, it keeps its space. Closing it returns that slowly.
-        using LocalFile? large = OpenIfLarge(path);
-        File.Delete(path);
-    }
+    public void Delete(string path) => FileErrors.Run("remove", path, () => DeletedFiles.Unlink(path, () => File.Delete(path)));
 
-    public void DeleteDirectory(string path) => Directory.Delete(path, recursive: true);
+    public void DeleteDirectory(string path) => FileErrors.Run("remove", path, () => Directory.Delete(path, recursive: true));
 
-    public void Move(string from, string to)
+    public void Move(string from, string to) => FileErrors.Run("rename", from, () =>
     {
         if (Directory.Exists(from))
         {
@@ -51,9 +34,9 @@ public sealed class LocalFileSystem : IFileSystem
         }
         else
         {
-            File.Move(from, to, overwrite: true);
+            DeletedFiles.Unlink(to, () => File.Move(from, to, overwrite: true));
         }
-    }
+    });
 
     public void SyncDirectory(string path)
     {
@@ -63,19 +46,6 @@ public sealed class LocalFileSystem : IFileSystem
         }
     }
 
-    public long FreeSpace(string path) => new DriveInfo(Path.GetFullPath(path)).AvailableFreeSpace;
-
-    private static LocalFile? OpenIfLarge(string path)
-    {
-        try
-        {
-            return new FileInfo(path) is { Exists: true, Length: > DeletedFiles.Small } ? LocalFile.Open(path, OpenMode.ReadWrite)
-                : null;
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            // It can be deleted all the same.
-            return null;
-        }
-    }
+    public long FreeSpace(string path) => FileErrors.Run("statfs", path, () =>
+        new DriveInfo(Path.GetFullPath(path)) is { TotalSize: > 0 } drive ? drive.AvailableFreeSpace : long.MaxValue);
 }

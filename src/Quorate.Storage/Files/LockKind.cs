@@ -6,6 +6,9 @@ public enum LockKind
     /// <summary>A lock by flock. etcd uses it for the database file.</summary>
     Whole,
 
-    /// <summary>An open-file-description lock of the whole file. etcd uses it for the segments of the write-ahead log.</summary>
+    /// <summary>
+    /// An open-file-description lock of the whole file, or flock if the kernel has none. etcd uses it for the segments of the
+    /// write-ahead log.
+    /// </summary>
     Record,
 }

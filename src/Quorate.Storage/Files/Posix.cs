@@ -6,12 +6,35 @@ namespace Quorate.Storage.Files;
 /// <summary>POSIX system calls that .NET does not offer.</summary>
 internal static unsafe partial class Posix
 {
-    internal const int Again = 11;
-    private const int ReadOnly = 0, Interrupted = 4, Access = 13;
+    private const int NotPermitted = 1, NotFound = 2, Interrupted = 4, Again = 11, Access = 13, Invalid = 22, NoSpace = 28;
+    private const int ReadOnly = 0, ReadWrite = 2, Create = 0x40, Exclusive = 0x80, CloseOnExecute = 0x8_0000;
     private const int LockExclusive = 2, LockNonBlocking = 4, LockRelease = 8;
     private const int SetRecordLock = 37;
     private const short WriteLock = 1, ReleaseLock = 2;
     private const int ProtectRead = 1, MapShared = 1, MapNoReserve = 0x4000;
+
+    /// <summary>
+    /// Opens a file; only on Linux can it create one. .NET would take a shared flock, which collides with the lock of the
+    /// database, and on NFS and kernels without record locks also with those of the log.
+    /// </summary>
+    public static SafeFileHandle Open(string path, OpenMode mode)
+    {
+        int flags = mode switch
+        {
+            OpenMode.Read => ReadOnly,
+            OpenMode.Create => ReadWrite | Create,
+            OpenMode.CreateNew => ReadWrite | Create | Exclusive,
+            _ => ReadWrite,
+        };
+        flags |= OperatingSystem.IsLinux() ? CloseOnExecute : 0;
+        int descriptor;
+        while ((descriptor = open(path, flags, UnixFileMode.UserRead | UnixFileMode.UserWrite)) < 0)
+        {
+            Fail("open", path);
+        }
+
+        return new SafeFileHandle(descriptor, ownsHandle: true);
+    }
 
     public static void SyncData(SafeFileHandle handle, string path)
     {
@@ -21,26 +44,11 @@ internal static unsafe partial class Posix
         }
     }
 
-    /// <exception cref="UnauthorizedAccessException">The process may not read the directory.</exception>
     public static void SyncDirectory(string path)
     {
-        int descriptor = open(path, ReadOnly);
-        if (descriptor < 0)
+        using SafeFileHandle directory = Open(path, OpenMode.Read);
+        while (fsync(directory) != 0)
         {
-            if (Marshal.GetLastPInvokeError() == Access)
-            {
-                throw new UnauthorizedAccessException($"open {path}: permission denied");
-            }
-
-            Fail("open", path);
-        }
-
-        int result = fsync(descriptor);
-        int error = Marshal.GetLastPInvokeError();
-        close(descriptor);
-        if (result != 0)
-        {
-            Marshal.SetLastPInvokeError(error);
             Fail("fsync", path);
         }
     }
@@ -49,11 +57,10 @@ internal static unsafe partial class Posix
     /// Reserves disk space. Returns false if the file system does not support that. Throws <see cref="IOException"/> if the disk
     /// is full.
     /// </summary>
-    public static bool TryAllocate(SafeFileHandle handle, long length)
+    public static bool TryAllocate(SafeFileHandle handle, string path, long length)
     {
-        const int NoSpace = 28;
         int error = posix_fallocate(handle, 0, length);
-        return error == NoSpace ? throw new IOException("no space left on device") : error == 0;
+        return error == NoSpace ? throw Error("fallocate", path, error) : error == 0;
     }
 
     /// <summary>Lets Linux begin to write a part of a file. An error is ignored here: the next sync reports it.</summary>
@@ -63,22 +70,26 @@ internal static unsafe partial class Posix
         _ = sync_file_range(handle, offset, length, Write);
     }
 
-    /// <summary>
-    /// Returns the size in bytes of a file that has no name and is open nowhere else; null for any other file, and if Linux
-    /// does not say.
-    /// </summary>
-    public static long? SizeOfOrphan(SafeFileHandle handle)
+    /// <summary>Returns the number of hard links to a file; null if Linux does not say.</summary>
+    public static uint? CountNames(SafeFileHandle handle)
     {
-        const int EmptyPath = 0x1000, SetLease = 1024;
-        const uint LinksAndSize = 0x4 | 0x200;
-        if (statx(handle, "", EmptyPath, LinksAndSize, out FileStatus status) != 0
-            || (status.Known & LinksAndSize) != LinksAndSize || status.Links > 0)
+        const int EmptyPath = 0x1000;
+        const uint Links = 0x4;
+        return statx(handle, "", EmptyPath, Links, out FileStatus status) == 0 && (status.Known & Links) != 0
+            ? status.Links : null;
+    }
+
+    /// <summary>Whether a file is open or mapped other than through this handle; null if Linux does not say.</summary>
+    public static bool? IsOpenElsewhere(SafeFileHandle handle)
+    {
+        // Only the one opener of a file is granted a write lease.
+        const int SetLease = 1024;
+        if (fcntl(handle, SetLease, WriteLock) == 0 && fcntl(handle, SetLease, ReleaseLock) == 0)
         {
-            return null;
+            return false;
         }
 
-        // Only the one opener of a file is granted a write lease.
-        return fcntl(handle, SetLease, WriteLock) == 0 && fcntl(handle, SetLease, ReleaseLock) == 0 ? status.Size : null;
+        return Marshal.GetLastPInvokeError() == Again ? true : null;
     }
 
     public static bool TryLock(SafeFileHandle handle, string path, LockKind kind)
@@ -118,23 +129,36 @@ internal static unsafe partial class Posix
 
     private static int RecordLock(SafeFileHandle handle, short type)
     {
-        if (!OperatingSystem.IsLinux())
+        if (OperatingSystem.IsLinux())
         {
-            return flock(handle, type == WriteLock ? LockExclusive | LockNonBlocking : LockRelease);
+            var request = new FileLock { Type = type };
+            int result = fcntl(handle, SetRecordLock, &request);
+            if (result == 0 || Marshal.GetLastPInvokeError() != Invalid)
+            {
+                return result;
+            }
         }
 
-        var request = new FileLock { Type = type };
-        return fcntl(handle, SetRecordLock, &request);
+        // The kernel has no open-file-description locks. etcd uses flock then, too.
+        return flock(handle, type == WriteLock ? LockExclusive | LockNonBlocking : LockRelease);
     }
 
+    /// <summary>Throws for the error of the last call, unless it was only interrupted.</summary>
     private static void Fail(string call, string path)
     {
         int error = Marshal.GetLastPInvokeError();
         if (error != Interrupted)
         {
-            throw new IOException($"{call} {path}: {Marshal.GetPInvokeErrorMessage(error)}");
+            throw Error(call, path, error);
         }
     }
+
+    private static IOException Error(string call, string path, int error) => error switch
+    {
+        NotFound => new FileNotFoundException($"{call} {path}: no such file or directory", path),
+        Access or NotPermitted => FileErrors.Translate(call, path, new UnauthorizedAccessException()),
+        _ => new IOException($"{call} {path}: {Marshal.GetPInvokeErrorMessage(error)}"),
+    };
 
     /// <summary>The C structure "flock" on 64-bit Linux.</summary>
     [StructLayout(LayoutKind.Sequential)]
@@ -156,9 +180,6 @@ internal static unsafe partial class Posix
 
         [FieldOffset(16)]
         public uint Links;
-
-        [FieldOffset(40)]
-        public long Size;
     }
 
     [LibraryImport("libc", StringMarshalling = StringMarshalling.Utf8)]
@@ -167,20 +188,17 @@ internal static unsafe partial class Posix
     [LibraryImport("libc")]
     private static partial int sync_file_range(SafeFileHandle handle, long offset, long length, uint flags);
 
-    [LibraryImport("libc")]
+    [LibraryImport("libc", SetLastError = true)]
     private static partial int fcntl(SafeFileHandle handle, int command, nint argument);
 
     [LibraryImport("libc", SetLastError = true)]
     private static partial int fdatasync(SafeFileHandle handle);
 
     [LibraryImport("libc", SetLastError = true)]
-    private static partial int fsync(int descriptor);
+    private static partial int fsync(SafeFileHandle handle);
 
     [LibraryImport("libc", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int open(string path, int flags);
-
-    [LibraryImport("libc", SetLastError = true)]
-    private static partial int close(int descriptor);
+    private static partial int open(string path, int flags, UnixFileMode mode);
 
     [LibraryImport("libc")]
     private static partial int posix_fallocate(SafeFileHandle handle, long offset, long length);

@@ -50,7 +50,7 @@ internal static class BackupFiles
         {
             // The server of the share decides that.
         }
-        catch (UnauthorizedAccessException)
+        catch (IOException error) when (error.InnerException is UnauthorizedAccessException)
         {
             // A directory that may not be read was made long ago, by somebody else.
         }

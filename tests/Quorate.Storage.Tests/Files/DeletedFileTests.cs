@@ -1,59 +1,95 @@
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Tests.Files;
 
-/// <summary>A deleted file is emptied piece by piece only if nobody else can read it any more.</summary>
+/// <summary>A file is emptied piece by piece only if this process has deleted it and nobody can read it any more.</summary>
 public sealed class DeletedFileTests : IDisposable
 {
     private const long Size = 20 << 20;
 
     private readonly TemporaryDirectory _directory = new();
-    private readonly SafeFileHandle _file;
+    private readonly string _path;
+
+    /// <summary>Shows the length of the file, but does not count as having it open.</summary>
+    private readonly SafeFileHandle _observer;
 
     public DeletedFileTests()
     {
-        _file = Open(FileMode.Create, FileAccess.ReadWrite);
-        RandomAccess.SetLength(_file, Size);
+        const int PathOnly = 0x20_0000;
+        _path = _directory["file"];
+        using (IFile file = LocalFileSystem.Instance.Open(_path, OpenMode.Create))
+        {
+            file.SetLength(Size);
+        }
+
+        _observer = new SafeFileHandle(open(_path, PathOnly), ownsHandle: true);
+    }
+
+    private string ObservedPath => $"/proc/self/fd/{_observer.DangerousGetHandle()}";
+
+    private long Length
+    {
+        get
+        {
+            using IFile file = LocalFileSystem.Instance.Open(ObservedPath, OpenMode.Read);
+            return file.Length;
+        }
     }
 
     public void Dispose()
     {
-        _file.Dispose();
+        _observer.Dispose();
         _directory.Dispose();
     }
 
     [Fact]
-    public void A_file_is_kept_while_it_has_a_name()
+    public async Task A_file_is_kept_if_it_has_another_name()
     {
-        using (Process link = Process.Start("ln", [_directory["file"], _directory["backup"]]))
+        using (Process link = Process.Start("ln", [_path, _directory["backup"]]))
         {
-            link.WaitForExit();
+            await link.WaitForExitAsync(TestContext.Current.CancellationToken);
         }
 
-        File.Delete(_directory["file"]);
-        Assert.Null(Posix.SizeOfOrphan(_file));
-        File.Delete(_directory["backup"]);
-        Assert.Equal(Size, Posix.SizeOfOrphan(_file));
+        await DeletedFiles.Unlink(_path, () => File.Delete(_path));
+        Assert.Equal(Size, Length);
+    }
+
+    /// <summary>Some FUSE file systems report no links for any file.</summary>
+    [Fact]
+    public async Task A_file_is_kept_if_it_reported_no_links_before()
+    {
+        string alias = _directory["alias"];
+        File.Delete(_path);
+        using (SafeFileHandle file = Posix.Open(ObservedPath, OpenMode.Read))
+        {
+            Assert.Equal(0u, Posix.CountNames(file));
+        }
+
+        File.CreateSymbolicLink(alias, ObservedPath);
+        await DeletedFiles.Unlink(alias, () => File.Delete(alias));
+        Assert.Equal(Size, Length);
     }
 
     [Fact]
-    public void A_file_is_kept_while_it_is_being_read()
+    public async Task A_file_is_emptied_after_its_last_reader()
     {
-        using SafeFileHandle reader = Open(FileMode.Open, FileAccess.Read);
-        File.Delete(_directory["file"]);
-        Assert.Null(Posix.SizeOfOrphan(_file));
+        Task freed;
+        using (SafeFileHandle reader = Posix.Open(_path, OpenMode.Read))
+        {
+            freed = DeletedFiles.Unlink(_path, () => File.Delete(_path));
+            Assert.Empty(LocalFileSystem.Instance.List(_directory.Path));
+            using SafeFileHandle writer = Posix.Open(ObservedPath, OpenMode.ReadWrite);
+            Assert.True(Posix.IsOpenElsewhere(writer));
+            Assert.Equal(Size, Length);
+        }
+
+        await freed;
+        Assert.Equal(DeletedFiles.Piece, Length);
     }
 
-    [Fact]
-    public void The_name_is_gone_at_once()
-    {
-        _file.Dispose();
-        LocalFileSystem.Instance.Delete(_directory["file"]);
-        Assert.Empty(LocalFileSystem.Instance.List(_directory.Path));
-    }
-
-    private SafeFileHandle Open(FileMode mode, FileAccess access) =>
-        File.OpenHandle(_directory["file"], mode, access, FileShare.ReadWrite | FileShare.Delete);
+    [DllImport("libc", CharSet = CharSet.Ansi, BestFitMapping = false)]
+    private static extern int open(string path, int flags);
 }

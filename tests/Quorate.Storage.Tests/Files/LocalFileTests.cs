@@ -1,0 +1,110 @@
+using System.Runtime.InteropServices;
+using Quorate.Storage.Bolt;
+using Quorate.Storage.Files;
+using Quorate.Storage.Wal;
+
+namespace Quorate.Storage.Tests.Files;
+
+/// <summary>The errors and locks of real files.</summary>
+public sealed class LocalFileTests : IDisposable
+{
+    private static readonly LocalFileSystem s_files = LocalFileSystem.Instance;
+
+    private readonly TemporaryDirectory _directory = new();
+
+    public void Dispose() => _directory.Dispose();
+
+    [Fact]
+    public void A_refusal_is_an_IOException_that_names_the_path()
+    {
+        // Not even root may do these.
+        string path = _directory["directory"];
+        s_files.CreateDirectory(path);
+        Assert.Contains(path, Assert.Throws<IOException>(() => s_files.Open(path, OpenMode.ReadWrite)).Message);
+        Assert.Contains(path, Assert.Throws<IOException>(() => s_files.Delete(path)).Message);
+        Assert.Contains("/sys/quorate", Assert.Throws<IOException>(() => s_files.CreateDirectory("/sys/quorate")).Message);
+
+        File.WriteAllBytes(_directory["file"], []);
+        using IFile file = s_files.Open(_directory["file"], OpenMode.Read);
+        Assert.Contains(file.Path, Assert.Throws<IOException>(() => file.Write(0, [1])).Message);
+    }
+
+    [Fact]
+    public void A_full_disk_is_reported_with_the_name_of_the_file()
+    {
+        // Unlike a disk, this file system refuses more than its size without filling up first.
+        var memory = new DriveInfo("/dev/shm");
+        Assert.SkipUnless(memory is { IsReady: true, DriveType: DriveType.Ram, TotalSize: > 0 }, "needs a tmpfs of limited size");
+        string path = $"/dev/shm/quorate-{Guid.NewGuid():n}";
+        using IFile file = s_files.Open(path, OpenMode.CreateNew);
+        s_files.Delete(path);
+        Assert.Equal($"fallocate {path}: No space left on device",
+            Assert.Throws<IOException>(() => file.Preallocate(2 * memory.TotalSize)).Message);
+    }
+
+    [Fact]
+    public void A_file_system_that_reports_no_size_is_not_taken_for_full()
+    {
+        Assert.Equal(long.MaxValue, s_files.FreeSpace("/proc"));
+        Assert.InRange(s_files.FreeSpace(_directory.Path), 1, new DriveInfo(_directory.Path).TotalSize);
+    }
+
+    [Fact]
+    public void A_database_opens_with_less_address_space_than_it_would_like()
+    {
+        using var database = BoltDatabase.Open(s_files, _directory["db"], new BoltOptions { InitialMapSize = 1L << 60 });
+        using BoltReadTransaction reader = database.BeginRead();
+        Assert.Empty(BoltCheck.Run(reader));
+    }
+
+    /// <summary>On NFS, a lock taken by an open would also collide with the record locks of the log.</summary>
+    [Fact]
+    public void Opening_a_file_takes_no_lock()
+    {
+        using IFile reader = s_files.Open(_directory["file"], OpenMode.Create);
+        using IFile holder = s_files.Open(_directory["file"], OpenMode.ReadWrite);
+        Assert.True(holder.TryLock(LockKind.Whole));
+        using IFile late = s_files.Open(_directory["file"], OpenMode.ReadWrite);
+        Assert.False(late.TryLock(LockKind.Whole));
+    }
+
+    [Fact]
+    public Task The_log_is_locked_on_a_kernel_without_record_locks() => Task.Factory.StartNew(() =>
+    {
+        RefuseRecordLocksOnThisThread();
+        using (WriteAheadLog.Create(s_files, _directory["wal"], [], segmentLimit: 4096))
+        {
+            Assert.Contains("already locked",
+                Assert.Throws<WalException>(() => WriteAheadLog.Open(s_files, _directory["wal"], default)).Message);
+            Assert.Empty(WriteAheadLog.Purge(s_files, _directory["wal"], keep: 0));
+        }
+
+        Assert.Single(WriteAheadLog.Purge(s_files, _directory["wal"], keep: 0));
+    }, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    /// <summary>Installs a seccomp filter that answers EINVAL to fcntl(F_OFD_SETLK).</summary>
+    private static void RefuseRecordLocksOnThisThread()
+    {
+        const ushort Load = 0x20, SkipUnlessEqual = 0x15, Return = 0x06;
+        const uint CallNumber = 0, SecondArgument = 24, SetRecordLock = 37, Invalid = 0x5_0016, Allow = 0x7fff_0000;
+        const int NoNewPrivileges = 38, SetSeccomp = 22, FilterMode = 2;
+        uint fcntl = RuntimeInformation.ProcessArchitecture == Architecture.X64 ? 72u : 25u;
+        static ulong Rule(ushort code, uint value, byte skip = 0) => code | ((ulong)skip << 24) | ((ulong)value << 32);
+        ulong[] rules =
+        [
+            Rule(Load, CallNumber),
+            Rule(SkipUnlessEqual, fcntl, skip: 3),
+            Rule(Load, SecondArgument),
+            Rule(SkipUnlessEqual, SetRecordLock, skip: 1),
+            Rule(Return, Invalid),
+            Rule(Return, Allow),
+        ];
+        using var pinned = new PinnedGCHandle<ulong[]>(rules);
+        nint[] program = [rules.Length, Marshal.UnsafeAddrOfPinnedArrayElement(rules, 0)];
+        Assert.SkipUnless(prctl(NoNewPrivileges, 1, null, 0, 0) == 0 && prctl(SetSeccomp, FilterMode, program, 0, 0) == 0,
+            "needs seccomp");
+    }
+
+    [DllImport("libc")]
+    private static extern int prctl(int option, nint second, nint[]? third, nint fourth, nint fifth);
+}
