@@ -46,6 +46,9 @@ public sealed record MemberOptions
     /// <summary>Number of applied entries between two snapshots on disk.</summary>
     public ulong SnapshotCount { get; init; } = 10_000;
 
+    /// <summary>Bytes of applied entries after which a snapshot is taken, however few they are: two files of the log.</summary>
+    public long SnapshotBytes { get; init; } = 2 * Storage.Wal.WriteAheadLog.SegmentSize;
+
     /// <summary>Number of entries that stay in memory after a snapshot, for slow followers.</summary>
     public ulong SnapshotCatchUpEntries { get; init; } = 5_000;
 

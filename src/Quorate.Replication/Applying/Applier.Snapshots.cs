@@ -18,6 +18,7 @@ internal sealed partial class Applier
 
     private readonly List<Action<CapturedState>> _captures = [];
     private ulong _snapshotIndex;
+    private long _bytesSinceSnapshot;
     private bool _mustSnapshot;
     private long? _lastCheckpoint;
 
@@ -97,7 +98,9 @@ internal sealed partial class Applier
 
     private void SnapshotIfDue()
     {
-        bool isDue = _applied > _snapshotIndex + _options.SnapshotCount || (_mustSnapshot && _applied > _snapshotIndex);
+        bool isDue = _applied > _snapshotIndex + _options.SnapshotCount
+            || _bytesSinceSnapshot >= _options.SnapshotBytes
+            || (_mustSnapshot && _applied > _snapshotIndex);
         if (!isDue)
         {
             return;
@@ -107,6 +110,7 @@ internal sealed partial class Applier
             ("local-member-snapshot-index", _snapshotIndex),
             ("local-member-snapshot-count", _options.SnapshotCount), ("snapshot-forced", _mustSnapshot));
         _snapshotIndex = _applied;
+        _bytesSinceSnapshot = 0;
         _mustSnapshot = false;
         _captures.Add(captured =>
         {
@@ -160,6 +164,7 @@ internal sealed partial class Applier
             _cluster.Reload(_backend, MembershipHistory.DocumentOf(snapshot, _backend));
             _configuration = Configuration.From(metadata.ConfState);
             _applied = _snapshotIndex = metadata.Index;
+            _bytesSinceSnapshot = 0;
             _state.AppliedTerm = metadata.Term;
             _waiters.SetApplied(_applied);
             _snapshots.RemoveDatabasesBefore(metadata.Index);

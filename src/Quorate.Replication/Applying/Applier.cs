@@ -197,6 +197,7 @@ internal sealed partial class Applier : Worker
 
             mattersToCore |= Apply(entry);
             _applied = entry.Index;
+            _bytesSinceSnapshot += entry.Data.Length;
             _state.AppliedTerm = entry.Term;
         }
 
