@@ -92,6 +92,24 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
+    public void Loading_keeps_a_key_once_however_many_rows_it_has()
+    {
+        const int Keys = 1000, Rows = 100_000;
+        using var loader = new IndexLoader();
+        for (int row = 0; row < Rows; row++)
+        {
+            loader.Add(Bytes($"{row % Keys}".PadLeft(200)), new Revision(2 + row, 0, false), 2 + (row % Keys), 1 + (row / Keys));
+        }
+
+        Assert.InRange(loader.Size, 0, (16 * Rows) + (250 * Keys));
+        KeyEntry entry = loader.Build().Published.Find(Bytes("7".PadLeft(200)))!.Value;
+        List<Revision> revisions = [];
+        entry.CopyRevisions(long.MaxValue, revisions, out long created, out long version);
+        Assert.Equal(Enumerable.Range(0, 100).Select(round => 9L + (round * Keys)), revisions.Select(revision => revision.Main));
+        Assert.Equal((9, 100), (created, version));
+    }
+
+    [Fact]
     public void The_first_keys_of_all_runs_may_exceed_2_GiB()
     {
         static PackedRun RunOf(byte letter)

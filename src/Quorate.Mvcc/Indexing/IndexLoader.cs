@@ -1,12 +1,16 @@
-using System.Runtime.CompilerServices;
+using System.IO.Hashing;
 using System.Runtime.InteropServices;
 
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// Builds the key index from the whole history, or from a stored index and the rows after it. It collects all rows first and
-/// sorts them once, which takes a fraction of the time and memory of adding the keys one by one.
+/// Builds the key index from the whole history, or from a stored index and the rows after it. It collects each key once with its
+/// revisions, and sorts the keys at the end, which takes a fraction of the time of adding them to an index one by one.
 /// </summary>
+/// <remarks>
+/// Keys and revisions lie outside of the managed heap, so that their memory is returned at once. A "place" is the offset of a
+/// <see cref="LoadedKey"/> in <c>_keys</c>; the key's bytes follow it.
+/// </remarks>
 internal sealed unsafe class IndexLoader : IDisposable
 {
     /// <summary>
@@ -15,36 +19,57 @@ internal sealed unsafe class IndexLoader : IDisposable
     /// </summary>
     private const int FewKeys = 24, MaxSplits = 64;
 
+    /// <summary>The bits of a slot that have a place plus one. The others are those of the key's hash.</summary>
+    private const long PlaceBits = (1L << 40) - 1;
+
     private const long FirstCapacity = 64 * 1024;
 
+    private readonly long _seed = Random.Shared.NextInt64();
+    private readonly Stack<Revision> _reversed = [];
     private readonly Comparison<long> _compare;
-    private byte* _rows;
-    private long* _order;
-    private long _length, _capacity, _count, _room;
+    private byte* _keys;
+    private long _length, _keysCapacity;
+    private int _count;
+    private LoadedRevision* _revisions;
+    private long _revisionsCapacity;
+    private int _revisionCount;
 
-    public IndexLoader() => _compare = Compare;
+    /// <summary>A hash table of the keys with linear probing; 0 is an empty slot.</summary>
+    private long* _slots;
+    private long _slotCount;
+
+    public IndexLoader() => _compare = (one, other) => KeyAt(one).SequenceCompareTo(KeyAt(other));
+
+    /// <summary>The bytes that hold the rows so far.</summary>
+    public long Size => _length + ((long)_revisionCount * sizeof(LoadedRevision)) + (_slotCount * sizeof(long));
 
     /// <summary>Adds a row. Rows must be added in the order of their revisions.</summary>
     public void Add(ReadOnlySpan<byte> key, Revision revision, long created, long version)
     {
-        long size = sizeof(LoadedRow) + key.Length;
-        if (_length + size > _capacity)
+        if (_count >= _slotCount * 3 / 4)
         {
-            _capacity = Math.Max(_length + size, Math.Max(_capacity * 3 / 2, FirstCapacity));
-            _rows = (byte*)NativeMemory.Realloc(_rows, (nuint)_capacity);
+            Rehash();
         }
 
-        if (_count == _room)
+        long* slot = FindSlot(key, out long hashBits);
+        int earlier = -1;
+        if (*slot == 0)
         {
-            _room = Math.Max(_room * 3 / 2, FirstCapacity / sizeof(long));
-            _order = (long*)NativeMemory.Realloc(_order, (nuint)(_room * sizeof(long)));
+            *slot = hashBits | (_length + 1);
+            _keys = (byte*)Reserve(_keys, ref _keysCapacity, _length + SizeOf(key.Length));
+            key.CopyTo(new Span<byte>(_keys + _length + sizeof(LoadedKey), key.Length));
+            _length += SizeOf(key.Length);
+            _count = checked(_count + 1);
+        }
+        else
+        {
+            earlier = checked(_revisionCount++);
+            _revisions = (LoadedRevision*)Reserve(_revisions, ref _revisionsCapacity, (earlier + 1L) * sizeof(LoadedRevision));
+            _revisions[earlier] = At(PlaceIn(*slot))->Newest;
         }
 
-        int length = revision.IsTombstone ? ~key.Length : key.Length;
-        Unsafe.WriteUnaligned(_rows + _length, new LoadedRow(revision.Main, created, version, revision.Sub, length));
-        key.CopyTo(new Span<byte>(_rows + _length + sizeof(LoadedRow), key.Length));
-        _order[_count++] = _length;
-        _length += size;
+        int sub = revision.IsTombstone ? ~revision.Sub : revision.Sub;
+        *At(PlaceIn(*slot)) = new LoadedKey(new LoadedRevision(revision.Main, sub, earlier), created, version, key.Length);
     }
 
     /// <param name="leastChanged">
@@ -57,66 +82,62 @@ internal sealed unsafe class IndexLoader : IDisposable
     public KeyIndex Build(int leastChanged = KeyIndex.LeastChanged, int runLength = PackedRunBuilder.MaxKeys,
         StoredIndex? stored = null, long compacted = -1, Dictionary<byte[], long>? leaseByKey = null)
     {
-        if (_count > int.MaxValue)
+        // The table is no longer needed, so its memory takes the order of the keys.
+        var order = new Span<long>(_slots, _count);
+        for (long place = 0, index = 0; place < _length; place += SizeOf(At(place)->Length))
         {
-            throw new Storage.StorageException($"the history has {_count} rows, more than {int.MaxValue}");
+            _slots[index++] = place;
         }
 
-        var order = new Span<long>(_order, (int)_count);
         Sort(order, 0, 0);
         var packed = new PackedRunBuilder(runLength);
         var histories = new List<KeyHistory>();
-        bool more = stored?.MoveNext() ?? false;
-        for (int index = 0, next; more || index < order.Length; index = next)
+        int next = 0;
+        while (stored is not null && stored.MoveNext())
         {
-            next = index;
-            int comparison = !more ? 1 : index == order.Length ? -1 : stored!.Key.SequenceCompareTo(KeyAt(order[index]));
-            if (comparison >= 0)
+            for (; next < order.Length && KeyAt(order[next]).SequenceCompareTo(stored.Key) < 0; next++)
             {
-                ReadOnlySpan<byte> key = KeyAt(order[index]);
-                for (next = index + 1; next < order.Length && key.SequenceEqual(KeyAt(order[next])); next++)
-                {
-                }
+                Add(order[next], packed, histories);
             }
 
-            if (comparison > 0)
-            {
-                Add(order[index..next], packed, histories);
-                continue;
-            }
-
-            Add(stored!, order[index..next], compacted, packed, histories);
-            if (leaseByKey is not null && stored!.Lease != 0)
+            long? newer = next < order.Length && KeyAt(order[next]).SequenceEqual(stored.Key) ? order[next++] : null;
+            Add(stored, newer, compacted, packed, histories);
+            if (leaseByKey is not null && stored.Lease != 0)
             {
                 leaseByKey.GetAlternateLookup<ReadOnlySpan<byte>>().TryAdd(stored.Key, stored.Lease);
             }
+        }
 
-            more = stored!.MoveNext();
+        foreach (long place in order[next..])
+        {
+            Add(place, packed, histories);
         }
 
         return new KeyIndex(new PackedKeys([.. packed.Build()]), histories, leastChanged, runLength);
     }
 
     /// <summary>Adds a key that is not in the stored index.</summary>
-    private void Add(Span<long> rows, PackedRunBuilder packed, List<KeyHistory> histories)
+    private void Add(long place, PackedRunBuilder packed, List<KeyHistory> histories)
     {
-        LoadedRow row = RowAt(rows[0]);
-        if (rows.Length == 1 && !row.Revision.IsTombstone && PackedRunBuilder.CanPack(row.Revision, row.Created, row.Version))
+        LoadedKey key = *At(place);
+        Revision newest = key.Newest.Revision;
+        if (key.Newest.Earlier < 0 && !newest.IsTombstone && PackedRunBuilder.CanPack(newest, key.Created, key.Version))
         {
-            packed.Add(KeyAt(rows[0]), row.Revision, row.Created, row.Version);
+            packed.Add(KeyAt(place), newest, key.Created, key.Version);
             return;
         }
 
-        var history = new KeyHistory(KeyAt(rows[0]).ToArray());
-        Add(history, rows);
+        var history = new KeyHistory(KeyAt(place).ToArray());
+        AddRevisions(history, key);
         Add(history, packed, histories);
     }
 
-    /// <summary>Adds a key of the stored index, with its newer rows if there are any.</summary>
-    private void Add(StoredIndex stored, Span<long> rows, long compacted, PackedRunBuilder packed, List<KeyHistory> histories)
+    /// <summary>Adds a key of the stored index.</summary>
+    /// <param name="newer">The place of the same key if it has newer rows.</param>
+    private void Add(StoredIndex stored, long? newer, long compacted, PackedRunBuilder packed, List<KeyHistory> histories)
     {
         Revision first = stored.Revisions[0];
-        if (stored.Revisions.Count == 1 && rows.Length == 0 && !first.IsTombstone
+        if (stored.Revisions.Count == 1 && newer is null && !first.IsTombstone
             && PackedRunBuilder.CanPack(first, stored.Created, stored.Version))
         {
             packed.Add(stored.Key, first, stored.Created, stored.Version);
@@ -129,19 +150,28 @@ internal sealed unsafe class IndexLoader : IDisposable
             history.Add(revision, stored.Created, stored.Version);
         }
 
-        Add(history, rows);
+        if (newer is { } place)
+        {
+            AddRevisions(history, *At(place));
+        }
+
         if (history.Compact(compacted, []) is { } left)
         {
             Add(left, packed, histories);
         }
     }
 
-    private void Add(KeyHistory history, Span<long> rows)
+    private void AddRevisions(KeyHistory history, LoadedKey key)
     {
-        foreach (long place in rows)
+        _reversed.Push(key.Newest.Revision);
+        for (int earlier = key.Newest.Earlier; earlier >= 0; earlier = _revisions[earlier].Earlier)
         {
-            LoadedRow row = RowAt(place);
-            history.Add(row.Revision, row.Created, row.Version);
+            _reversed.Push(_revisions[earlier].Revision);
+        }
+
+        while (_reversed.TryPop(out Revision revision))
+        {
+            history.Add(revision, key.Created, key.Version);
         }
     }
 
@@ -167,61 +197,93 @@ internal sealed unsafe class IndexLoader : IDisposable
 
     public void Dispose()
     {
-        NativeMemory.Free(_rows);
-        NativeMemory.Free(_order);
-        _rows = null;
-        _order = null;
+        NativeMemory.Free(_keys);
+        NativeMemory.Free(_revisions);
+        NativeMemory.Free(_slots);
+        _keys = null;
+        _revisions = null;
+        _slots = null;
     }
 
-    private LoadedRow RowAt(long place) => Unsafe.ReadUnaligned<LoadedRow>(_rows + place);
+    private static void* Reserve(void* memory, ref long capacity, long needed)
+    {
+        if (needed <= capacity)
+        {
+            return memory;
+        }
 
-    private ReadOnlySpan<byte> KeyAt(long place) => new(_rows + place + sizeof(LoadedRow), RowAt(place).KeyLength);
+        capacity = Math.Max(needed, Math.Max(capacity * 3 / 2, FirstCapacity));
+        return NativeMemory.Realloc(memory, (nuint)capacity);
+    }
+
+    private static long SizeOf(int keyLength) => sizeof(LoadedKey) + (long)keyLength;
+
+    private static long PlaceIn(long slot) => (slot & PlaceBits) - 1;
+
+    private LoadedKey* At(long place) => (LoadedKey*)(_keys + place);
+
+    private ReadOnlySpan<byte> KeyAt(long place) => new(At(place) + 1, At(place)->Length);
+
+    /// <summary>Returns the slot of a key, or the empty one where it belongs.</summary>
+    private long* FindSlot(ReadOnlySpan<byte> key, out long hashBits)
+    {
+        long hash = (long)XxHash3.HashToUInt64(key, _seed);
+        hashBits = hash & ~PlaceBits;
+        for (long index = hash; ; index++)
+        {
+            long* slot = _slots + (index & (_slotCount - 1));
+            if (*slot == 0 || ((*slot & ~PlaceBits) == hashBits && KeyAt(PlaceIn(*slot)).SequenceEqual(key)))
+            {
+                return slot;
+            }
+        }
+    }
+
+    private void Rehash()
+    {
+        _slotCount = Math.Max(2 * _slotCount, 1024);
+        _slots = (long*)NativeMemory.Realloc(_slots, (nuint)(_slotCount * sizeof(long)));
+        NativeMemory.Clear(_slots, (nuint)(_slotCount * sizeof(long)));
+        for (long place = 0; place < _length; place += SizeOf(At(place)->Length))
+        {
+            long* slot = FindSlot(KeyAt(place), out long hashBits);
+            *slot = hashBits | (place + 1);
+        }
+    }
 
     /// <summary>
-    /// Sorts rows whose keys are equal up to a depth. It compares the next eight bytes as one number, and then sorts each group
-    /// with equal numbers by the eight bytes after them.
+    /// Sorts keys that are equal up to a depth. It compares the next eight bytes as one number, and then sorts each group with
+    /// equal numbers by the eight bytes after them.
     /// </summary>
-    private void Sort(Span<long> rows, int depth, int splits)
+    private void Sort(Span<long> places, int depth, int splits)
     {
-        if (rows.Length < 2)
+        if (places.Length < FewKeys || splits == MaxSplits)
         {
+            places.Sort(_compare);
             return;
         }
 
-        if (rows.Length < FewKeys || splits == MaxSplits)
-        {
-            rows.Sort(_compare);
-            return;
-        }
-
-        // Rows of the same key are sorted by their position, which is the order of their revisions.
-        depth = SkipCommon(rows, depth, out bool isOneKey);
-        if (isOneKey)
-        {
-            rows.Sort();
-            return;
-        }
-
-        ulong* memory = (ulong*)NativeMemory.Alloc((nuint)rows.Length * sizeof(ulong));
-        var heads = new Span<ulong>(memory, rows.Length);
+        depth = SkipCommon(places, depth);
+        ulong* memory = (ulong*)NativeMemory.Alloc((nuint)places.Length * sizeof(ulong));
+        var heads = new Span<ulong>(memory, places.Length);
         try
         {
-            for (int index = 0; index < rows.Length; index++)
+            for (int index = 0; index < places.Length; index++)
             {
-                ReadOnlySpan<byte> key = KeyAt(rows[index]);
+                ReadOnlySpan<byte> key = KeyAt(places[index]);
                 heads[index] = SortedKeys.HeadOf(key[Math.Min(depth, key.Length)..]);
             }
 
-            heads.Sort(rows);
-            for (int index = 0, next; index < rows.Length; index = next)
+            heads.Sort(places);
+            for (int index = 0, next; index < places.Length; index = next)
             {
-                for (next = index + 1; next < rows.Length && heads[next] == heads[index]; next++)
+                for (next = index + 1; next < places.Length && heads[next] == heads[index]; next++)
                 {
                 }
 
-                // If all eight bytes are equal in all rows, some keys may end here while others continue with zero bytes. Only
+                // If all eight bytes are equal in all keys, some may end here while others continue with zero bytes. Only
                 // comparing whole keys can distinguish them.
-                Sort(rows[index..next], depth + sizeof(ulong), next - index == rows.Length ? MaxSplits : splits + 1);
+                Sort(places[index..next], depth + sizeof(ulong), next - index == places.Length ? MaxSplits : splits + 1);
             }
         }
         finally
@@ -230,45 +292,27 @@ internal sealed unsafe class IndexLoader : IDisposable
         }
     }
 
-    /// <summary>Returns the number of bytes that all keys have in common, and whether all keys are equal.</summary>
-    private int SkipCommon(Span<long> rows, int depth, out bool isOneKey)
+    /// <summary>Returns the number of bytes that all keys have in common, but at least the depth.</summary>
+    private int SkipCommon(Span<long> places, int depth)
     {
-        ReadOnlySpan<byte> first = KeyAt(rows[0]);
-        int common = first.Length;
-        isOneKey = true;
-        foreach (long place in rows[1..])
+        ReadOnlySpan<byte> common = KeyAt(places[0]);
+        for (int index = 1; index < places.Length && common.Length > depth; index++)
         {
-            ReadOnlySpan<byte> key = KeyAt(place);
-            int same = Math.Min(depth, Math.Min(common, key.Length));
-            same += key[same..].CommonPrefixLength(first[same..common]);
-            common = same;
-            isOneKey &= key.Length == first.Length && common == first.Length;
-            if (common <= depth && !isOneKey)
-            {
-                return depth;
-            }
+            common = common[..common.CommonPrefixLength(KeyAt(places[index]))];
         }
 
-        return Math.Max(common, depth);
+        return Math.Max(common.Length, depth);
     }
 
-    private int Compare(long one, long other)
+    /// <param name="Sub">The sub-revision; its bitwise complement for a deletion.</param>
+    /// <param name="Earlier">The index of the key's previous revision in <c>_revisions</c>; -1 if there is none.</param>
+    [StructLayout(LayoutKind.Sequential, Pack = 1)]
+    private readonly record struct LoadedRevision(long Main, int Sub, int Earlier)
     {
-        int order = KeyAt(one).SequenceCompareTo(KeyAt(other));
-        return order != 0 ? order : one.CompareTo(other);
+        public Revision Revision => new(Main, Sub < 0 ? ~Sub : Sub, Sub < 0);
     }
 
-    /// <param name="length">The length of the key that follows the row; its bitwise complement if the row is a deletion.</param>
-    [StructLayout(LayoutKind.Sequential)]
-    private readonly struct LoadedRow(long main, long created, long version, int sub, int length)
-    {
-        public readonly long Created = created, Version = version;
-
-        private readonly long _main = main;
-        private readonly int _sub = sub, _length = length;
-
-        public int KeyLength => _length < 0 ? ~_length : _length;
-
-        public Revision Revision => new(_main, _sub, _length < 0);
-    }
+    /// <summary>A key with the numbers of its newest row, and its length in bytes.</summary>
+    [StructLayout(LayoutKind.Sequential, Pack = 1)]
+    private readonly record struct LoadedKey(LoadedRevision Newest, long Created, long Version, int Length);
 }
