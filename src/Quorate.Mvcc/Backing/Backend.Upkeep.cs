@@ -96,7 +96,7 @@ public sealed partial class Backend
 
     /// <summary>
     /// Whether some pages have not been checked since the database was opened. Until <see cref="CheckPages"/> has checked them
-    /// all, space that was free when the database was opened counts as used.
+    /// all, space that was free when the database was opened is not reused.
     /// </summary>
     public bool HasUncheckedPages => Volatile.Read(ref _database).IsSearching;
 

@@ -26,6 +26,7 @@ public sealed unsafe partial class BoltDatabase
             if (database.CheckpointId is var id && id != 0 && options.HasCheckpoint?.Invoke(id) == true)
             {
                 database._search = new FreePageSearch(database, database._meta.HighWater);
+                database._unfoundCount = database._meta.FreeCount;
             }
             else
             {

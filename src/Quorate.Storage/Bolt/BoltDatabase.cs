@@ -40,6 +40,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _options = options;
         _meta = ReadMeta();
         PageSize = _meta.PageSize;
+        _highWaterAtOpening = _meta.HighWater;
         _fileLength = file.Length;
         long needed = (long)_meta.HighWater * PageSize;
         if (_fileLength < needed)
@@ -70,15 +71,18 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     public long SizeInUse => Size - ((long)Volatile.Read(ref _freeCount) * PageSize);
 
     /// <summary>
-    /// Bytes that were added to the file although it had free pages: soon after the start, these are not known yet.
-    /// <see cref="BoltShrinker"/> returns this space.
+    /// Bytes that were added to the file although it had free pages: soon after the start, only their number is known.
+    /// It never exceeds the free space. <see cref="BoltShrinker"/> returns it.
     /// </summary>
     public long Borrowed => (long)Volatile.Read(ref _borrowed) * PageSize;
 
     private ulong _highWater;
     private ulong _freeCount;
     private ulong _borrowed;
-    private ulong _highWaterAtOpening;
+    private readonly ulong _highWaterAtOpening;
+
+    /// <summary>The number of free pages that the search has yet to find.</summary>
+    private ulong _unfoundCount;
 
     /// <summary>The high-water mark in the older meta page; null until the first commit.</summary>
     private ulong? _previousHighWater;
@@ -91,7 +95,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
     /// <summary>
     /// Whether some pages have not been checked since the database was opened. Until <see cref="SearchStep"/> has checked them
-    /// all, pages that were free when the database was opened count as used and are not reused.
+    /// all, pages that were free when the database was opened are not reused.
     /// </summary>
     public bool IsSearching => Volatile.Read(ref _search) is not null;
 
@@ -122,6 +126,8 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     internal byte* Mapping => _mapping.Pointer;
 
     internal FreePages FreePages => _free;
+
+    internal ulong FreeCount => _free.Count + _unfoundCount;
 
     internal PageChecksums Seals => _seals;
 
@@ -236,15 +242,11 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
 
         search.AddTo(_free);
-        _highWaterAtOpening = search.HighWater;
-        if (search.IsSealed)
+        _unfoundCount = 0;
+        lock (_readersLock)
         {
-            lock (_readersLock)
-            {
-                _meta = _meta with { IsSealed = true };
-            }
-
-            _seals.AreComplete = true;
+            // Seals become mandatory only at the next opening: readers of older states may still need pages without one.
+            _meta = _meta with { IsSealed = search.IsSealed };
         }
 
         Volatile.Write(ref _search, null);
@@ -382,17 +384,10 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
     private void Publish()
     {
-        if (_search is { } search)
-        {
-            Volatile.Write(ref _borrowed, _meta.HighWater - Math.Min(_meta.HighWater, search.HighWater));
-        }
-        else if (_borrowed > 0)
-        {
-            ulong taken = _meta.HighWater - Math.Min(_meta.HighWater, _highWaterAtOpening);
-            Volatile.Write(ref _borrowed, Math.Min(_borrowed, Math.Min(taken, _free.Count)));
-        }
-
-        Volatile.Write(ref _freeCount, _free.Count);
+        ulong grown = _meta.HighWater - Math.Min(_meta.HighWater, _highWaterAtOpening);
+        ulong most = IsSearching ? _unfoundCount : Math.Min(_borrowed, _free.Count);
+        Volatile.Write(ref _borrowed, Math.Min(grown, most));
+        Volatile.Write(ref _freeCount, FreeCount);
         Volatile.Write(ref _highWater, _meta.HighWater);
     }
 

@@ -13,11 +13,11 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
 
     /// <summary>
     /// The size in bytes including the fields that only Quorate has: a mark that every page has a checksum, the id of a
-    /// checkpoint, and a checksum that binds the id to this meta page. Other programs write zeros there.
+    /// checkpoint, a checksum that binds the id to this meta page, and the number of free pages. Other programs write zeros.
     /// </summary>
-    public const int SizeWithMarks = CheckOffset + sizeof(ulong);
+    public const int SizeWithMarks = FreeOffset + sizeof(ulong);
 
-    private const int IdOffset = Size + sizeof(ulong), CheckOffset = IdOffset + 16;
+    private const int IdOffset = Size + sizeof(ulong), CheckOffset = IdOffset + 16, FreeOffset = CheckOffset + sizeof(ulong);
 
     private const uint Magic = 0xED0CDAED, Version = 2;
     private const int MinPageSize = 1024, MaxPageSize = 1024 << 14;
@@ -31,6 +31,12 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
     /// so each of their commits invalidates the file.
     /// </summary>
     public UInt128 CheckpointId { get; init; }
+
+    /// <summary>
+    /// The number of pages that this state does not use; 0 if it is unknown. It only serves the sizes that are reported until
+    /// these pages are found, so a wrong number cannot harm any data.
+    /// </summary>
+    public ulong FreeCount { get; init; }
 
     /// <summary>
     /// Decodes the 64 bytes after the page header. If they are not valid, returns null and sets <paramref name="fault"/> to the
@@ -79,6 +85,8 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
             CheckpointId = bytes.Length >= SizeWithMarks
                 && BinaryPrimitives.ReadUInt64LittleEndian(bytes[CheckOffset..]) == Checksum(bytes[56..CheckOffset])
                 ? BinaryPrimitives.ReadUInt128LittleEndian(bytes[IdOffset..]) : 0,
+            FreeCount = bytes.Length >= SizeWithMarks
+                ? Math.Min(BinaryPrimitives.ReadUInt64LittleEndian(bytes[FreeOffset..]), highWater) : 0,
         };
     }
 
@@ -103,6 +111,7 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
         {
             BinaryPrimitives.WriteUInt128LittleEndian(meta[IdOffset..], CheckpointId);
             BinaryPrimitives.WriteUInt64LittleEndian(meta[CheckOffset..], Checksum(meta[56..CheckOffset]));
+            BinaryPrimitives.WriteUInt64LittleEndian(meta[FreeOffset..], FreeCount);
         }
     }
 

@@ -47,7 +47,7 @@ public sealed class BoltShrinker(BoltDatabase database)
             || free > Math.Max(_unreclaimable + Slack, mustReturn ? 0 : database.Size / database.PageSize / 8);
     }
 
-    private long FreePages => (database.Size - database.SizeInUse) / database.PageSize;
+    private long FreePages => (long)database.FreePages.Count;
 
     /// <summary>
     /// Moves up to <paramref name="pages"/> pages in one transaction, or cuts a piece off the free end of the file. Returns false

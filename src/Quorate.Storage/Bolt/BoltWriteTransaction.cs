@@ -100,6 +100,7 @@ public sealed class BoltWriteTransaction : IDisposable
             {
                 IsSealed = _meta.IsSealed,
                 CheckpointId = CheckpointId,
+                FreeCount = _database.FreeCount + (ulong)(_database.FreePages.PendingCount + _freed.Count),
             };
             long filled = Stopwatch.GetTimestamp();
             pages.Flush();

@@ -20,8 +20,8 @@ internal sealed class FreePageSearch(BoltDatabase database, ulong highWater)
     private Queue<byte[]>? _buckets;
     private byte[] _from = [];
 
-    /// <summary>The high-water mark when the database was opened.</summary>
-    public ulong HighWater => highWater;
+    /// <summary>The last key of the bucket when its search began. Writes after it would otherwise prolong the search.</summary>
+    private byte[]? _through;
 
     /// <summary>Whether all pages so far end with a checksum.</summary>
     public bool IsSealed { get; private set; } = true;
@@ -55,6 +55,7 @@ internal sealed class FreePageSearch(BoltDatabase database, ulong highWater)
 
             _buckets.Dequeue();
             _from = [];
+            _through = null;
         }
 
         return false;
@@ -102,7 +103,8 @@ internal sealed class FreePageSearch(BoltDatabase database, ulong highWater)
             return true;
         }
 
-        for (int index = page.FindChild(_from); index < page.Count; index++)
+        _through ??= LastKey(reader, page);
+        for (int index = page.FindChild(_from), end = page.FindChild(_through); index <= end; index++)
         {
             if (!Visit(reader, reader.PageAt(page.Child(index)), depth + 1, ref left))
             {
@@ -111,6 +113,17 @@ internal sealed class FreePageSearch(BoltDatabase database, ulong highWater)
         }
 
         return true;
+    }
+
+    private byte[] LastKey(BoltReadTransaction reader, Page page)
+    {
+        for (int depth = 0; !page.IsLeaf; depth++)
+        {
+            See(page, depth);
+            page = reader.PageAt(page.Child(page.Count - 1));
+        }
+
+        return page.Key(page.Count - 1).ToArray();
     }
 
     private void See(Page page, int depth)

@@ -126,7 +126,7 @@ public sealed class BoltShrinkerTests
         database.Dispose();
         using BoltDatabase opened = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"],
             s_options with { HasCheckpoint = _ => true });
-        Assert.Equal(size, opened.SizeInUse);
+        Assert.InRange(size - opened.SizeInUse, 9_000_000, 10_000_000);
         Write(opened, bucket => Enumerable.Range(200_000, 12_000).ToList().ForEach(key => bucket.Put(Key(key), new byte[500])));
         Assert.InRange(opened.Borrowed, 6_000_000, 9_000_000);
         Assert.Equal(size, opened.Size - opened.Borrowed);
@@ -147,6 +147,72 @@ public sealed class BoltShrinkerTests
         using BoltReadTransaction reader = opened.BeginRead();
         Assert.Empty(BoltCheck.Run(reader));
     }
+
+    [Fact]
+    public void No_more_is_borrowed_than_was_free_and_writes_do_not_prolong_the_search()
+    {
+        using var directory = new TemporaryDirectory();
+        long size, inUse;
+        using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))
+        {
+            Append(database, 0, 10_000);
+            Write(database, bucket => Enumerable.Range(0, 1000).ToList().ForEach(key => bucket.Delete(Key(key))));
+            Write(database, _ => { });
+            (size, inUse) = (database.Size, database.SizeInUse);
+        }
+
+        using BoltDatabase opened = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"],
+            s_options with { HasCheckpoint = _ => true });
+        for (int step = 1; opened.IsSearching; step++)
+        {
+            // Each round adds more pages than it checks.
+            Assert.InRange(step, 1, 20);
+            Append(opened, step * 10_000, 2000);
+            Assert.InRange(opened.Borrowed, size - inUse, size - inUse + 20_000);
+            opened.SearchStep(200);
+        }
+
+        using BoltReadTransaction reader = opened.BeginRead();
+        long used = 2;
+        reader.VisitPages((_, pages) => used += (long)pages);
+        Assert.Equal(used, (opened.SizeInUse / opened.PageSize) - opened.FreePages.PendingCount);
+    }
+
+    [Fact]
+    public void An_old_reader_may_read_pages_without_checksums_after_the_search()
+    {
+        using var directory = new TemporaryDirectory();
+        using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))
+        {
+            Append(database, 0, 100);
+        }
+
+        // Remove what another program would not have written: the mark in the meta pages, and the seals.
+        byte[] file = File.ReadAllBytes(directory["db"]);
+        for (int page = 0; page < file.Length / 4096; page++)
+        {
+            file.AsSpan((page * 4096) + (page < 2 ? BoltMeta.Offset + BoltMeta.Size : 4096 - PageChecksums.Size), 8).Clear();
+        }
+
+        File.WriteAllBytes(directory["db"], file);
+        using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))
+        {
+            Write(database, _ => { });
+        }
+
+        using BoltDatabase opened = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"],
+            s_options with { HasCheckpoint = _ => true });
+        using BoltReadTransaction old = opened.BeginRead();
+        Append(opened, 0, 100);
+        Assert.True(opened.IsSearching);
+        opened.SearchStep(1000);
+        Assert.False(opened.IsSearching);
+        opened.Recheck();
+        Assert.Empty(BoltCheck.Run(old));
+    }
+
+    private static void Append(BoltDatabase database, int first, int count) =>
+        Write(database, bucket => Enumerable.Range(first, count).ToList().ForEach(key => bucket.Put(Key(key), new byte[500])));
 
     private static void Write(BoltDatabase database, Action<BoltWriteBucket> change)
     {
