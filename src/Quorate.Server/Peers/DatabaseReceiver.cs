@@ -15,7 +15,7 @@ internal sealed class DatabaseReceiver
     /// <summary>Number of bytes between two syncs. It keeps the last sync short, during which the sender waits.</summary>
     private const long SyncedAtOnce = 64L * 1024 * 1024;
 
-    /// <summary>How long a sender may send nothing, including the time it needs to create its copy.</summary>
+    /// <summary>How long a sender may send nothing, including the time it needs to commit its state.</summary>
     private static readonly TimeSpan s_idleTimeout = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();

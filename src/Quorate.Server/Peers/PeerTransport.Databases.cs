@@ -103,10 +103,9 @@ public sealed partial class PeerTransport
                 request.Content = new StreamedContent(async (body, cancellation) =>
                 {
                     limit.CancelAfter(s_beginTime);
-                    BoltReadTransaction database = await begin(cancellation).ConfigureAwait(false);
+                    using BoltReadTransaction database = await begin(cancellation).ConfigureAwait(false);
                     limit.CancelAfter(Timeout.InfiniteTimeSpan);
-                    await WriteCopyAsync(new PacedCopy(database, Handler.SnapshotDirectory, Time), body, limit, cancellation)
-                        .ConfigureAwait(false);
+                    await WriteCopyAsync(CopyOf(database), body, limit, cancellation).ConfigureAwait(false);
                 });
                 limit.CancelAfter(s_answerTime);
                 try
@@ -120,8 +119,7 @@ public sealed partial class PeerTransport
 
                     failure = $"the member answered {(int)response.StatusCode}";
                 }
-                catch (Exception error) when (IsFailure(error)
-                    || error is StorageException or TimeoutException or UnauthorizedAccessException)
+                catch (Exception error) when (IsFailure(error) || error is StorageException or TimeoutException)
                 {
                     failure = error.Message;
                 }

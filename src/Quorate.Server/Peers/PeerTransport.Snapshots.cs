@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Net;
 using Quorate.Raft;
 using Quorate.Server.Operations;
+using Quorate.Server.Replication;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Server.Peers;
@@ -9,9 +10,6 @@ namespace Quorate.Server.Peers;
 /// <summary>Sends snapshots to members that lag too far behind (spec 04 §6.1).</summary>
 public sealed partial class PeerTransport
 {
-    /// <summary>How long a receiver may receive nothing before the transfer is given up. Its disk may be slow.</summary>
-    private static readonly TimeSpan s_snapshotTimeout = TimeSpan.FromSeconds(30);
-
     /// <summary>
     /// The assumed minimum speed, in bytes per second, at which a receiver syncs a database before it responds.
     /// </summary>
@@ -48,18 +46,16 @@ public sealed partial class PeerTransport
         Log.Info("sending database snapshot", what);
         Metrics.SnapshotsInFlight(message.To).Add(1);
         Peer? peer = Find(message.To);
-        using var copy = new PacedCopy(database, Handler.SnapshotDirectory, Time);
         try
         {
             if (peer is not null)
             {
                 HttpStatusCode status = await (peer.PreCopy is { HasBegun: true } ahead
-                    ? ahead.FinishAsync(message, database) : PostSnapshotAsync(peer, message, copy)).ConfigureAwait(false);
+                    ? ahead.FinishAsync(message, database) : PostSnapshotAsync(peer, message, database)).ConfigureAwait(false);
                 failure = status == HttpStatusCode.NoContent ? null : $"the peer answered {(int)status}";
             }
         }
-        catch (Exception error) when (IsFailure(error)
-            || error is TimeoutException or UnauthorizedAccessException or Storage.StorageException)
+        catch (Exception error) when (IsFailure(error) || error is Storage.StorageException)
         {
             failure = error is OperationCanceledException && !_stopped.IsCancellationRequested
                 ? "the peer did not say in time that it has stored the database" : error.Message;
@@ -67,7 +63,7 @@ public sealed partial class PeerTransport
         finally
         {
             // Always report the outcome: the leader sends a follower nothing else while it waits for a snapshot.
-            copy.Dispose();
+            database.Dispose();
             if (failure is not null)
             {
                 Log.Warn("failed to send database snapshot", [.. what, ("error", failure)]);
@@ -87,8 +83,9 @@ public sealed partial class PeerTransport
         }
     }
 
-    private async Task<HttpStatusCode> PostSnapshotAsync(Peer peer, Message message, PacedCopy copy)
+    private async Task<HttpStatusCode> PostSnapshotAsync(Peer peer, Message message, BoltReadTransaction database)
     {
+        using WholeCopy copy = CopyOf(database);
         using HttpRequestMessage request = Request(HttpMethod.Post, $"{peer.Url}/raft/snapshot");
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(_stopped.Token, peer.Gone);
         request.Content = new StreamedContent(async (body, cancellation) =>
@@ -102,15 +99,26 @@ public sealed partial class PeerTransport
     }
 
     /// <summary>Writes a whole database and disposes the copy. Then limits the time in which the receiver stores it.</summary>
-    private static async Task WriteCopyAsync(PacedCopy copy, Stream body, CancellationTokenSource limit,
+    private static async Task WriteCopyAsync(WholeCopy copy, Stream body, CancellationTokenSource limit,
         CancellationToken cancellation)
     {
         using (copy)
         {
-            await copy.WriteToAsync((part, token) => body.WriteAsync(part, token).AsTask(), s_snapshotTimeout, cancellation)
-                .ConfigureAwait(false);
+            await copy.WriteToAsync((part, token) => body.WriteAsync(part, token).AsTask(), cancellation).ConfigureAwait(false);
         }
 
-        limit.CancelAfter(s_snapshotTimeout + TimeSpan.FromSeconds(copy.Size / SlowestDisk));
+        limit.CancelAfter(WholeCopy.Patience + TimeSpan.FromSeconds(copy.Size / SlowestDisk));
+    }
+
+    private WholeCopy CopyOf(BoltReadTransaction database)
+    {
+        if (Handler is not IMember member)
+        {
+            return new WholeCopy(database, () => 0, long.MaxValue, Time);
+        }
+
+        long quota = Quota.Of(member.Options.QuotaBackendBytes), size = member.Backend.Size;
+        long capacity = size + Math.Min(quota - size, member.Options.Files.FreeSpace(Handler.SnapshotDirectory));
+        return new WholeCopy(database, () => member.Backend.SizeInUse, capacity, Time);
     }
 }
