@@ -2,6 +2,8 @@ using System.Diagnostics;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.AspNetCore.Http;
+using Quorate.Storage;
+using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 
 namespace Quorate.Server.Peers;
@@ -12,6 +14,9 @@ namespace Quorate.Server.Peers;
 /// </summary>
 internal sealed class DatabaseReceiver
 {
+    /// <summary>The header of a request for the records of an <see cref="IncrementalCopy"/>, and of a body with them.</summary>
+    public const string PagesHeader = "X-Quorate-Pages";
+
     /// <summary>Number of bytes between two syncs. It keeps the last sync short, during which the sender waits.</summary>
     private const long SyncedAtOnce = 64L * 1024 * 1024;
 
@@ -23,12 +28,10 @@ internal sealed class DatabaseReceiver
     private TaskCompletionSource<Arrival>? _arrival;
 
     /// <summary>
-    /// Stores the body in a file and syncs it. Returns its length in bytes. Throws an <see cref="IOException"/> if the sender
-    /// stops sending or disconnects.
+    /// Stores the body in a file and syncs it. Throws an <see cref="IOException"/> if the sender stops sending or disconnects.
     /// </summary>
     /// <param name="synced">Called after the last sync, with the timestamp at which it began.</param>
-    public static async Task<long> StoreAsync(Stream body, IFile target, CancellationToken cancellation,
-        Action<long>? synced = null)
+    public static async Task StoreAsync(Stream body, IFile target, CancellationToken cancellation, Action<long>? synced = null)
     {
         var part = new byte[1 << 20];
         long length = 0, durable = 0;
@@ -45,7 +48,6 @@ internal sealed class DatabaseReceiver
         long start = Stopwatch.GetTimestamp();
         target.Sync();
         synced?.Invoke(start);
-        return length;
     }
 
     /// <summary>
@@ -85,9 +87,12 @@ internal sealed class DatabaseReceiver
         bool isWhole = false;
         try
         {
-            isWhole = await StoreAsync(arrived.Body, target, cancellation).ConfigureAwait(false) > 0;
+            await (arrived.HasPages ? IncrementalCopy.StoreAsync(arrived.Body, target, StagedDatabase.MaxSize, cancellation)
+                : StoreAsync(arrived.Body, target, cancellation)).ConfigureAwait(false);
+            isWhole = target.Length > 0;
         }
-        catch (Exception error) when (PeerTransport.IsFailure(error) && !cancellation.IsCancellationRequested)
+        catch (Exception error) when ((PeerTransport.IsFailure(error) || error is StorageException or FormatException)
+            && !cancellation.IsCancellationRequested)
         {
             // The caller asks the next member.
         }
@@ -108,7 +113,8 @@ internal sealed class DatabaseReceiver
             return false;
         }
 
-        var arrived = new Arrival(new ReadTimeoutStream(context.Request.Body, s_idleTimeout));
+        var arrived = new Arrival(new ReadTimeoutStream(context.Request.Body, s_idleTimeout),
+            context.Request.Headers.ContainsKey(PagesHeader));
         if (!arrival.TrySetResult(arrived))
         {
             return false;
@@ -135,7 +141,7 @@ internal sealed class DatabaseReceiver
         }
     }
 
-    private sealed record Arrival(Stream Body)
+    private sealed record Arrival(Stream Body, bool HasPages)
     {
         public TaskCompletionSource<bool> Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }

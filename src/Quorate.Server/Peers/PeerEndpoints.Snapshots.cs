@@ -206,7 +206,8 @@ public sealed partial class PeerEndpoints
         else
         {
             ClusterMember target = member.Cluster.Members[SenderOf(context)];
-            _ = Task.Run(() => transport.SendCopyAsync(target, token, member.SnapshotAsync));
+            bool takesPages = context.Request.Headers.ContainsKey(DatabaseReceiver.PagesHeader);
+            _ = Task.Run(() => transport.SendCopyAsync(target, token, member, takesPages));
             context.Response.StatusCode = 202;
         }
     }

@@ -3,6 +3,7 @@ using System.Net;
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
@@ -43,6 +44,7 @@ public sealed partial class PeerTransport
             request.Headers.TryAddWithoutValidation(PeerHeaders.ClusterId, clusterId.ToString("x"));
             request.Headers.TryAddWithoutValidation(PeerHeaders.ServerFrom, memberId.ToString("x"));
             request.Headers.TryAddWithoutValidation(PeerHeaders.DatabaseToken, token);
+            request.Headers.Add(DatabaseReceiver.PagesHeader, "1");
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
             limit.CancelAfter(s_answerTime);
             try
@@ -68,8 +70,7 @@ public sealed partial class PeerTransport
     /// Sends a copy of this member's database to a member that has requested it, at the peer URLs that the cluster has stored for
     /// it.
     /// </summary>
-    internal async Task SendCopyAsync(ClusterMember target, string token, Func<CancellationToken,
-        Task<BoltReadTransaction>> begin)
+    internal async Task SendCopyAsync(ClusterMember target, string token, IMember member, bool takesPages)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(_stopped.Token);
         CancellationTokenSource? before = null;
@@ -97,15 +98,31 @@ public sealed partial class PeerTransport
             {
                 using HttpRequestMessage request = Request(HttpMethod.Post, Sockets.ToHttp(url) + PeerEndpoints.DatabasePath);
                 request.Headers.TryAddWithoutValidation(PeerHeaders.DatabaseToken, token);
+                if (takesPages)
+                {
+                    request.Headers.Add(DatabaseReceiver.PagesHeader, "1");
+                }
 
                 // Ask for permission first: a member that has not requested the database refuses before anything is copied.
                 request.Headers.ExpectContinue = true;
                 request.Content = new StreamedContent(async (body, cancellation) =>
                 {
                     limit.CancelAfter(s_beginTime);
-                    using BoltReadTransaction database = await begin(cancellation).ConfigureAwait(false);
-                    limit.CancelAfter(Timeout.InfiniteTimeSpan);
-                    await WriteCopyAsync(CopyOf(database), body, limit, cancellation).ConfigureAwait(false);
+                    using BoltReadTransaction database = await member.SnapshotAsync(cancellation).ConfigureAwait(false);
+                    if (!takesPages)
+                    {
+                        limit.CancelAfter(Timeout.InfiniteTimeSpan);
+                        await WriteCopyAsync(CopyOf(database), body, limit, cancellation).ConfigureAwait(false);
+                        return;
+                    }
+
+                    // All entries so far are committed now, and any later state will do.
+                    database.Dispose();
+                    await PreCopy.WriteAllAsync(member.Backend, part =>
+                    {
+                        limit.CancelAfter(WholeCopy.Patience);
+                        return body.WriteAsync(part, cancellation);
+                    }).ConfigureAwait(false);
                 });
                 limit.CancelAfter(s_answerTime);
                 try

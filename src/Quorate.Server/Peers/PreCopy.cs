@@ -26,6 +26,8 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     /// <summary>The bytes that are read in one transaction, and the bytes that the receiver syncs and confirms at once.</summary>
     private const int PartSize = 512 << 10, RequestSize = 8 << 20;
 
+    private const string Replaced = "this member's database was replaced";
+
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30), s_recent = TimeSpan.FromSeconds(5),
         s_retryPause = TimeSpan.FromSeconds(1);
 
@@ -41,6 +43,27 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     public bool HasBegun => _session is not null;
 
     public string? Progress => _session?.Progress.Text;
+
+    /// <summary>Writes a complete copy in the same way, but in one piece, for a member that has lost its database.</summary>
+    public static async Task WriteAllAsync(Backend backend, Func<ReadOnlyMemory<byte>, ValueTask> write)
+    {
+        using IncrementalCopy pages = backend.BeginIncrementalCopy();
+        using var part = new MemoryStream();
+        for (bool hasMore = true; hasMore; part.SetLength(0))
+        {
+            using (BoltReadTransaction state = backend.BeginRead())
+            {
+                hasMore = pages.CanRead(state) ? pages.Read(state, part, PartSize) : throw new IOException(Replaced);
+                if (!hasMore)
+                {
+                    IncrementalCopy.ReadEnd(state, part);
+                    IncrementalCopy.ReadMeta(state, part);
+                }
+            }
+
+            await write(part.GetBuffer().AsMemory(0, (int)part.Length)).ConfigureAwait(false);
+        }
+    }
 
     /// <inheritdoc cref="Replication.IPeerTransport.PrepareSnapshot"/>
     public bool Prepare()
@@ -171,7 +194,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         if (!session.Pages.CanRead(state))
         {
             EndSession();
-            throw new IOException("this member's database was replaced");
+            throw new IOException(Replaced);
         }
 
         session.Buffer.SetLength(0);

@@ -12,7 +12,7 @@ namespace Quorate.Server.Peers;
 internal sealed class StagedDatabase : IDisposable
 {
     /// <summary>In bytes. The database may grow during a request, so this limit only catches nonsense.</summary>
-    private const long MaxSize = 1L << 43;
+    public const long MaxSize = 1L << 43;
 
     private readonly PeerTransport _transport;
     private readonly IFileSystem _files;

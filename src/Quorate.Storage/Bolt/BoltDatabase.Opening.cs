@@ -173,15 +173,7 @@ public sealed unsafe partial class BoltDatabase
             }, leaves);
         }
 
-        ulong start = 2;
-        for (ulong page = 2; page <= _meta.HighWater; page++)
-        {
-            if (page == _meta.HighWater || used[(int)page])
-            {
-                _free.Add(start, page - start);
-                start = page + 1;
-            }
-        }
+        _free.AddUnmarked(used);
 
         // The meta page of the next commit says that no list is stored. The pages of an old stored list count as free now,
         // because the tree does not reach them.

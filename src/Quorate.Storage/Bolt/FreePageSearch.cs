@@ -62,18 +62,7 @@ internal sealed class FreePageSearch(BoltDatabase database, ulong highWater)
     }
 
     /// <summary>Adds the free pages. Call it after the last step.</summary>
-    public void AddTo(FreePages free)
-    {
-        ulong start = 2;
-        for (ulong page = 2; page <= highWater; page++)
-        {
-            if (page == highWater || _known[(int)page])
-            {
-                free.Add(start, page - start);
-                start = page + 1;
-            }
-        }
-    }
+    public void AddTo(FreePages free) => free.AddUnmarked(_known);
 
     private void VisitRoot(BoltReadTransaction reader, Page page, int depth)
     {

@@ -43,6 +43,19 @@ internal sealed class FreePages
         Insert(start, length);
     }
 
+    /// <summary>Adds all pages that are not marked, except the meta pages.</summary>
+    public void AddUnmarked(System.Collections.BitArray marks)
+    {
+        for (int start = 2, page = 2; page <= marks.Length; page++)
+        {
+            if (page == marks.Length || marks[page])
+            {
+                Add((ulong)start, (ulong)(page - start));
+                start = page + 1;
+            }
+        }
+    }
+
     /// <summary>
     /// Allocates a run of pages near the start of the file, so that its end becomes free over time. Returns null if no run is
     /// long enough.

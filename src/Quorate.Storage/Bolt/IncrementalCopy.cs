@@ -82,6 +82,10 @@ public sealed class IncrementalCopy : IDisposable
         Extend(part, record, state.ReadMetaPages());
     }
 
+    /// <summary>Adds a record after the last page of a state, so that a target that is not told the size is long enough.</summary>
+    public static void ReadEnd(BoltReadTransaction state, MemoryStream part) =>
+        Extend(part, BeginRecord(part, state.Size), new byte[state.Database.PageSize]);
+
     /// <summary>Whether a state belongs to this copy's database, and is not older than that of the last part.</summary>
     public bool CanRead(BoltReadTransaction state) => state.Database == _database && !(state.TransactionId < _transaction);
 

@@ -1,0 +1,53 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Server.Peers;
+using Quorate.Simulation.Disks;
+using Quorate.Storage.Bolt;
+using Quorate.Storage.Files;
+using Quorate.Storage.Schema;
+
+namespace Quorate.Server.Tests.Peers;
+
+public sealed class PreCopyTests
+{
+    [Fact]
+    public async Task A_repair_ends_with_the_newest_state_and_keeps_none_open_while_it_waits()
+    {
+        IFileSystem files = new SimulatedDisk(1).Mount();
+        using var source = Backend.Open(files, "/source", new BoltOptions { InitialMapSize = 1 << 25 });
+        void Write(int first, int count, byte value)
+        {
+            for (int key = first; key < first + count; key++)
+            {
+                source.Put(Buckets.Lease, BitConverter.GetBytes(key), [.. Enumerable.Repeat(value, 10_000)]);
+            }
+
+            source.Commit();
+        }
+
+        Write(0, 300, 0);
+        using var records = new MemoryStream();
+        byte parts = 0;
+        await PreCopy.WriteAllAsync(source, part =>
+        {
+            Assert.Equal(1, source.OpenReads);
+            records.Write(part.Span);
+            if (++parts < 5)
+            {
+                Write(10 * parts, 5, parts);
+            }
+
+            return default;
+        });
+
+        records.Position = 0;
+        using (IFile file = files.Open("/target", OpenMode.Create))
+        {
+            await IncrementalCopy.StoreAsync(records, file, StagedDatabase.MaxSize, TestContext.Current.CancellationToken);
+        }
+
+        using var target = Backend.Open(files, "/target", new BoltOptions { InitialMapSize = 1 << 25 });
+        Assert.InRange(parts, 6, 10);
+        Assert.Equal(source.ReadAll(Buckets.Lease).Select(pair => pair.Value),
+            target.ReadAll(Buckets.Lease).Select(pair => pair.Value));
+    }
+}
