@@ -230,10 +230,7 @@ public sealed partial class Keyspace
         BackendView view = _backend.AcquireView();
         try
         {
-            return view.TryGetRow(revision.Main, revision.Sub, out Row row)
-                ? new Row(row.Span.ToArray())
-                : throw new Storage.StorageException(
-                    $"{_backend.Path}: bucket key has no row of revision {revision.Main}_{revision.Sub}");
+            return new Row(RowOf(view, revision).Span.ToArray());
         }
         finally
         {

@@ -142,39 +142,21 @@ internal sealed class Checkpoint(IFileSystem files, string path)
             return false;
         }
 
-        if (!draft.IsGivenUp)
+        if (draft.IsGivenUp)
         {
-            try
-            {
-                if (!draft.IsWhole)
-                {
-                    if (files.FreeSpace(Path.GetDirectoryName(path)!) is < Reserve and long left)
-                    {
-                        throw new IOException($"{PathOf(draft.Place)}: only {left} bytes are free on the disk");
-                    }
-
-                    draft.Writer ??= Create(draft);
-                    if (!draft.Writer.Step())
-                    {
-                        draft.Length = draft.Writer.Length;
-                        draft.Writer.Dispose();
-                        draft.Writer = null;
-                        files.SyncDirectory(Path.GetDirectoryName(path)!);
-                        draft.IsWhole = true;
-                    }
-                }
-
-                return !draft.IsWhole;
-            }
-            catch (IOException)
-            {
-                GiveUp(draft);
-                throw;
-            }
+            GiveUp(draft);
+            return false;
         }
 
-        GiveUp(draft);
-        return false;
+        try
+        {
+            return !draft.IsWhole && Write(draft);
+        }
+        catch (IOException)
+        {
+            GiveUp(draft);
+            throw;
+        }
     }
 
     /// <summary>Switches to a new file if it is complete. The applier calls it when it closes a batch.</summary>
@@ -224,6 +206,29 @@ internal sealed class Checkpoint(IFileSystem files, string path)
     private static string PathOf(string path, int place) => $"{path}.{place}";
 
     private string PathOf(int place) => PathOf(path, place);
+
+    /// <summary>Writes a part of a file. Returns false if that has completed it.</summary>
+    private bool Write(Draft draft)
+    {
+        string directory = Path.GetDirectoryName(path)!;
+        if (files.FreeSpace(directory) is < Reserve and long left)
+        {
+            throw new IOException($"{PathOf(draft.Place)}: only {left} bytes are free on the disk");
+        }
+
+        draft.Writer ??= Create(draft);
+        if (draft.Writer.Step())
+        {
+            return true;
+        }
+
+        draft.Length = draft.Writer.Length;
+        draft.Writer.Dispose();
+        draft.Writer = null;
+        files.SyncDirectory(directory);
+        draft.IsWhole = true;
+        return false;
+    }
 
     private StoredIndexWriter Create(Draft draft)
     {

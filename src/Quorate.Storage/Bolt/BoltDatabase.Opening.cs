@@ -21,7 +21,7 @@ public sealed unsafe partial class BoltDatabase
                 files.SyncDirectory(System.IO.Path.GetDirectoryName(path) is { Length: > 0 } parent ? parent : ".");
             }
 
-            var database = new BoltDatabase(files, file, options);
+            var database = new BoltDatabase(file, options);
             database.RewriteMeta();
             if (database.CheckpointId is var id && id != 0 && options.HasCheckpoint?.Invoke(id) == true)
             {

@@ -17,7 +17,6 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// <summary>Writes of this many bytes go to the disk while the commit is still being encoded.</summary>
     private const int EarlyWriteback = 128 * 1024;
 
-    private readonly IFileSystem _files;
     private readonly IFile _file;
     private readonly BoltOptions _options;
     private readonly Lock _readersLock = new();
@@ -33,9 +32,8 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     private bool _hasFailed;
     private bool _closesWhenUnused;
 
-    private BoltDatabase(IFileSystem files, IFile file, BoltOptions options)
+    private BoltDatabase(IFile file, BoltOptions options)
     {
-        _files = files;
         _file = file;
         _options = options;
         _meta = ReadMeta();

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using Quorate.Storage.Files;
 
@@ -15,7 +16,7 @@ namespace Quorate.Storage.Bolt;
 /// calls Forget before it publishes the new state under the lock of <see cref="BoltDatabase"/>, and readers of that state begin
 /// under the same lock. If a check races with Grow or Recheck, its result may be lost; the page is then checked once more.
 /// </remarks>
-internal sealed unsafe class PageChecksums
+internal sealed class PageChecksums
 {
     /// <summary>The size of a seal in bytes.</summary>
     public const int Size = 8;
@@ -40,12 +41,8 @@ internal sealed unsafe class PageChecksums
     /// <summary>Writes the seal at the end of a page. The content must leave <see cref="Size"/> bytes free.</summary>
     public static void Seal(Span<byte> page, ulong id)
     {
-        fixed (byte* start = page)
-        {
-            byte* seal = start + page.Length - Size;
-            *(uint*)seal = MarkOf(id);
-            *(uint*)(seal + 4) = Checksum(start, page.Length - Size);
-        }
+        BinaryPrimitives.WriteUInt32LittleEndian(page[^Size..], MarkOf(id));
+        BinaryPrimitives.WriteUInt32LittleEndian(page[^sizeof(uint)..], Crc32C.Interleaved(page[..^Size]));
     }
 
     /// <summary>Enlarges the table for a file of the given number of pages.</summary>
@@ -69,19 +66,12 @@ internal sealed unsafe class PageChecksums
     /// <summary>Compares a page with its seal. Returns a description of the fault, or null if there is none.</summary>
     public string? Check(ReadOnlySpan<byte> page, ulong id)
     {
-        fixed (byte* start = page)
-        {
-            return Check(start, page.Length, id);
-        }
-    }
-
-    private string? Check(byte* start, long length, ulong id)
-    {
-        byte* seal = start + length - Size;
+        uint mark = BinaryPrimitives.ReadUInt32LittleEndian(page[^Size..]);
         byte state = _round;
-        if (*(uint*)seal == MarkOf(id))
+        if (mark == MarkOf(id))
         {
-            uint expected = *(uint*)(seal + 4), computed = Checksum(start, length - Size);
+            uint expected = BinaryPrimitives.ReadUInt32LittleEndian(page[^sizeof(uint)..]);
+            uint computed = Crc32C.Interleaved(page[..^Size]);
             if (expected != computed)
             {
                 return $"checksum mismatch (expected {expected:x8}, computed {computed:x8}); {SurgeryHint}";
@@ -89,7 +79,7 @@ internal sealed unsafe class PageChecksums
         }
         else if (AreComplete)
         {
-            return $"checksum mismatch (expected the mark {MarkOf(id):x8} of one, found {*(uint*)seal:x8}); {SurgeryHint}";
+            return $"checksum mismatch (expected the mark {MarkOf(id):x8} of one, found {mark:x8}); {SurgeryHint}";
         }
         else
         {
@@ -130,6 +120,4 @@ internal sealed unsafe class PageChecksums
     }
 
     private static uint MarkOf(ulong id) => Mark ^ (uint)(id * 0x9e37_79b1);
-
-    private static uint Checksum(byte* start, long length) => Crc32C.Interleaved(new ReadOnlySpan<byte>(start, (int)length));
 }
