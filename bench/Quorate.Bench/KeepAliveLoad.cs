@@ -65,7 +65,7 @@ public static class KeepAliveLoad
         [
             new("renewals/s", renewed / watch.Elapsed.TotalSeconds),
                 new("CPU us/renewal", (server.CpuTime() - cpu).TotalMicroseconds / renewed),
-            new("RSS MiB", server.ResidentMiB()),
+            new("own MiB", server.OwnMiB()),
         ];
     }
 }

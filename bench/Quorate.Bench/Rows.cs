@@ -44,7 +44,7 @@ public static class Rows
         new("start-empty", Group.Own, (server, duration) =>
         {
             Thread.Sleep(duration);
-            return [new("ms", server.StartTime.TotalMilliseconds), new("RSS MiB when idle", server.ResidentMiB())];
+            return [new("ms", server.StartTime.TotalMilliseconds), new("own MiB when idle", server.OwnMiB())];
         }),
         new("values-small", Group.Own, MemoryAfter(valueSize: 100)),
         new("values-large", Group.Own, MemoryAfter(valueSize: 1_000_000)),
@@ -170,7 +170,7 @@ public static class Rows
         Sample sample = puts.Run(TimeSpan.Zero);
         return
         [
-            new("RSS MiB", server.ResidentMiB()), new("own MiB", server.OwnMiB()),
+            new("own MiB", server.OwnMiB()),
             new("bytes/key", BytesOfEach(server, before, keys)), new("puts/s", keys / sample.Time.TotalSeconds),
         ];
     }
@@ -225,6 +225,6 @@ public static class Rows
     {
         server.Stop();
         server.Start();
-        return [new("ms", server.StartTime.TotalMilliseconds), new("RSS MiB", server.ResidentMiB())];
+        return [new("ms", server.StartTime.TotalMilliseconds), new("own MiB", server.OwnMiB())];
     }
 }

@@ -143,11 +143,10 @@ public sealed class ServerUnderTest : IDisposable
         return TimeSpan.FromTicks(_processes.Sum(process => process.TotalProcessorTime.Ticks));
     }
 
-    /// <summary>Resident memory of the first member, in MiB. It includes the mapped pages of the database.</summary>
-    public double ResidentMiB() => MemoryMiB("VmRSS:");
-
-    /// <summary>The part of that memory which is not page cache, so that the system cannot reclaim it.</summary>
-    public double OwnMiB() => MemoryMiB("RssAnon:");
+    /// <summary>The first member's resident memory without the page cache, in MiB: what the system cannot reclaim.</summary>
+    public double OwnMiB() => double.Parse(
+        File.ReadLines($"/proc/{_processes[0].Id}/status").First(line => line.StartsWith("RssAnon:", StringComparison.Ordinal))
+            ["RssAnon:".Length..^"kB".Length], CultureInfo.InvariantCulture) / 1024;
 
     public void Dispose()
     {
@@ -157,10 +156,6 @@ public sealed class ServerUnderTest : IDisposable
             Directory.Delete(_directory, recursive: true);
         }
     }
-
-    private double MemoryMiB(string field) => double.Parse(
-        File.ReadLines($"/proc/{_processes[0].Id}/status").First(line => line.StartsWith(field, StringComparison.Ordinal))
-            [field.Length..^"kB".Length], CultureInfo.InvariantCulture) / 1024;
 
     private static bool Answers(string address, bool isSerializable)
     {

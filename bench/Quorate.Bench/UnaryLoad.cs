@@ -76,6 +76,6 @@ public sealed class UnaryLoad(ServerUnderTest server, string method, int count, 
         }
 
         return new Sample(watch.Elapsed, [.. latencies.SelectMany(list => list).Order()], server.CpuTime() - cpuBefore,
-            server.ResidentMiB(), errors);
+            server.OwnMiB(), errors);
     }
 }

@@ -65,7 +65,7 @@ public sealed class WatchLoad : IDisposable
         return
         [
             new("events/s", events / watch.Elapsed.TotalSeconds), new("p50 ms to all", latencies[latencies.Count / 2]),
-            new("CPU us/event", (_server.CpuTime() - cpu).TotalMicroseconds / events), new("RSS MiB", _server.ResidentMiB()),
+            new("CPU us/event", (_server.CpuTime() - cpu).TotalMicroseconds / events), new("own MiB", _server.OwnMiB()),
         ];
     }
 
