@@ -82,7 +82,7 @@ public sealed class IncrementalCopy : IDisposable
         Extend(part, record, state.ReadMetaPages());
     }
 
-    /// <summary>Adds a record after the last page of a state, so that a target that is not told the size is long enough.</summary>
+    /// <summary>Adds a record after the last page of a state, which gives the target its length if it is not told.</summary>
     public static void ReadEnd(BoltReadTransaction state, MemoryStream part) =>
         Extend(part, BeginRecord(part, state.Size), new byte[state.Database.PageSize]);
 

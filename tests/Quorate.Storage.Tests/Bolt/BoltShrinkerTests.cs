@@ -179,6 +179,52 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
+    public void The_search_finds_exactly_the_unused_pages_whatever_is_written_meanwhile()
+    {
+        for (int seed = 1; seed <= 40; seed++)
+        {
+            var random = new Random(seed);
+            using var directory = new TemporaryDirectory();
+            BoltOptions options = s_options with { PageSize = 1024 };
+            using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], options))
+            {
+                Append(database, 0, 600);
+                Write(database, bucket => Change(bucket, random));
+            }
+
+            using BoltDatabase opened = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"],
+                options with { HasCheckpoint = _ => true });
+            while (opened.IsSearching)
+            {
+                Write(opened, bucket => Change(bucket, random));
+                opened.SearchStep(random.Next(1, 60));
+            }
+
+            using BoltReadTransaction reader = opened.BeginRead();
+            var used = new System.Collections.BitArray((int)reader.HighWater) { [0] = true, [1] = true };
+            reader.VisitPages((first, pages) =>
+                Enumerable.Range((int)first, (int)pages).ToList().ForEach(page => used[page] = true));
+            Assert.Equal(used.Cast<bool>(), opened.FreePages.FindUsed(reader.HighWater).Cast<bool>());
+        }
+
+        static void Change(BoltWriteBucket bucket, Random random)
+        {
+            bool deletes = random.Next(2) == 0;
+            foreach (int key in Enumerable.Range(random.Next(700), random.Next(40)))
+            {
+                if (deletes)
+                {
+                    bucket.Delete(Key(key));
+                }
+                else
+                {
+                    bucket.Put(Key(key), new byte[random.Next(2000)]);
+                }
+            }
+        }
+    }
+
+    [Fact]
     public void An_old_reader_may_read_pages_without_checksums_after_the_search()
     {
         using var directory = new TemporaryDirectory();
