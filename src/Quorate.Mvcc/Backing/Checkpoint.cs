@@ -29,10 +29,10 @@ namespace Quorate.Mvcc.Backing;
 /// </remarks>
 internal sealed class Checkpoint(IFileSystem files, string path)
 {
-    /// <summary>The disk space in bytes that must remain for the log and the database.</summary>
+    /// <summary>The disk space in bytes that must remain for the log and the database. Each step checks it.</summary>
     private const long Reserve = 256L << 20;
 
-    private const int BytesOfKey = 64, BytesOfRow = 64;
+    private const int BytesOfRow = 64;
 
     private UInt128 _id;
     private long _revision, _length, _rows;
@@ -142,34 +142,21 @@ internal sealed class Checkpoint(IFileSystem files, string path)
             return false;
         }
 
-        if (!draft.IsGivenUp)
+        if (draft.IsGivenUp)
         {
-            try
-            {
-                if (!draft.IsWhole)
-                {
-                    draft.Writer ??= Create(draft);
-                    if (!draft.Writer.Step())
-                    {
-                        draft.Length = draft.Writer.Length;
-                        draft.Writer.Dispose();
-                        draft.Writer = null;
-                        files.SyncDirectory(Path.GetDirectoryName(path)!);
-                        draft.IsWhole = true;
-                    }
-                }
-
-                return !draft.IsWhole;
-            }
-            catch (IOException)
-            {
-                GiveUp(draft);
-                throw;
-            }
+            GiveUp(draft);
+            return false;
         }
 
-        GiveUp(draft);
-        return false;
+        try
+        {
+            return !draft.IsWhole && Write(draft);
+        }
+        catch (IOException)
+        {
+            GiveUp(draft);
+            throw;
+        }
     }
 
     /// <summary>Switches to a new file if it is complete. The applier calls it when it closes a batch.</summary>
@@ -220,15 +207,32 @@ internal sealed class Checkpoint(IFileSystem files, string path)
 
     private string PathOf(int place) => PathOf(path, place);
 
+    /// <summary>Writes a part of a file. Returns false if that has completed it.</summary>
+    private bool Write(Draft draft)
+    {
+        string directory = Path.GetDirectoryName(path)!;
+        if (files.FreeSpace(directory) is < Reserve and long left)
+        {
+            throw new IOException($"{PathOf(draft.Place)}: only {left} bytes are free on the disk");
+        }
+
+        draft.Writer ??= Create(draft);
+        if (draft.Writer.Step())
+        {
+            return true;
+        }
+
+        draft.Length = draft.Writer.Length;
+        draft.Writer.Dispose();
+        draft.Writer = null;
+        files.SyncDirectory(directory);
+        draft.IsWhole = true;
+        return false;
+    }
+
     private StoredIndexWriter Create(Draft draft)
     {
         string target = PathOf(draft.Place);
-        long needed = (draft.View.Live * BytesOfKey) + Reserve;
-        if (files.FreeSpace(Path.GetDirectoryName(path)!) is var left && left < needed)
-        {
-            throw new IOException($"{target}: {left} bytes are free on the disk, {needed} needed");
-        }
-
         Delete(target);
         IFile file = files.Open(target, OpenMode.Create);
         try

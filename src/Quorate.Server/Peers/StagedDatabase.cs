@@ -12,7 +12,7 @@ namespace Quorate.Server.Peers;
 internal sealed class StagedDatabase : IDisposable
 {
     /// <summary>In bytes. The database may grow during a request, so this limit only catches nonsense.</summary>
-    private const long MaxSize = 1L << 43;
+    public const long MaxSize = 1L << 43;
 
     private readonly PeerTransport _transport;
     private readonly IFileSystem _files;
@@ -81,7 +81,7 @@ internal sealed class StagedDatabase : IDisposable
                     _files.Delete($"{_directory}/{name}");
                 }
             }
-            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+            catch (IOException error)
             {
                 _transport.Log.Warn("failed to delete a partly received database", ("error", error.Message));
             }

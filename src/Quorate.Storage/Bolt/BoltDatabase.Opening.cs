@@ -21,11 +21,12 @@ public sealed unsafe partial class BoltDatabase
                 files.SyncDirectory(System.IO.Path.GetDirectoryName(path) is { Length: > 0 } parent ? parent : ".");
             }
 
-            var database = new BoltDatabase(files, file, options);
+            var database = new BoltDatabase(file, options);
             database.RewriteMeta();
             if (database.CheckpointId is var id && id != 0 && options.HasCheckpoint?.Invoke(id) == true)
             {
                 database._search = new FreePageSearch(database, database._meta.HighWater);
+                database._unfoundCount = database._meta.FreeCount;
             }
             else
             {
@@ -46,21 +47,13 @@ public sealed unsafe partial class BoltDatabase
     {
         while (true)
         {
-            IFile? file = null;
-            try
+            IFile file = files.Open(path, OpenMode.Create);
+            if (file.TryLock(LockKind.Whole))
             {
-                file = files.Open(path, OpenMode.Create);
-                if (file.TryLock(LockKind.Whole))
-                {
-                    return file;
-                }
-            }
-            catch (IOException error) when (error.HResult == Posix.Again)
-            {
-                // When .NET opens a file, it requests a shared lock. That fails while another process holds the exclusive lock.
+                return file;
             }
 
-            file?.Dispose();
+            file.Dispose();
             if (waitForLock is null)
             {
                 throw new BoltException($"{path}: the file is locked by another process");
@@ -180,15 +173,7 @@ public sealed unsafe partial class BoltDatabase
             }, leaves);
         }
 
-        ulong start = 2;
-        for (ulong page = 2; page <= _meta.HighWater; page++)
-        {
-            if (page == _meta.HighWater || used[(int)page])
-            {
-                _free.Add(start, page - start);
-                start = page + 1;
-            }
-        }
+        _free.AddUnmarked(used);
 
         // The meta page of the next commit says that no list is stored. The pages of an old stored list count as free now,
         // because the tree does not reach them.

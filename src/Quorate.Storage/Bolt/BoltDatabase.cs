@@ -17,7 +17,6 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// <summary>Writes of this many bytes go to the disk while the commit is still being encoded.</summary>
     private const int EarlyWriteback = 128 * 1024;
 
-    private readonly IFileSystem _files;
     private readonly IFile _file;
     private readonly BoltOptions _options;
     private readonly Lock _readersLock = new();
@@ -33,13 +32,13 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     private bool _hasFailed;
     private bool _closesWhenUnused;
 
-    private BoltDatabase(IFileSystem files, IFile file, BoltOptions options)
+    private BoltDatabase(IFile file, BoltOptions options)
     {
-        _files = files;
         _file = file;
         _options = options;
         _meta = ReadMeta();
         PageSize = _meta.PageSize;
+        _highWaterAtOpening = _meta.HighWater;
         _fileLength = file.Length;
         long needed = (long)_meta.HighWater * PageSize;
         if (_fileLength < needed)
@@ -49,7 +48,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
         _seals.AreComplete = _meta.IsSealed;
         _seals.Grow(_fileLength / PageSize);
-        _mapping = file.Map(options.ReadOnly ? needed : Math.Max(options.InitialMapSize, _fileLength));
+        _mapping = Map(needed, options.ReadOnly ? needed : Math.Max(options.InitialMapSize, _fileLength));
     }
 
     /// <summary>Raised on the writing thread when a commit is durable, before any reader can see it.</summary>
@@ -70,15 +69,18 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     public long SizeInUse => Size - ((long)Volatile.Read(ref _freeCount) * PageSize);
 
     /// <summary>
-    /// Bytes that were added to the file although it had free pages: soon after the start, these are not known yet.
-    /// <see cref="BoltShrinker"/> returns this space.
+    /// Bytes that were added to the file although it had free pages: soon after the start, only their number is known.
+    /// It never exceeds the free space. <see cref="BoltShrinker"/> returns it.
     /// </summary>
     public long Borrowed => (long)Volatile.Read(ref _borrowed) * PageSize;
 
     private ulong _highWater;
     private ulong _freeCount;
     private ulong _borrowed;
-    private ulong _highWaterAtOpening;
+    private readonly ulong _highWaterAtOpening;
+
+    /// <summary>The number of free pages that the search has yet to find.</summary>
+    private ulong _unfoundCount;
 
     /// <summary>The high-water mark in the older meta page; null until the first commit.</summary>
     private ulong? _previousHighWater;
@@ -91,7 +93,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
     /// <summary>
     /// Whether some pages have not been checked since the database was opened. Until <see cref="SearchStep"/> has checked them
-    /// all, pages that were free when the database was opened count as used and are not reused.
+    /// all, pages that were free when the database was opened are not reused.
     /// </summary>
     public bool IsSearching => Volatile.Read(ref _search) is not null;
 
@@ -122,6 +124,8 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     internal byte* Mapping => _mapping.Pointer;
 
     internal FreePages FreePages => _free;
+
+    internal ulong FreeCount => _free.Count + _unfoundCount;
 
     internal PageChecksums Seals => _seals;
 
@@ -236,15 +240,11 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
 
         search.AddTo(_free);
-        _highWaterAtOpening = search.HighWater;
-        if (search.IsSealed)
+        _unfoundCount = 0;
+        lock (_readersLock)
         {
-            lock (_readersLock)
-            {
-                _meta = _meta with { IsSealed = true };
-            }
-
-            _seals.AreComplete = true;
+            // Seals become mandatory only at the next opening: readers of older states may still need pages without one.
+            _meta = _meta with { IsSealed = search.IsSealed };
         }
 
         Volatile.Write(ref _search, null);
@@ -329,7 +329,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         if (needed > _mapping.Length)
         {
             // Readers continue to use the mapping that they started with. It is released when the database is closed.
-            IFileMapping larger = _file.Map(Math.Max(needed, _mapping.Length) * 2);
+            IFileMapping larger = Map(needed, 2 * needed);
             _oldMappings.Add(_mapping);
             lock (_readersLock)
             {
@@ -367,19 +367,25 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         return true;
     }
 
+    /// <summary>Maps the file with room to grow, or with less room if the address space is limited (ulimit -v).</summary>
+    private IFileMapping Map(long needed, long wanted)
+    {
+        try
+        {
+            return _file.Map(wanted);
+        }
+        catch (IOException) when (wanted > needed)
+        {
+            return Map(needed, needed + ((wanted - needed) / 8));
+        }
+    }
+
     private void Publish()
     {
-        if (_search is { } search)
-        {
-            Volatile.Write(ref _borrowed, _meta.HighWater - Math.Min(_meta.HighWater, search.HighWater));
-        }
-        else if (_borrowed > 0)
-        {
-            ulong taken = _meta.HighWater - Math.Min(_meta.HighWater, _highWaterAtOpening);
-            Volatile.Write(ref _borrowed, Math.Min(_borrowed, Math.Min(taken, _free.Count)));
-        }
-
-        Volatile.Write(ref _freeCount, _free.Count);
+        ulong grown = _meta.HighWater - Math.Min(_meta.HighWater, _highWaterAtOpening);
+        ulong most = IsSearching ? _unfoundCount : Math.Min(_borrowed, _free.Count);
+        Volatile.Write(ref _borrowed, Math.Min(grown, most));
+        Volatile.Write(ref _freeCount, FreeCount);
         Volatile.Write(ref _highWater, _meta.HighWater);
     }
 
