@@ -56,6 +56,12 @@ internal sealed partial class Bootstrap
             string copy = $"{options.SnapshotDirectory}/tmp.healing";
             foreach (string url in OtherUrls(snapshots, start, contents.Entries))
             {
+                if (await transport.GetClusterAsync([url], s_queryTimeout, cancellation).ConfigureAwait(false) is { } other
+                    && !other.IsOf(metadata.ClusterID, _history.Read().History))
+                {
+                    continue;
+                }
+
                 using (IFile file = _files.Open(copy, OpenMode.Create))
                 {
                     file.SetLength(0);
