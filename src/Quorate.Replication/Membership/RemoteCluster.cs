@@ -9,6 +9,9 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// <summary>The history of the reporting member; null if it has none.</summary>
     internal History? History { get; init; }
 
+    /// <summary>The storage quota of the reporting member in bytes; null if it does not say.</summary>
+    internal ulong? Quota { get; init; }
+
     /// <summary>
     /// What the reporting member knows about the member that asked, also from entries that it has not applied. Null if it does
     /// not say: etcd's members never do.

@@ -45,6 +45,7 @@ internal sealed partial class Bootstrap
             ? await MatchNewestAsync(answers, cancellation).ConfigureAwait(false)
             : await MatchAnyAsync(answers, cancellation).ConfigureAwait(false);
         await CheckCompatibleAsync(members, cancellation).ConfigureAwait(false);
+        WarnOfLowerQuota(answers);
         return members.Count(member => member.IsLearner) > options.MaxLearners
             ? throw new BootstrapException("membership: too many learner members in cluster")
             : new RemoteCluster(clusterId, members)
@@ -52,6 +53,18 @@ internal sealed partial class Bootstrap
                 History = answers.Where(answer => answer.ClusterId == clusterId).Select(answer => answer.History)
                     .FirstOrDefault(history => history is not null),
             };
+    }
+
+    /// <summary>The first member that reaches its quota stops the writes of all, even if it is a learner.</summary>
+    private void WarnOfLowerQuota(RemoteCluster[] answers)
+    {
+        long own = Quota.Of(options.QuotaBackendBytes);
+        if (answers.Min(answer => answer.Quota) is { } lowest && (ulong)own < lowest)
+        {
+            log.Warn("this member has a lower quota than its cluster; the lowest quota limits all members",
+                ("quota-size-bytes", own), ("cluster-quota-size-bytes", lowest),
+                ("remedy", $"give it enough disk space, and start it with --quota-backend-bytes={lowest}"));
+        }
     }
 
     /// <summary>If several clusters answer, as after a restore that a member has missed, keeps the one that expects this member.</summary>

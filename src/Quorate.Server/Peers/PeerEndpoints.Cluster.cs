@@ -31,6 +31,9 @@ public sealed partial class PeerEndpoints
             context.Response.Headers[PeerHeaders.Standing] = standing.ToString();
         }
 
+        long quota = Replication.Quota.Of(member.Options.QuotaBackendBytes);
+        context.Response.Headers[PeerHeaders.Quota] = quota.ToString(CultureInfo.InvariantCulture);
+
         // Read the index before the members, so that the list is at least as new as the index.
         context.Response.Headers[PeerHeaders.AppliedIndex] = member.AppliedIndex.ToString(CultureInfo.InvariantCulture);
         await WriteJsonAsync(context, MembersJson(member.Cluster));

@@ -21,6 +21,9 @@ internal static class PeerHeaders
     /// <summary>In a list of members: what its sender knows about the member that asked for it.</summary>
     public const string Standing = "X-Quorate-Standing";
 
+    /// <summary>In a list of members: the storage quota of its sender, in bytes.</summary>
+    public const string Quota = "X-Quorate-Quota";
+
     /// <summary>Why a promotion was refused: gRPC code, text and advice, each escaped as in a URL, separated by spaces.</summary>
     public const string Refusal = "X-Quorate-Refusal";
 

@@ -110,6 +110,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
             PeerHeaders.NumberOf(response, PeerHeaders.AppliedIndex, NumberStyles.None))
         {
             History = PeerHeaders.HistoryOf(response),
+            Quota = PeerHeaders.NumberOf(response, PeerHeaders.Quota, NumberStyles.None),
             StandingOfAsker = Enum.TryParse(PeerHeaders.TextOf(response, PeerHeaders.Standing), out Standing known) ? known : null,
         };
     }

@@ -21,6 +21,7 @@ import { call, member, session } from './api.js';
  * @property {number} term
  * @property {number} size Bytes of the database.
  * @property {number} used Bytes of it that are in use.
+ * @property {number} quota Bytes that it may have; 0 if the member does not say, Infinity for no limit.
  * @property {string[]} errors
  */
 
@@ -91,6 +92,7 @@ const toStatus = (answer) => ({
   term: Number(answer.raftTerm ?? 0),
   size: Number(answer.dbSize ?? 0),
   used: Number(answer.dbSizeInUse ?? 0),
+  quota: Number(answer.dbSizeQuota) < 0 ? Infinity : Number(answer.dbSizeQuota ?? 0),
   errors: answer.errors ?? [],
 });
 

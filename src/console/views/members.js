@@ -16,6 +16,7 @@ import { LiveTable } from '../parts/table.js';
  * @property {number} lag Entries of the log that the member has not applied yet.
  * @property {string} latency
  * @property {string[]} alarms
+ * @property {boolean} limitsOthers Whether its quota is the lowest, and another member has a higher one.
  */
 
 const INTERVAL = 1000;
@@ -54,8 +55,8 @@ export async function view(page, _, signal) {
       },
       {
         title: 'Database',
-        cell: ({ member: { status } }) => status && databaseCell(status),
-        state: ({ member: { status } }) => `${status?.size} ${status?.used}`,
+        cell: ({ member: { status }, limitsOthers }) => status && databaseCell(status, limitsOthers),
+        state: ({ member: { status }, limitsOthers }) => `${status?.size} ${status?.used} ${status?.quota} ${limitsOthers}`,
         isNumber: true,
       },
       { title: 'Latency', cell: ({ latency }) => latency, isNumber: true },
@@ -119,12 +120,14 @@ async function read() {
   const inOrder = list.toSorted((one, other) =>
     one.name && other.name ? one.name.localeCompare(other.name, 'en', { numeric: true }) : other.name.length - one.name.length,
   );
+  const quotas = list.map((each) => each.status?.quota ?? 0).filter((quota) => quota > 0);
   return inOrder.map((member) => {
     return {
       member,
       leads: member.decimal === leader,
       lag: member.status ? Math.max(0, last - member.status.applied) : last,
       latency: latencyTo(member.id, text),
+      limitsOthers: member.status?.quota === Math.min(...quotas) && new Set(quotas).size > 1,
       alarms: (alarms.alarms ?? [])
         .filter((/** @type {any} */ alarm) => alarm.memberID === member.decimal)
         .map((/** @type {any} */ alarm) => alarm.alarm),
@@ -180,13 +183,18 @@ function lagCell({ member, lag }) {
     : String(lag);
 }
 
-/** @param {import('../parts/cluster.js').Status} status */
-const databaseCell = (status) =>
+/**
+ * @param {import('../parts/cluster.js').Status} status
+ * @param {boolean} limitsOthers
+ */
+const databaseCell = (status, limitsOthers) =>
   h(
     'div',
     {},
     h('div', {}, size(status.size)),
     status.size > 0 && h('div', { class: 'about' }, `${Math.round((100 * status.used) / status.size)} % in use`),
+    limitsOthers &&
+      h('div', { class: 'bad', title: 'The lowest quota limits all members.' }, `lowest quota: ${size(status.quota)}`),
   );
 
 /** @param {Row} row */

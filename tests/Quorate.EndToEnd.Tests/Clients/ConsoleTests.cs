@@ -20,7 +20,8 @@ public sealed class ConsoleTests
         // The voter shares the address of the first member, which no other test has.
         await RunAsync(cluster, "otherSite", "startCommands",
             $"add m-voter http://{cluster.Members[0].Host.Address}:2381 voter {NoOtherSite}", "remove m-voter",
-            $"add m-learner {Host.Loopback().PeerUrl} learner {NoOtherSite}", "promote m-learner", "remove m-learner",
+            $"add m-learner {Host.Loopback().PeerUrl} learner --quota-backend-bytes=104857600", "lowestQuota m-learner",
+            "promote m-learner", "remove m-learner",
             "columns", $"killed {cluster.Members[2].Program!.Id}");
     }
 

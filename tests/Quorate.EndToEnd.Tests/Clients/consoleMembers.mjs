@@ -44,6 +44,13 @@ export async function add(name, url, kind, flag) {
   assert.equal((await fetch(`${text.match(/--advertise-client-urls (\S+)/)[1]}/console/`)).status, 404);
 }
 
+/** Only the member with a lower quota than the others shows it. */
+export async function lowestQuota(name) {
+  const page = await open('members');
+  await row(page, name).getByText('lowest quota: 100').waitFor();
+  assert.equal(await page.getByText('lowest quota').count(), 1);
+}
+
 /** Commands that are only read, because their members would look up names or listen beyond loopback. */
 export async function startCommands() {
   const page = await open('members');

@@ -72,6 +72,18 @@ public sealed class MemberMistakeTests
         await cluster.HealthyAsync();
     }
 
+    [Fact]
+    public async Task A_member_that_joins_with_a_lower_quota_warns()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--quota-backend-bytes=200000000");
+        await using ClusterMember learner = Machine("m2");
+        learner.ExtraArguments.Add("--quota-backend-bytes=100000000");
+
+        learner.Join(await Ctl.To(cluster.Members[0]).RunAsync("member", "add", "m2", "--learner", $"--peer-urls={learner.Host.PeerUrl}"));
+
+        Assert.EndsWith("--quota-backend-bytes=200000000", (await learner.LineAsync("lower quota"))["remedy"], StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("new")]
     [InlineData("existing")]
