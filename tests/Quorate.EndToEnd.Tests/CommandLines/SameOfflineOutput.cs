@@ -94,8 +94,9 @@ public sealed partial class SameOfflineOutput
     /// <summary>Everything that can be seen of a command, but for what has to differ.</summary>
     private static async Task<string> TypeAsync(DirectoryInfo folder, string etcdutl, string line)
     {
+        // Only Quorate stores the identity of a history.
         Command command = await Command.RunAsync("bash",
-            ["-c", $"cd '{folder.FullName}' && cp -r files work && cd work && '{etcdutl}' {line}; code=$?; find . | LC_ALL=C sort >&2; rm -r ../work; exit $code"]);
+            ["-c", $"cd '{folder.FullName}' && cp -r files work && cd work && '{etcdutl}' {line}; code=$?; find . ! -path '*/member/history' | LC_ALL=C sort >&2; rm -r ../work; exit $code"]);
         string output = command.Output.StartsWith("Usage:", StringComparison.Ordinal)
             || command.Output.Contains("\nUsage:", StringComparison.Ordinal)
             ? "HELP\n" : Keys().Replace(Version().Replace(command.Output, ""), "$1N");

@@ -105,7 +105,7 @@ public sealed class LostQuorumTests
         await CheckAsync(go, members[0], path + ".new");
     }
 
-    /// <summary>The only voter is damaged. A learner has its log in a directory of its own, and becomes the new cluster.</summary>
+    /// <summary>The only voter has lost its database. A learner has a separate log, and becomes the new cluster.</summary>
     [Fact]
     public async Task A_learner_takes_the_place_of_a_damaged_voter()
     {
