@@ -69,15 +69,18 @@ public sealed partial class Member
 
     private async Task EndIfRemovedAsync()
     {
-        if (Volatile.Read(ref _isRemoved) == 0 && await _removal.CheckReportAsync(_ending.Token).ConfigureAwait(false))
+        // During a forced recovery, the former peers are connected until their removals are applied.
+        bool isRecovering = Options.ForceNewCluster && !IsReady;
+        if (Volatile.Read(ref _isRemoved) == 0 && !isRecovering
+            && await _removal.CheckReportAsync(_ending.Token).ConfigureAwait(false))
         {
             await EndRemovedAsync(TimeSpan.Zero).ConfigureAwait(false);
         }
     }
 
     /// <summary>
-    /// Called when a file has failed the member. Tools delete the data directory right after they have removed a member, which may
-    /// not even know that yet. It then ends as a removed member does, not as a failed one.
+    /// Called when a file has failed the member. Tools delete the data directory right after they have removed a member, which
+    /// may not even know that yet. It then ends as a removed member does, not as a failed one.
     /// </summary>
     private async Task NoticeRemovalAsync()
     {

@@ -21,8 +21,8 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
     private int _isChecking;
 
     /// <summary>
-    /// Checks a report that this member was removed. Any web server at a wrong peer URL can cause one, many times a second. Returns
-    /// false if no member confirms it, or if an earlier report is still being checked.
+    /// Checks a report that this member was removed. Any web server at a wrong peer URL can cause one, many times a second.
+    /// Returns false if no member confirms it, or if an earlier report is still being checked.
     /// </summary>
     public async Task<bool> CheckReportAsync(CancellationToken cancellation)
     {
@@ -52,7 +52,7 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
         }
     }
 
-    /// <summary>Whether a member of this cluster, or of the one that a forced recovery has made of it, knows of the removal.</summary>
+    /// <summary>Whether a member of this cluster, or of a forced recovery of it, knows of the removal.</summary>
     public async Task<bool> IsConfirmedAsync(CancellationToken cancellation)
     {
         RemoteCluster?[] answers = await Task.WhenAll(member.Cluster.Sorted.Where(each => each.Id != member.Id)

@@ -205,7 +205,7 @@ internal abstract class Worker
     protected void BeginStep() => Volatile.Write(ref _stepBegan, Environment.TickCount64);
 
     /// <summary>
-    /// Whether the simulator interrupts the loop between two items of its work, as a scheduler would a thread. The rest stays due.
+    /// Whether the simulator interrupts the loop between two items of its work, as a scheduler would. The rest stays due.
     /// </summary>
     protected bool IsHeldBack()
     {

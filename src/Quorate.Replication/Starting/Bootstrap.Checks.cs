@@ -67,7 +67,9 @@ internal sealed partial class Bootstrap
         }
     }
 
-    /// <summary>If several clusters answer, as after a restore that a member has missed, keeps the one that expects this member.</summary>
+    /// <summary>
+    /// If several clusters answer, as after a restore that a member has missed, keeps the one that expects this member.
+    /// </summary>
     private RemoteCluster[] SelectOwnCluster(RemoteCluster[] answers)
     {
         bool IsExpected(ClusterMember member) => !member.HasPublished && member.PeerUrls.Intersect(options.PeerUrls).Any();

@@ -10,8 +10,8 @@ internal static class Refusals
         new($"member {id:x} has already been bootstrapped")
         {
             Advice = $"member {options.Name} has run before, but {options.DataDirectory} lacks its log, so it has forgotten its "
-                + $"votes and acknowledged writes. If its data is elsewhere, correct --data-dir. Otherwise {Replace(id, options)}. "
-                + "If the other members have no quorum, see `etcdutl recover --help`",
+                + $"votes and acknowledged writes. If its data is elsewhere, correct --data-dir. Otherwise "
+                + $"{Replace(id, options)}. If the other members have no quorum, see `etcdutl recover --help`",
         };
 
     /// <summary>The only member of a new cluster has found that it belongs to an older one.</summary>
@@ -27,7 +27,8 @@ internal static class Refusals
 
     /// <summary>The steps that give a removed member a new id.</summary>
     public static string Rejoin(MemberOptions options) =>
-        $"run `{Add(options)}`, move {options.DataDirectory} away, and start this member with the settings that `member add` prints";
+        $"run `{Add(options)}`, move {options.DataDirectory} away, and start this member with the settings that "
+        + "`member add` prints";
 
     /// <summary>Explains why --initial-cluster does not match the members of the running cluster.</summary>
     public static string Mismatch(IReadOnlyList<ClusterMember> running, MemberOptions options)
@@ -37,8 +38,8 @@ internal static class Refusals
         if (running.FirstOrDefault(member => member.PeerUrls.Intersect(urls).Any()) is not { } own)
         {
             string unstarted = string.Concat(running.Where(member => !member.IsStarted).Select(member =>
-                $". If member {member.HexId} at {string.Join(',', member.PeerUrls)}, which never started, was meant to be this one, "
-                + "use its URL, or remove it first"));
+                $". If member {member.HexId} at {string.Join(',', member.PeerUrls)}, which never started, was meant to be "
+                + "this one, use its URL, or remove it first"));
             return $"the cluster has no member at {string.Join(',', urls)}: run `{Add(options)}`, and start this member with the "
                 + $"settings that it prints{unstarted}";
         }
@@ -60,7 +61,8 @@ internal static class Refusals
             + $"`--initial-cluster={complete}`";
     }
 
-    private static string Replace(ulong id, MemberOptions options) => $"run `etcdctl member remove {id:x}`, then {Rejoin(options)}";
+    private static string Replace(ulong id, MemberOptions options) =>
+        $"run `etcdctl member remove {id:x}`, then {Rejoin(options)}";
 
     private static string Add(MemberOptions options) =>
         $"etcdctl member add {options.Name} --peer-urls={string.Join(',', options.PeerUrls)}";

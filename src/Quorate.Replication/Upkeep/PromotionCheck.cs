@@ -13,7 +13,7 @@ internal sealed class PromotionCheck(Member member)
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Applies etcd's rule. It says nothing about the present: a learner that is dead passes it for a long time.</summary>
+    /// <summary>Applies etcd's rule. A learner that has died still passes it for a long time.</summary>
     public static EtcdException? CheckShare(RaftNode node, ulong learner)
     {
         RaftStatus status = node.Status();
@@ -116,6 +116,7 @@ internal sealed class PromotionCheck(Member member)
         return null;
 
         EtcdException Disagreement(ClusterMember other, string fault) => new(StatusCode.FailedPrecondition,
-            $"etcdserver: cannot promote learner {learner:x}: member {other.HexId} {fault}; remove the learner, and add it again");
+            $"etcdserver: cannot promote learner {learner:x}: member {other.HexId} {fault}; "
+            + "remove the learner, and add it again");
     }
 }

@@ -153,7 +153,8 @@ public static partial class EtcdProgram
         }
         catch (MemberRemovedException)
         {
-            // As for a removal while it runs: a service manager must not start it again.
+            // A service manager must not start it again. For systemd, an exit before the notification is a failure, even with 0.
+            Notify(log);
             return 0;
         }
         catch (DiscoveryException error)

@@ -42,7 +42,9 @@ internal static class PeerHeaders
         ulong.TryParse(TextOf(response, header), style, CultureInfo.InvariantCulture, out ulong number) ? number : null;
 
     /// <summary>Returns the cluster id of a response; null if it does not come from a member of any cluster.</summary>
-    public static ulong? ClusterIdOf(HttpResponseMessage response) => NumberOf(response, ClusterId, NumberStyles.AllowHexSpecifier);
+    public static ulong? ClusterIdOf(HttpResponseMessage response) =>
+        NumberOf(response, ClusterId, NumberStyles.AllowHexSpecifier);
 
-    public static Membership.History? HistoryOf(HttpResponseMessage response) => Membership.History.Parse(TextOf(response, History));
+    public static Membership.History? HistoryOf(HttpResponseMessage response) =>
+        Membership.History.Parse(TextOf(response, History));
 }

@@ -104,6 +104,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
     {
         ulong clusterId = PeerHeaders.ClusterIdOf(response.EnsureSuccessStatusCode())
             ?? throw new FormatException("what answers there is no member of an etcd cluster");
+        string? standing = PeerHeaders.TextOf(response, PeerHeaders.Standing);
         using JsonDocument document = JsonDocument.Parse(body);
         return new RemoteCluster(clusterId,
             [.. document.RootElement.EnumerateArray().Select(member => ClusterMember.FromJson(member, out _))],
@@ -111,7 +112,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
         {
             History = PeerHeaders.HistoryOf(response),
             Quota = PeerHeaders.NumberOf(response, PeerHeaders.Quota, NumberStyles.None),
-            StandingOfAsker = Enum.TryParse(PeerHeaders.TextOf(response, PeerHeaders.Standing), out Standing known) ? known : null,
+            StandingOfAsker = Enum.TryParse(standing, out Standing known) ? known : null,
         };
     }
 

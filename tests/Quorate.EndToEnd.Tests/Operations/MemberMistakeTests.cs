@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Operations;
@@ -155,7 +156,7 @@ public sealed class MemberMistakeTests
         Assert.DoesNotContain("\"level\":\"fatal\"", removed.Program.Output, StringComparison.Ordinal);
     }
 
-    /// <summary>The shipped unit has <c>Restart=on-failure</c>, so any other exit code would start it again and again.</summary>
+    /// <summary>Under the shipped unit, another exit code or an exit before the notification would start it again and again.</summary>
     [Fact]
     public async Task A_removed_member_ends_with_0_at_each_start_and_says_how_to_let_it_in_again()
     {
@@ -164,9 +165,12 @@ public sealed class MemberMistakeTests
         Ctl ctl = Ctl.To(cluster.Members[0]);
         await removed.KillAsync();
         await ctl.UntilAsync(_ => true, "member", "remove", await IdAsync(ctl, "m3"));
+        using var systemd = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
+        systemd.Bind(new UnixDomainSocketEndPoint(removed.Variables["NOTIFY_SOCKET"] = $"{removed.DataDirectory}.notify"));
 
         removed.Restart();
         Assert.Equal(0, await removed.Program!.ExitAsync());
+        Assert.Equal("READY=1".Length, systemd.Available);
         removed.Wipe();
         removed.Restart();
         Assert.Equal(0, await removed.Program!.ExitAsync());

@@ -30,6 +30,9 @@ public sealed class ClusterMember : IAsyncDisposable
     /// <summary>Flags added to those of the story.</summary>
     public List<string> ExtraArguments { get; } = [];
 
+    /// <summary>Environment variables of the next start.</summary>
+    public Dictionary<string, string> Variables { get; } = [];
+
     public string PeerEntry => $"{Name}={Host.PeerUrl}";
 
     /// <summary>Starts the member with the founding story's flags.</summary>
@@ -47,7 +50,7 @@ public sealed class ClusterMember : IAsyncDisposable
             "--initial-cluster", initialCluster,
             "--initial-cluster-state", state,
             .. ExtraArguments,
-        ], Host.NetworkNamespace);
+        ], Host.NetworkNamespace, Variables);
         _initialCluster = initialCluster;
         _state = state;
     }
