@@ -46,7 +46,7 @@ public sealed class StallTests
             ElectionTimeout = TimeSpan.FromMilliseconds(100),
         });
         using var released = new ManualResetEventSlim();
-        server.Member.Applier.Call(released.Wait);
+        ((Server.Replication.Member)server.Member).Applier.Call(released.Wait);
         try
         {
             (int status, string body) = await UntilAsync(server, "/livez", 503);
