@@ -21,7 +21,7 @@ public sealed partial class Member
             return [.. steps.Where(step => step.Duration >= StalledElections * Options.ElectionTimeout)
                 .Select(step => new Stall(step.Part, step.Task, step.Duration)
                 {
-                    IsExpected = step.Task == _applier.Name && Options.Metrics.SnapshotsApplying.Value != 0,
+                    IsExpected = step.Task == _applier.Name && _applier.IsApplying,
                 })];
         }
     }

@@ -115,7 +115,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
             IsNewCluster = !start.IsRestart && !options.JoinsExisting,
         };
         _tickTasks = new TickTasks(this, options, _log);
-        _admission = new Admission(this, start);
+        _admission = new Admission(this, start, log);
         _removal = new Removal(this, transport, _time, log);
         _watchdog = new ApplierWatchdog(this, log);
         _cluster.Changed += UpdatePeers;

@@ -12,6 +12,6 @@ public sealed record Stall(string Part, string Task, TimeSpan Duration)
     /// </summary>
     public static IReadOnlyList<string> Parts { get; } = ["disk", "log_output", "progress"];
 
-    /// <summary>Whether the step is known to take long and to end, as the installation of a large snapshot does.</summary>
+    /// <summary>Whether the step may rightly take long, as a large deletion or the installation of a snapshot may.</summary>
     internal bool IsExpected { get; init; }
 }

@@ -17,6 +17,10 @@ internal static class RecoveryFindings
                 yield return $"    Its log is damaged, so the member cannot start ({damage}). Its database and the entries up to "
                     + $"{report.LastIndex} are whole, and can make a new cluster.";
             }
+            else if (survivors.WasWiped(report))
+            {
+                yield return "    It was made anew after this member had lost its data, so the member cannot start, and counts as lost.";
+            }
             else if (report.Cluster.Removed.Contains(report.MemberId))
             {
                 yield return "    Its log removes this member from the cluster. If the other members went on, "

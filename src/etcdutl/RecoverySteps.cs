@@ -15,7 +15,8 @@ internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses,
     private const string EndpointsVariable = "ETCDCTL_ENDPOINTS", Wait = "--wait=1h";
 
     private const string Hosts = "Run each `etcd` on the host of its member, with its other flags as before, such as "
-        + "certificates and listen URLs.";
+        + "certificates and listen URLs. Only a member that keeps its data directory may keep its --wal-dir: leave it out for "
+        + "the others.";
 
     /// <summary>Formats a command for a POSIX shell.</summary>
     public static string Command(params IEnumerable<string> words) => string.Join(' ', words.Select(word =>

@@ -6,6 +6,7 @@ namespace Quorate.Raft;
 public sealed class Progress(Inflights inflights, ulong next)
 {
     private ulong _matchAtTick;
+    private bool _hasJustAdvanced;
     private int _waitingTicks;
     private int _lastWait;
 
@@ -53,15 +54,18 @@ public sealed class Progress(Inflights inflights, ulong next)
     {
         if (Match != _matchAtTick)
         {
-            // One sync is acknowledged in many messages, which may arrive on both sides of a tick. So a long wait fades slowly.
-            _lastWait = Math.Max(_waitingTicks, _lastWait / 2);
+            // One sync is acknowledged in many messages, which may arrive on both sides of a tick. So it counts once more.
+            _lastWait = _hasJustAdvanced ? _lastWait / 2 : _waitingTicks;
             _waitingTicks = 0;
-            _matchAtTick = Match;
         }
-        else if (Match < lastIndex)
+        else if (Match < lastIndex && RecentActive)
         {
+            // The time in which a member is down says nothing about its disk.
             _waitingTicks++;
         }
+
+        _hasJustAdvanced = Match != _matchAtTick;
+        _matchAtTick = Match;
     }
 
     public void BecomeProbe()
@@ -159,6 +163,7 @@ public sealed class Progress(Inflights inflights, ulong next)
         PendingSnapshot = 0;
         RecentActive = false;
         _matchAtTick = match;
+        _hasJustAdvanced = false;
         _waitingTicks = 0;
         _lastWait = 0;
         SentCommit = 0;

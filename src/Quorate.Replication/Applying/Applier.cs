@@ -47,6 +47,7 @@ internal sealed partial class Applier : Worker
     private Configuration _configuration;
     private ulong _applied;
     private long _lastFreeze;
+    private volatile bool _isApplying;
 
     public Applier(MemberOptions options, Backend backend, Keyspace keyspace, Lessor lessor, AuthStore auth, AlarmStore alarms,
         ClusterStore cluster,
@@ -81,6 +82,12 @@ internal sealed partial class Applier : Worker
     }
 
     public required Inbox Inbox { get; init; }
+
+    /// <summary>
+    /// Whether the applier is applying entries or installing a snapshot. However long that takes, a restart would only repeat it.
+    /// Any thread may read it.
+    /// </summary>
+    public bool IsApplying => _isApplying;
 
     public required Committer Committer { get; init; }
 
@@ -156,6 +163,7 @@ internal sealed partial class Applier : Worker
         while (!WaitsForCommitter && !IsHeldBack() && _queue.TryDequeue(out object? next))
         {
             BeginStep();
+            _isApplying = next is not Action;
             switch (next)
             {
                 case IReadOnlyList<Entry> entries:
@@ -169,6 +177,7 @@ internal sealed partial class Applier : Worker
                     break;
             }
 
+            _isApplying = false;
             FreezeIfDue();
         }
 

@@ -20,6 +20,9 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
 
     private int _isChecking;
 
+    /// <summary>Whether a forced recovery has removed this member. Nobody needs its vote then.</summary>
+    private volatile bool _isReplaced;
+
     /// <summary>
     /// Checks a report that this member was removed. Any web server at a wrong peer URL can cause one, many times a second.
     /// Returns false if no member confirms it, or if an earlier report is still being checked.
@@ -55,11 +58,13 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
     /// <summary>Whether a member of this cluster, or of a forced recovery of it, knows of the removal.</summary>
     public async Task<bool> IsConfirmedAsync(CancellationToken cancellation)
     {
-        RemoteCluster?[] answers = await Task.WhenAll(member.Cluster.Sorted.Where(each => each.Id != member.Id)
-            .Select(other => transport.GetClusterAsync(other.PeerUrls, s_askTimeout, cancellation))).ConfigureAwait(false);
+        ClusterMember[] others = [.. member.Cluster.Sorted.Where(each => each.Id != member.Id)];
+        RemoteCluster?[] answers = await Task.WhenAll(others.Select(other =>
+            transport.GetClusterAsync(other.PeerUrls, s_askTimeout, cancellation))).ConfigureAwait(false);
+        _isReplaced |= others.Zip(answers).Any(each => HasReplaced(each.First, each.Second));
 
         // etcd's members do not say whether they have removed a member or never heard of it.
-        return answers.Any(answer => Omits(answer) && answer!.StandingOfAsker is null or Standing.Removed);
+        return _isReplaced || answers.Any(answer => Omits(answer) && answer!.StandingOfAsker is null or Standing.Removed);
     }
 
     /// <summary>
@@ -69,7 +74,7 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
     {
         long start = time.GetTimestamp(), lastLogged = 0;
         IReadOnlyList<ClusterMember> remaining = member.Cluster.Sorted;
-        while (true)
+        while (!_isReplaced)
         {
             ClusterMember[] voters = [.. remaining.Where(each => each.Id != member.Id && !each.IsLearner)];
             RemoteCluster?[] answers =
@@ -104,9 +109,18 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
 
             await time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
         }
+
+        return true;
     }
 
-    private bool Omits(RemoteCluster? answer) => answer?.ClusterId == member.ClusterId
-        && (!History.Differ(answer.History, member.History) || answer.History!.Replaces(member.History))
+    private bool Omits(RemoteCluster? answer) => answer is not null && answer.IsOf(member.ClusterId, member.History)
         && answer.Members.All(each => each.Id != member.Id);
+
+    /// <summary>
+    /// Whether a peer was recovered without this member. It must still have its id: a recovery that was given up may run at an
+    /// address that this cluster has given to a new member.
+    /// </summary>
+    private bool HasReplaced(ClusterMember peer, RemoteCluster? answer) =>
+        answer is { StandingOfAsker: Standing.Removed, History: { } history } && answer.ClusterId == member.ClusterId
+        && history != member.History && history.Replaces(member.History) && answer.Members.Any(each => each.Id == peer.Id);
 }

@@ -9,8 +9,8 @@ namespace Quorate.Server.Membership;
 /// with different data can share it. Members exchange their history beside it, and refuse members of another one.
 /// </summary>
 /// <param name="Source">
-/// What the history continues: 0 for a founding, a hash of the state and the options for a restore, and the
-/// <paramref name="Run"/> of the former history for a recovery.
+/// What the history continues: a hash of the state and the options for a restore, the <paramref name="Run"/> of the last history
+/// that was no recovery for a recovery, and otherwise 0.
 /// </param>
 /// <param name="Run">
 /// What tells two histories with the same source apart. The members of a founding or a restore start without talking to each
@@ -27,12 +27,18 @@ internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
 
     public bool IsComplete => Run != 0;
 
+    /// <summary>What a history has in common with all recoveries that descend from it.</summary>
+    private ulong Root => Origin == HistoryOrigin.Recovered ? Source : Run;
+
+    /// <summary>Every member computes the same one, so the members need not agree on it.</summary>
+    public static History Inherited(ulong clusterId) => new(HistoryOrigin.Inherited, 0, Math.Max(clusterId, 1));
+
     /// <param name="state">A digest of the restored state and of the options, which is the same for all restored members.</param>
     public static History Restored(ReadOnlySpan<byte> state) => new(HistoryOrigin.Restored, Hash(state), 0);
 
     /// <param name="former">The history of the recovered data directory; null if it has none.</param>
     public static History Recovered(History? former, Random random) =>
-        new(HistoryOrigin.Recovered, former?.Run ?? 0, (ulong)random.NextInt64(1, long.MaxValue));
+        new(HistoryOrigin.Recovered, former?.Root ?? 0, (ulong)random.NextInt64(1, long.MaxValue));
 
     /// <summary>Whether two members are known to have different histories. Null stands for a member without one.</summary>
     public static bool Differ(History? one, History? other) => one is not null && other is not null
@@ -53,8 +59,9 @@ internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
     /// </param>
     public History Complete(ReadOnlySpan<byte> entry) => this with { Run = Math.Max(Hash(entry), 1) };
 
-    /// <summary>Whether an operator has replaced another history by this one, with a forced recovery.</summary>
-    public bool Replaces(History? former) => Origin == HistoryOrigin.Recovered && Source == former?.Run;
+    /// <summary>Whether this is a forced recovery, once or repeatedly, of the cluster that has another history.</summary>
+    public bool Replaces(History? former) => Origin == HistoryOrigin.Recovered && former is { IsComplete: true }
+        && Source == former.Root;
 
     public override string ToString() => $"{NameOf(Origin)}-{Source:x}-{Run:x}";
 

@@ -11,4 +11,7 @@ internal enum HistoryOrigin
 
     /// <summary>One member was made a cluster of its own, after a lost quorum.</summary>
     Recovered,
+
+    /// <summary>The cluster began under etcd or an older Quorate, and none of its members had a history.</summary>
+    Inherited,
 }

@@ -21,7 +21,7 @@ internal static class MembershipHistory
     /// <param name="snapshot">The snapshot before the first entry of the log; null if the log is complete.</param>
     public static void Restore(ClusterStore cluster, Backend backend, Snapshot? snapshot, IReadOnlyList<Entry> entries)
     {
-        if (HasWholeMembership(backend))
+        if (HasWholeMembership(backend) && !HasMembersFromBeforeRestore(cluster, backend, snapshot))
         {
             return;
         }
@@ -46,6 +46,14 @@ internal static class MembershipHistory
 
     /// <summary>From 3.6 on, the database contains the whole membership, and also a storage version.</summary>
     private static bool HasWholeMembership(Backend backend) => backend.ReadMeta(MetaKeys.StorageVersion).Length > 0;
+
+    /// <summary>
+    /// The tools of 3.4 leave the old members in a newer database too. Only a restore makes a snapshot of term 1, and no member
+    /// of the new cluster has published itself in it.
+    /// </summary>
+    private static bool HasMembersFromBeforeRestore(ClusterStore cluster, Backend backend, Snapshot? snapshot) =>
+        snapshot is { Metadata.Term: 1, Data.Length: > 0 } && backend.ConsistentIndex <= snapshot.Metadata.Index
+        && cluster.View.Members.Values.Any(member => member.HasPublished);
 
     private static void Apply(ClusterStore cluster, InternalRaftRequest request)
     {

@@ -61,9 +61,10 @@ internal sealed partial class Bootstrap
         long own = Quota.Of(options.QuotaBackendBytes);
         if (answers.Min(answer => answer.Quota) is { } lowest && (ulong)own < lowest)
         {
+            long flag = lowest >= long.MaxValue ? -1 : (long)lowest;
             log.Warn("this member has a lower quota than its cluster; the lowest quota limits all members",
                 ("quota-size-bytes", own), ("cluster-quota-size-bytes", lowest),
-                ("remedy", $"give it enough disk space, and start it with --quota-backend-bytes={lowest}"));
+                ("remedy", $"give it enough disk space, and start it with --quota-backend-bytes={flag}"));
         }
     }
 

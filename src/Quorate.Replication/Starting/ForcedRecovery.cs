@@ -62,18 +62,10 @@ internal sealed class ForcedRecovery
         HardState state = _end with { Commit = _end.Commit + (ulong)entries.Length };
 
         // The history comes first: after a crash, a changed log must not pass for one of the former cluster.
-        history.Write(Next(history.Read().History, random));
+        history.Write(History.Recovered(history.Read().History, random));
         log.Append(state, entries);
         log.Sync();
         return (state, entries);
-    }
-
-    /// <summary>If the flag stays in a unit file, each start recovers again, and still replaces the same history.</summary>
-    private History Next(History? former, Random random)
-    {
-        History next = History.Recovered(former, random);
-        bool isAlone = !Others.Except(Pending(ConfChangeType.RemoveNode)).Any();
-        return isAlone && former is { Origin: HistoryOrigin.Recovered } ? next with { Source = former.Source } : next;
     }
 
     private IEnumerable<ConfChange> Changes(IReadOnlyList<string>? peerUrls)

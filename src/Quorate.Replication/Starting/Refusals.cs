@@ -14,6 +14,15 @@ internal static class Refusals
                 + $"{Replace(id, options)}. If the other members have no quorum, see `etcdutl recover --help`",
         };
 
+    /// <summary>The member was just restored, but a peer knows that a member with its id has run.</summary>
+    public static BootstrapException RestoredBesideOldMember(ulong id, MemberOptions options, string url) =>
+        new($"member {id:x} has already been bootstrapped")
+        {
+            Advice = $"{options.DataDirectory} was just restored, but the member at {url} has run with {options.Name} before. If "
+                + "that member has missed the restore, stop it, restore it too, and start this one again. If it belongs to the "
+                + $"cluster that you want, {Replace(id, options)}",
+        };
+
     /// <summary>The only member of a new cluster has found that it belongs to an older one.</summary>
     /// <param name="conflict">The result of <see cref="DescribeSecondFounding"/>.</param>
     public static BootstrapException SecondFounding(string conflict) =>
@@ -26,9 +35,12 @@ internal static class Refusals
         + "the other members, and start this one once with --force-new-cluster";
 
     /// <summary>The steps that give a removed member a new id.</summary>
-    public static string Rejoin(MemberOptions options) =>
-        $"run `{Add(options)}`, move {options.DataDirectory} away, and start this member with the settings that "
-        + "`member add` prints";
+    public static string Rejoin(MemberOptions options)
+    {
+        string log = string.IsNullOrEmpty(options.WalDirectory) ? "" : $" and {options.WalDirectory}";
+        return $"run `{Add(options)}`, move {options.DataDirectory}{log} away, and start this member with the settings that "
+            + "`member add` prints";
+    }
 
     /// <summary>Explains why --initial-cluster does not match the members of the running cluster.</summary>
     public static string Mismatch(IReadOnlyList<ClusterMember> running, MemberOptions options)

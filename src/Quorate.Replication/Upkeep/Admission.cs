@@ -9,14 +9,17 @@ namespace Quorate.Server.Replication;
 /// that could be in this state holds back the messages of a peer until that peer has said that it has never seen it run.
 /// Thread-safe.
 /// </summary>
-internal sealed class Admission(Member member, Bootstrapped start)
+internal sealed class Admission(Member member, Bootstrapped start, MemberLog log)
 {
     private const int MaxHeld = 64;
 
-    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2), s_logInterval = TimeSpan.FromSeconds(10);
 
     private readonly bool _startedWithoutLeader = start.Entries.LastTerm <= 1;
     private readonly bool _foundedAlone = start.Cluster.View.ClusterId == MemberIds.OfCluster([start.Id]);
+    private readonly bool _isRestored = start.SnapshotIndex > 0;
+    private readonly LocalHistory _history = start.History;
+    private readonly TimeProvider _time = member.Options.Time;
     private readonly Lock _gate = new();
 
     /// <summary>The peers that are being asked, with their messages.</summary>
@@ -24,6 +27,8 @@ internal sealed class Admission(Member member, Bootstrapped start)
 
     /// <summary>When each peer last said that it has never seen this member run. It may learn better, so that expires.</summary>
     private readonly Dictionary<ulong, long> _cleared = [];
+
+    private long _lastLogged = member.Options.Time.GetTimestamp();
 
     /// <summary>
     /// Whether this member has never followed a leader or led. The first entries of a cluster have term 1, those of leaders
@@ -36,7 +41,7 @@ internal sealed class Admission(Member member, Bootstrapped start)
     /// only later that an older cluster with the same id counts on it.
     /// </summary>
     private bool IsSoleFounder => _foundedAlone && member.Cluster is { Members.Count: 1, Removed.Count: 0 } && member.IsReady
-        && start.History.Current is { Origin: HistoryOrigin.Founded };
+        && _history.Current is { Origin: HistoryOrigin.Founded };
 
     /// <summary>Returns false if a message may reach the core now. Otherwise it gets there later, or is dropped.</summary>
     public bool TryHold(Message message)
@@ -44,6 +49,14 @@ internal sealed class Admission(Member member, Bootstrapped start)
         if (!(IsNewcomer || IsSoleFounder) || IsPlanted(Bug.EmptyMemberTrustsSilence))
         {
             return false;
+        }
+
+        if (IsNewcomer && IsFromNewcomer(message))
+        {
+            lock (_gate)
+            {
+                _cleared[message.From] = _time.GetTimestamp();
+            }
         }
 
         return Ask(message.From, UrlsOf(message.From), message);
@@ -58,6 +71,14 @@ internal sealed class Admission(Member member, Bootstrapped start)
         }
     }
 
+    /// <summary>
+    /// Whether a message shows that its sender has no more of the log than a newcomer, so that there is nothing to ask. Thus
+    /// members can found a cluster even if only one of them can open a connection to the other.
+    /// </summary>
+    private static bool IsFromNewcomer(Message message) => message is
+        { Type: MessageType.PreVote or MessageType.Vote, LogTerm: <= 1 }
+        or { Type: MessageType.PreVoteResp or MessageType.VoteResp, Reject: false };
+
     /// <summary>If the transport does not tell where a sender is, another member of --initial-cluster answers for it.</summary>
     private IReadOnlyList<string> UrlsOf(ulong peer) =>
         member.Cluster.Members.GetValueOrDefault(peer)?.PeerUrls ?? member.Transport.UrlsOf(peer)
@@ -69,8 +90,7 @@ internal sealed class Admission(Member member, Bootstrapped start)
         bool isFirst;
         lock (_gate)
         {
-            if (_cleared.TryGetValue(peer, out long since)
-                && member.Options.Time.GetElapsedTime(since) < member.Options.ElectionTimeout)
+            if (_cleared.TryGetValue(peer, out long since) && _time.GetElapsedTime(since) < member.Options.ElectionTimeout)
             {
                 return false;
             }
@@ -96,8 +116,19 @@ internal sealed class Admission(Member member, Bootstrapped start)
         List<Message>? held;
         try
         {
-            isCleared = await member.Transport.GetClusterAsync(urls, s_timeout, member.Ending).ConfigureAwait(false) is { } answer
-                && answer.ClusterId == member.ClusterId && Judge(answer, string.Join(',', urls));
+            RemoteCluster? answer = await GetFirstAnswerAsync(urls).ConfigureAwait(false);
+            if (answer?.ClusterId != member.ClusterId)
+            {
+                LogSilence(peer, urls);
+            }
+            else if (IsSoleFounder)
+            {
+                await JudgeFoundingAsync(answer, string.Join(',', urls)).ConfigureAwait(false);
+            }
+            else
+            {
+                isCleared = Judge(answer, string.Join(',', urls));
+            }
         }
         catch (OperationCanceledException)
         {
@@ -110,7 +141,7 @@ internal sealed class Admission(Member member, Bootstrapped start)
                 _held.Remove(peer, out held);
                 if (isCleared)
                 {
-                    _cleared[peer] = member.Options.Time.GetTimestamp();
+                    _cleared[peer] = _time.GetTimestamp();
                 }
             }
         }
@@ -121,33 +152,80 @@ internal sealed class Admission(Member member, Bootstrapped start)
         }
     }
 
+    /// <summary>Asks at all URLs at once: an election must not wait for the timeout of one that is dead.</summary>
+    private async Task<RemoteCluster?> GetFirstAnswerAsync(IReadOnlyList<string> urls)
+    {
+        List<Task<RemoteCluster?>> asked =
+            [.. urls.Select(url => member.Transport.GetClusterAsync([url], s_timeout, member.Ending))];
+        while (asked.Count > 0)
+        {
+            Task<RemoteCluster?> first = await Task.WhenAny(asked).ConfigureAwait(false);
+            asked.Remove(first);
+            if (await first.ConfigureAwait(false) is { } answer)
+            {
+                return answer;
+            }
+        }
+
+        return null;
+    }
+
+    private void LogSilence(ulong peer, IReadOnlyList<string> urls)
+    {
+        if (IsNewcomer && _time.GetElapsedTime(Volatile.Read(ref _lastLogged)) >= s_logInterval)
+        {
+            Volatile.Write(ref _lastLogged, _time.GetTimestamp());
+            log.Warn("this new member drops the messages of a peer until it can reach that peer", log.Local,
+                ("remote-peer-id", peer.ToString("x")), ("remote-peer-urls", urls),
+                ("error", member.Transport.LastFailureOf(urls)),
+                ("remedy", "check the firewall; if the peer has moved, correct its URL with `etcdctl member update`"));
+        }
+    }
+
     /// <summary>Returns true if the messages of the peer that answered may reach the core. Stops the member if need be.</summary>
     private bool Judge(RemoteCluster answer, string url)
     {
-        bool hasSeenStart = answer.HasSeenStart(member.Id);
-        if (hasSeenStart && IsSoleFounder)
+        if (!answer.IsOf(member.ClusterId, _history.Current))
+        {
+            return false;
+        }
+
+        if (answer.HasSeenStart(member.Id) && IsNewcomer)
+        {
+            member.Fail("identity", _isRestored ? Refusals.RestoredBesideOldMember(member.Id, member.Options, url)
+                : Refusals.AlreadyStarted(member.Id, member.Options));
+            return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>
+    /// Stops a sole founder that an older cluster counts on. The founding may have been intended, and the caller a forgotten
+    /// member. So a founder that has been written to stops only if most other voters of that cluster are alive.
+    /// </summary>
+    private async Task JudgeFoundingAsync(RemoteCluster answer, string url)
+    {
+        if (answer.HasSeenStart(member.Id) && (member.Keyspace.Revision == 1 || await IsAliveAsync(answer).ConfigureAwait(false))
+            && IsSoleFounder)
         {
             // Without the record, a service manager would start it again and again, and it would serve for a moment each time.
             string conflict = Refusals.DescribeSecondFounding(member.Id, member.Options, url);
             member.Applier.Call(() =>
             {
-                start.History.RecordConflict(conflict);
+                _history.RecordConflict(conflict);
                 throw Refusals.SecondFounding(conflict);
             });
-            return false;
         }
 
-        if (!answer.IsOf(member.ClusterId, start.History.Current))
-        {
-            return false;
-        }
+        // The caller tries again many times a second.
+        await _time.PauseAsync(member.Options.ElectionTimeout, member.Ending).ConfigureAwait(false);
+    }
 
-        if (hasSeenStart && IsNewcomer)
-        {
-            member.Fail("identity", Refusals.AlreadyStarted(member.Id, member.Options));
-            return false;
-        }
-
-        return true;
+    private async Task<bool> IsAliveAsync(RemoteCluster older)
+    {
+        RemoteCluster?[] answers = await Task.WhenAll(older.Members.Where(each => each.Id != member.Id && !each.IsLearner)
+            .Select(voter => GetFirstAnswerAsync(voter.PeerUrls))).ConfigureAwait(false);
+        return answers.Count(answer => answer?.IsOf(older.ClusterId, older.History) == true) > answers.Length / 2;
     }
 }

@@ -4,7 +4,7 @@ namespace Quorate.Server.Replication;
 
 /// <summary>
 /// Asks the peers about themselves at intervals while something is missing. Without a leader, it logs which members are at
-/// fault and what to do. With one, it learns the cluster's history from it, if the log has not brought that.
+/// fault and what to do. With one, it learns the cluster's history, if the log has not brought that.
 /// </summary>
 internal sealed class ClusterSurvey(Member member, LocalHistory history, MemberLog log)
 {
@@ -47,15 +47,26 @@ internal sealed class ClusterSurvey(Member member, LocalHistory history, MemberL
     /// <summary>Returns false if there was no need to ask.</summary>
     private async Task<bool> LearnHistoryAsync()
     {
-        if (history.IsComplete || !member.IsReady || member.IsLeader
-            || !member.Cluster.Members.TryGetValue(member.LeaderId, out ClusterMember? leader))
+        if (history.IsComplete || !member.IsReady)
         {
             return false;
         }
 
-        if (await AskAsync(leader).ConfigureAwait(false) is { History: { } told } answer && answer.ClusterId == member.ClusterId)
+        ClusterMember[] others = [.. member.Cluster.Sorted.Where(each => each.Id != member.Id)];
+        RemoteCluster?[] answers = await Task.WhenAll(others.Select(AskAsync)).ConfigureAwait(false);
+        RemoteCluster? leader = others.Zip(answers).FirstOrDefault(each => each.First.Id == member.LeaderId).Second;
+        History? found = leader?.ClusterId == member.ClusterId ? leader.History : null;
+
+        // A member that is down, or runs another program, may have a history in its directory.
+        History inherited = History.Inherited(member.ClusterId);
+        if (answers.All(answer => answer is { StandingOfAsker: not null } && answer.IsOf(member.ClusterId, inherited)))
         {
-            member.Applier.Call(() => history.Learn(told));
+            found = inherited;
+        }
+
+        if (found is not null)
+        {
+            member.Applier.Call(() => history.Learn(found));
         }
 
         return true;

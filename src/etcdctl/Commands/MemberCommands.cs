@@ -85,8 +85,8 @@ internal static class MemberCommands
         {
             await Console.Error.WriteLineAsync($"Warning: member {namesake.ID:x} at {string.Join(',', namesake.PeerURLs)} is "
                 + $"also named {name}, so ETCD_INITIAL_CLUSTER lists it under its ID. If the new member replaces it, start "
-                + $"the new one and then run `etcdctl member remove {namesake.ID:x}`. Otherwise give the new one another name "
-                + "in ETCD_NAME and ETCD_INITIAL_CLUSTER.").ConfigureAwait(false);
+                + $"the new one and then run `etcdctl member remove {namesake.ID:x} --wait=1m`. Otherwise give the new one another "
+                + "name in ETCD_NAME and ETCD_INITIAL_CLUSTER.").ConfigureAwait(false);
         }
 
         return ExitCodes.Success;

@@ -33,6 +33,23 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task The_directory_that_a_wiped_member_has_made_anew_does_not_count()
+    {
+        ClusterMember[] members = await StartAsync(3);
+        await _cluster!.HealthyAsync();
+        await KillAllAsync();
+        members[1].Wipe();
+        members[1].Restart();
+        await members[1].LineAsync("starting etcd server");
+        await members[1].KillAsync();
+
+        string output = await RecoverAsync(members[0].DataDirectory, members[1].DataDirectory);
+
+        Assert.Contains("counts as lost", output, StringComparison.Ordinal);
+        Assert.Contains("could be lost", output, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Host_names_and_paths_with_spaces_give_a_start_line_that_works()
     {
         // The member will listen on all addresses, so the port must be free on all of them.

@@ -33,6 +33,25 @@ public sealed class TwoHistoriesTests
     }
 
     [Fact]
+    public async Task A_forgotten_member_does_not_stop_a_cluster_that_was_founded_anew_and_is_in_use()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
+        ClusterMember founder = cluster.Members[0];
+        await GrowAsync(cluster, "m2");
+        await GrowAsync(cluster, "m3");
+        await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
+        founder.Wipe();
+        founder.Restart();
+        await Ctl.To(founder).UntilAsync(_ => true, "put", "key", "value");
+
+        cluster.Members[1].Restart();
+        await cluster.Members[1].LineAsync("of another cluster");
+
+        await founder.LineAsync(Refused);
+        await Ctl.To(founder).RunAsync("put", "key", "value");
+    }
+
+    [Fact]
     public async Task The_third_member_and_two_that_were_wiped_refuse_each_other_and_keep_their_data()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
@@ -70,9 +89,7 @@ public sealed class TwoHistoriesTests
         foreach (ClusterMember member in cluster.Members[..2])
         {
             member.Wipe();
-            await Command.OutputAsync(Programs.Etcdutl, ["snapshot", "restore", snapshot, "--data-dir", member.DataDirectory,
-                "--name", member.Name, "--initial-advertise-peer-urls", member.Host.PeerUrl,
-                "--initial-cluster", cluster.InitialCluster, "--initial-cluster-token", "etcd-cluster-1"]);
+            await RestoreAsync(Programs.Etcdutl, snapshot, member, cluster);
         }
 
         // The old member has the longer log and the higher term, so it would win the first election.
@@ -87,11 +104,14 @@ public sealed class TwoHistoriesTests
 
     /// <summary>The two would otherwise be a quorum, and serve the old history beside the new one.</summary>
     [Fact]
-    public async Task Members_that_return_after_a_forced_recovery_learn_that_they_were_removed()
+    public async Task Members_that_return_after_two_forced_recoveries_learn_that_they_were_removed()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
         cluster.Members[0].ExtraArguments.Add("--force-new-cluster");
+        cluster.Members[0].Restart();
+        await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "member", "add", "typo", $"--peer-urls={Host.Loopback().PeerUrl}");
+        await cluster.Members[0].KillAsync();
         cluster.Members[0].Restart();
         await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
 
@@ -101,6 +121,33 @@ public sealed class TwoHistoriesTests
         Assert.Equal([0, 0], exitCodes);
         await Ctl.To(cluster.Members[0]).RunAsync("put", "key", "value");
     }
+
+    /// <summary>Its restore leaves the old members in the database, as members that have run.</summary>
+    [Fact]
+    public async Task A_snapshot_that_etcdctl_3_4_has_restored_starts()
+    {
+        string restore = Programs.Go("3.4", "etcdctl");
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
+        string snapshot = $"{cluster.Members[0].DataDirectory}.db";
+        await Ctl.To(cluster.Members[0]).UntilAsync(output => output.Contains("\"storageVersion\":\"3.7", StringComparison.Ordinal),
+            "endpoint", "status", "--write-out=json");
+        await Ctl.To(cluster.Members[0]).RunAsync("snapshot", "save", snapshot);
+        foreach (ClusterMember member in cluster.Members)
+        {
+            await member.KillAsync();
+            member.Wipe();
+            await RestoreAsync(restore, snapshot, member, cluster);
+        }
+
+        cluster.Members.ForEach(member => member.Restart());
+
+        await cluster.HealthyAsync();
+    }
+
+    private static Task<string> RestoreAsync(string program, string snapshot, ClusterMember member, TestCluster cluster) =>
+        Command.OutputAsync(program, ["snapshot", "restore", snapshot, "--data-dir", member.DataDirectory, "--name", member.Name,
+            "--initial-advertise-peer-urls", member.Host.PeerUrl, "--initial-cluster", cluster.InitialCluster,
+            "--initial-cluster-token", "etcd-cluster-1"]);
 
     private static async Task GrowAsync(TestCluster cluster, string name)
     {

@@ -112,6 +112,23 @@ public sealed class LostDiskTests
         cluster.Until(() => follower.Running.History == cluster.Leader.Running.History);
     }
 
+    [Fact]
+    public void A_cluster_without_a_history_inherits_one_when_all_its_members_run()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        cluster.Machines.ForEach(machine => machine.Crash(Simulation.Disks.CrashLoss.None));
+        cluster.Machines.ForEach(machine => machine.Disk.Mount().Delete("/data/member/history"));
+        cluster[0].Start();
+        cluster[1].Start();
+        cluster.RunFor(TimeSpan.FromSeconds(30));
+        Assert.All(cluster.RunningMachines, machine => Assert.Null(machine.Running.History));
+
+        cluster[2].Start();
+        cluster.RunFor(TimeSpan.FromSeconds(11));
+
+        Assert.All(cluster.Machines, machine => Assert.Equal(History.Inherited(machine.Running.ClusterId), machine.Running.History));
+    }
+
     /// <summary>All are down. Two members have acknowledged a write, and one of them has lost its disk.</summary>
     private static (VirtualCluster, VirtualMember Leader, VirtualMember Wiped, VirtualMember Lagging) LoseOneOfTwoCopies()
     {

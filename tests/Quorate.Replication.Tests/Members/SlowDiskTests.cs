@@ -67,6 +67,24 @@ public sealed class SlowDiskTests
     }
 
     [Fact]
+    public void The_time_in_which_a_follower_was_down_does_not_delay_a_handover()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);
+        follower.Stop();
+        cluster.Put(leader, "key", "value");
+        cluster.RunFor(TimeSpan.FromSeconds(60));
+        follower.Start();
+        cluster.RunFor(TimeSpan.FromSeconds(3));
+        leader.MayRun = loop => loop != "log-writer";
+
+        _ = cluster.Propose(leader, "key", "value");
+        cluster.RunFor(TimeSpan.FromSeconds(2));
+
+        Assert.Contains(cluster.Machines, machine => machine != leader && machine.Running.IsLeader);
+    }
+
+    [Fact]
     public void A_leader_that_applies_nothing_hands_over_and_leases_expire_again()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");

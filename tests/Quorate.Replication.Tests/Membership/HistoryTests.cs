@@ -36,5 +36,8 @@ public sealed class HistoryTests
 
         Assert.True(recovered.Replaces(History.Parse("founded-0-a")));
         Assert.False(recovered.Replaces(History.Parse("restored-5-b")));
+        Assert.True(History.Recovered(recovered, new Random(2)).Replaces(History.Parse("founded-0-a")));
+        Assert.True(History.Recovered(recovered, new Random(2)).Replaces(recovered));
+        Assert.False(History.Recovered(null, new Random(3)).Replaces(History.Parse("restored-5-0")));
     }
 }

@@ -18,7 +18,7 @@ public sealed class HttpEndpointTests
         Assert.Equal((200, """{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}"""), await GetAsync(server, "/version"));
         Assert.Equal((200, """{"health":"true","reason":""}"""), await GetAsync(server, "/health"));
         Assert.Equal((200, "ok\n"), await GetAsync(server, "/livez"));
-        Assert.Equal((200, "[+]serializable_read ok\nok\n"), await GetAsync(server, "/livez?verbose"));
+        Assert.Equal((200, "[+]serializable_read ok\n[+]progress ok\nok\n"), await GetAsync(server, "/livez?verbose"));
         Assert.Equal((200, "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\n"
             + "[+]disk ok\n[+]log_output ok\n[+]progress ok\nok\n"),
             await GetAsync(server, "/readyz?verbose"));

@@ -38,7 +38,7 @@ public sealed class StallTests
     }
 
     [Fact]
-    public async Task An_applier_that_is_stuck_makes_the_member_dead_unless_it_installs_a_snapshot()
+    public async Task An_applier_that_is_stuck_makes_the_member_dead()
     {
         await using TestServer server = await TestServer.StartAsync(options => options with
         {
@@ -52,10 +52,29 @@ public sealed class StallTests
             (int status, string body) = await UntilAsync(server, "/livez", 503);
             Assert.Equal(503, status);
             Assert.Contains("[-]progress failed: applier has made no progress for ", body, StringComparison.Ordinal);
+        }
+        finally
+        {
+            released.Set();
+        }
+    }
 
-            server.Metrics.SnapshotsApplying.Set(1);
+    /// <summary>All members apply the same entry, and would apply it again after each restart.</summary>
+    [Fact]
+    public async Task An_entry_that_takes_long_to_apply_makes_the_member_unready_but_not_dead()
+    {
+        await using TestServer server = await TestServer.StartAsync(options => options with
+        {
+            HeartbeatInterval = TimeSpan.FromMilliseconds(10),
+            ElectionTimeout = TimeSpan.FromMilliseconds(100),
+        });
+        using var released = new ManualResetEventSlim();
+        server.Member.Keyspace.Changed += (_, _) => released.Wait();
+        using var put = server.Keys.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") });
+        try
+        {
+            Assert.Equal(503, (await UntilAsync(server, "/readyz/progress", 503)).Status);
             Assert.Equal(200, (await GetAsync(server, "/livez")).Status);
-            Assert.Equal(503, (await GetAsync(server, "/readyz/progress")).Status);
         }
         finally
         {
