@@ -75,9 +75,12 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
     /// Whether a message shows that its sender has no more of the log than a newcomer, so that there is nothing to ask. Thus
     /// members can found a cluster even if only one of them can open a connection to the other.
     /// </summary>
-    private static bool IsFromNewcomer(Message message) => message is
-        { Type: MessageType.PreVote or MessageType.Vote, LogTerm: <= 1 }
-        or { Type: MessageType.PreVoteResp or MessageType.VoteResp, Reject: false };
+    private static bool IsFromNewcomer(Message message) => message.Type switch
+    {
+        MessageType.PreVote or MessageType.Vote => message.LogTerm <= 1,
+        MessageType.PreVoteResp or MessageType.VoteResp => !message.Reject,
+        _ => false,
+    };
 
     /// <summary>If the transport does not tell where a sender is, another member of --initial-cluster answers for it.</summary>
     private IReadOnlyList<string> UrlsOf(ulong peer) =>
