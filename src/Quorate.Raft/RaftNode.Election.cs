@@ -129,17 +129,36 @@ public sealed partial class RaftNode
         bool grant = canVote && (_log.IsUpToDate(message.Index, message.LogTerm) || IsPlanted(Bug.VotesWithoutLookingAtLogs))
             && !(_isLearner && IsPlanted(Bug.LearnersRefuseVotes));
         Log($"{DescribeLog()} {(grant ? "cast" : "rejected")} {DescribeRequest(message, grant)}");
+        ulong committed = grant || _progress.ContainsKey(Id) ? 0 : Math.Min(_log.Committed, message.Index);
         SendAfter(new Message
         {
             Type = isPreVote ? MessageType.PreVoteResp : MessageType.VoteResp,
             To = message.From,
             Term = grant && !(isPreVote && IsPlanted(Bug.PreVoteIsGrantedInOwnTerm)) ? message.Term : _term,
             Reject = !grant,
+            Commit = committed,
+            LogTerm = committed == 0 ? 0 : _log.TermAt(committed) ?? 0,
         });
         if (grant && !isPreVote)
         {
             _electionElapsed = 0;
             _vote = message.From;
+        }
+    }
+
+    /// <summary>
+    /// A removed member that refuses its vote names a committed entry. It may have the longest log and cannot stand itself, so
+    /// a candidate that still needs that vote can only win by learning of the removal. What is committed holds in every term.
+    /// </summary>
+    private void LearnCommitFromRefusal(Message message)
+    {
+        if (message.Type is MessageType.VoteResp or MessageType.PreVoteResp && Role != RaftRole.Leader
+            && message.Commit > _log.Committed && _log.Matches(message.Commit, message.LogTerm))
+        {
+            _log.CommitTo(message.Commit);
+
+            // Votes must not be counted across a change of the voters.
+            BecomeFollower(_term, _leader);
         }
     }
 

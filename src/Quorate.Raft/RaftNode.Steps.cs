@@ -39,6 +39,7 @@ public sealed partial class RaftNode
         }
 
         NoticeLateVote(message);
+        LearnCommitFromRefusal(message);
         StepLocal(message);
     }
 

@@ -167,7 +167,7 @@ internal sealed class TickTasks(Member member, MemberOptions options, MemberLog 
 
     private void Publish()
     {
-        if (!IsPublished && Interlocked.Exchange(ref _isPublishing, 1) == 0)
+        if (!IsPublished && !member.Cluster.Removed.Contains(member.Id) && Interlocked.Exchange(ref _isPublishing, 1) == 0)
         {
             _ = PublishAsync();
         }

@@ -17,6 +17,8 @@ internal static class Print
             MessageType.AppResp => $" {message.Index}",
             MessageType.Vote or MessageType.PreVote =>
                 $" last={message.Index}/{message.LogTerm}" + (message.Context.Length > 0 ? $" {Text(message.Context)}" : ""),
+            MessageType.VoteResp or MessageType.PreVoteResp when message.Commit > 0 =>
+                $" no commit={message.Commit}/{message.LogTerm}",
             MessageType.VoteResp or MessageType.PreVoteResp => message.Reject ? " no" : " yes",
             MessageType.Heartbeat => $" commit={message.Commit}{Context(message)}",
             MessageType.HeartbeatResp => Context(message),
