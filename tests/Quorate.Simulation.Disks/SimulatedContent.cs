@@ -217,6 +217,8 @@ internal sealed unsafe partial class SimulatedContent
         return true;
     }
 
+    public long EndOfData() => new ReadOnlySpan<byte>(_memory, checked((int)Written)).LastIndexOfAnyExcept((byte)0) + 1;
+
     public void Misdirect(long from, long to)
     {
         if (Math.Max(from, to) + Sector <= Written)

@@ -131,6 +131,9 @@ public sealed class SimulatedDisk(int seed)
     /// <summary>Bytes of a file up to the last one that was ever written; 0 for an unknown file.</summary>
     public long WrittenOf(string path) => Root.Find(path)?.Written ?? 0;
 
+    /// <summary>The same without the zeros at the end, such as those that a log writes ahead of its records.</summary>
+    public long EndOfDataOf(string path) => Root.Find(path)?.EndOfData() ?? 0;
+
     public IReadOnlyList<string> AllFiles() => [.. Root.AllPaths("")];
 
     internal void Begin(int incarnation, string operation)

@@ -160,7 +160,7 @@ public sealed partial class Machine
         string[] files = [.. _disk.AllFiles().Where(path => Path.GetExtension(path) is ".wal" or ".snap" or "")];
         string path = random.Next(2) == 0 ? files.LastOrDefault(path => path.EndsWith(".wal", StringComparison.Ordinal)) ?? ""
             : files[random.Next(files.Length)];
-        if (_disk.WrittenOf(path) is not (> 2 * LastWrite and var written))
+        if (_disk.EndOfDataOf(path) is not (> 2 * LastWrite and var written))
         {
             return false;
         }

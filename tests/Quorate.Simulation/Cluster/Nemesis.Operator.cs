@@ -19,6 +19,10 @@ internal sealed partial class Nemesis
     /// <summary>Nobody changes the members while it is not known yet whether one with a damaged file comes back.</summary>
     private bool MayChange => !IsChanging && cluster.Scheduler.Now >= _looksAfterDamageUntil;
 
+    /// <summary>The members, as the one that has applied most knows them.</summary>
+    private ClusterView? Newest =>
+        cluster.Machines.Where(machine => machine.IsServing).MaxBy(machine => machine.Member!.AppliedIndex)?.Member!.Cluster;
+
     private bool Operate(FaultKind kind, Machine machine, Random random)
     {
         IMember member = machine.Member!;
@@ -46,7 +50,8 @@ internal sealed partial class Nemesis
                 DisturbChange(random);
                 return true;
             case FaultKind.ChangesAtOnce when MayChange && cluster.Settings.StrictReconfiguration
-                && member.Cluster.Members.Values.Count(each => !each.IsLearner) is > 1 and < 7:
+                && Newest!.Members.Values.Count(each => !each.IsLearner) is > 1 and < 7:
+                // Beside a single voter any second one is accepted, as in etcd, and one that never starts ends the quorum.
                 Change(cancellation => AddDeadVotersAsync(random, cancellation), TimeSpan.FromMinutes(10));
                 return true;
             case FaultKind.AddDeadLearner when MayChange && member.Cluster.Members.Count < 7:
@@ -216,8 +221,7 @@ internal sealed partial class Nemesis
     }
 
     private ulong[] DeadMembers() =>
-        [.. cluster.Machines.Where(machine => machine.IsServing).MaxBy(machine => machine.Member!.AppliedIndex)?.Member!
-        .Cluster.Sorted.Where(each => Machine.NumberOf(each.PeerUrls[0]) >= DeadLearner).Select(each => each.Id) ?? []];
+        [.. Newest?.Sorted.Where(each => Machine.NumberOf(each.PeerUrls[0]) >= DeadLearner).Select(each => each.Id) ?? []];
 
     /// <summary>A learner that nobody ever started must not become a voter; it is removed afterwards.</summary>
     private async Task AddDeadLearnerAsync(IMember member, CancellationToken cancellation)
