@@ -29,11 +29,15 @@ public sealed partial class SimulatedRun
         Truth.Expect(rests, "after the faults the cluster does not come to rest: "
             + string.Join("; ", _cluster.Machines.Select(machine => machine.ToString())));
 
-        // The seconds are those that a removed member lingers, and that it takes to hear of it. One that was removed before
-        // anything came to it knows nobody, after a restart, who could tell it.
+        // The seconds are those that a removed member lingers, and that it takes to hear of it. Nobody can tell one that knows
+        // none of today's members: it was removed before anything came to it, or was cut off while all were replaced.
+        ulong?[] current = [.. Members().Select(machine => machine.Id)];
         Truth.Expect(_cluster.RunUntil(() => !_cluster.Machines.Except(Members()).Any(machine =>
-                machine.IsUp && machine.Id is not null && machine.Member is not { AppliedIndex: 0 }), s_rest),
+                machine.IsUp && machine.Id is not null && CanBeTold(machine.Member)), s_rest),
             "a removed member continues");
+
+        bool CanBeTold(Member? member) =>
+            member is null || (member.AppliedIndex > 0 && member.Cluster.Members.Keys.Any(id => current.Contains(id)));
     }
 
     private void CheckEverybodyServes()
