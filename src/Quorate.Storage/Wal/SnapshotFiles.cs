@@ -75,7 +75,7 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
         return null;
     }
 
-    /// <summary>Loads a snapshot file. Throws <see cref="StorageException"/> if it is empty or damaged.</summary>
+    /// <summary>Loads a snapshot file. Throws <see cref="StorageException"/> if it is unreadable, empty or damaged.</summary>
     public Snapshot Load(string path)
     {
         byte[] content = ReadAll(path);
@@ -154,18 +154,17 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
 
     private byte[] ReadAll(string path)
     {
-        using IFile file = files.Open(path, OpenMode.Read);
-        var content = new byte[file.Length];
         try
         {
+            using IFile file = files.Open(path, OpenMode.Read);
+            var content = new byte[file.Length];
             file.Read(0, content);
+            return content;
         }
         catch (IOException error)
         {
             throw new StorageException($"snap: {error.Message}: {path}", error);
         }
-
-        return content;
     }
 
     private static (uint Checksum, ReadOnlyMemory<byte> Data) Decode(byte[] content)
