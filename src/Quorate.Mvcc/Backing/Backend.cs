@@ -59,10 +59,14 @@ public sealed partial class Backend : IDisposable
 
     public string Path => _database.Path;
 
+    /// <summary>The size of the database in bytes, with its free pages.</summary>
+    public long Size => _database.Size;
+
     /// <summary>
-    /// The size of the database in bytes, which counts towards the quota. Space that the file only borrows is not included.
+    /// The bytes that count towards the quota: those of the data. All other pages are room, also if they are not found yet or a
+    /// reader still keeps them. So that such pages cannot fill the disk, at least half of the file counts.
     /// </summary>
-    public long Size => _database.Size - _database.Borrowed;
+    public long QuotaSize => Math.Max(_database.DataSize, Size / 2);
 
     public long SizeInUse => _database.SizeInUse;
 

@@ -333,7 +333,7 @@ internal sealed partial class Applier : Worker
         }
 
         long cost = Quota.CostOf(request);
-        if (cost == 0 || _backend.Size + cost < _quota)
+        if (cost == 0 || _backend.QuotaSize + cost < _quota)
         {
             return null;
         }

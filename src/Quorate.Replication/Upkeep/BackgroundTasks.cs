@@ -77,7 +77,7 @@ public sealed class BackgroundTasks : IAsyncDisposable
     private Task WatchSpace()
     {
         ReadOnlySpan<int> marks = [80, 90];
-        long quota = _member.Quota, size = _member.Backend.Size;
+        long quota = _member.Quota, size = _member.Backend.QuotaSize;
         int passed = 0;
         foreach (int mark in marks)
         {

@@ -236,7 +236,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     public void CheckQuota(long cost)
     {
         long quota = member.Quota;
-        if (cost > 0 && quota > 0 && member.Backend.Size + cost >= quota)
+        if (cost > 0 && quota > 0 && member.Backend.QuotaSize + cost >= quota)
         {
             member.RaiseNoSpace();
             throw EtcdErrors.NoSpace;

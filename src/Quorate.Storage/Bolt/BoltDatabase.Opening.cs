@@ -26,6 +26,12 @@ public sealed unsafe partial class BoltDatabase
             if (database.CheckpointId is var id && id != 0 && options.HasCheckpoint?.Invoke(id) == true)
             {
                 database._search = new FreePageSearch(database, database._meta.HighWater);
+                if (database._meta.FreeCount == 0)
+                {
+                    // An earlier release wrote no number. Until the search ends, assume the most that its shrinker leaves.
+                    database._meta = database._meta with { FreeCount = database._meta.HighWater / BoltShrinker.FreeShare };
+                }
+
                 database._unfoundCount = database._meta.FreeCount;
             }
             else
@@ -177,7 +183,7 @@ public sealed unsafe partial class BoltDatabase
 
         // The meta page of the next commit says that no list is stored. The pages of an old stored list count as free now,
         // because the tree does not reach them.
-        _meta = _meta with { FreeList = BoltMeta.NoFreeList, IsSealed = isSealed };
+        _meta = _meta with { FreeList = BoltMeta.NoFreeList, IsSealed = isSealed, FreeCount = _free.Count };
         _seals.AreComplete = isSealed;
     }
 

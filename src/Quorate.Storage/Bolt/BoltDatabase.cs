@@ -9,7 +9,7 @@ namespace Quorate.Storage.Bolt;
 /// </summary>
 /// <remarks>
 /// One thread writes; readers run on any thread. <c>_readersLock</c> guards the list of readers, the mapping and the newest meta
-/// page, so a new reader always gets a mapping that covers its state. Only the writing thread uses the free pages. The two sizes
+/// page, so a new reader always gets a mapping that covers its state. Only the writing thread uses the free pages. The sizes
 /// are published as volatile values for statistics.
 /// </remarks>
 public sealed unsafe partial class BoltDatabase : IDisposable
@@ -38,7 +38,6 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _options = options;
         _meta = ReadMeta();
         PageSize = _meta.PageSize;
-        _highWaterAtOpening = _meta.HighWater;
         _fileLength = file.Length;
         long needed = (long)_meta.HighWater * PageSize;
         if (_fileLength < needed)
@@ -69,15 +68,13 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     public long SizeInUse => Size - ((long)Volatile.Read(ref _freeCount) * PageSize);
 
     /// <summary>
-    /// Bytes that were added to the file although it had free pages: soon after the start, only their number is known.
-    /// It never exceeds the free space. <see cref="BoltShrinker"/> returns it.
+    /// The bytes that the newest state needs. Unlike <see cref="SizeInUse"/>, it leaves out pages that only older readers keep.
     /// </summary>
-    public long Borrowed => (long)Volatile.Read(ref _borrowed) * PageSize;
+    public long DataSize => (long)Volatile.Read(ref _dataCount) * PageSize;
 
     private ulong _highWater;
     private ulong _freeCount;
-    private ulong _borrowed;
-    private readonly ulong _highWaterAtOpening;
+    private ulong _dataCount;
 
     /// <summary>The number of free pages that the search has yet to find.</summary>
     private ulong _unfoundCount;
@@ -122,6 +119,8 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     }
 
     internal byte* Mapping => _mapping.Pointer;
+
+    internal long MapSize => _mapping.Length;
 
     internal FreePages FreePages => _free;
 
@@ -244,7 +243,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         lock (_readersLock)
         {
             // Seals become mandatory only at the next opening: readers of older states may still need pages without one.
-            _meta = _meta with { IsSealed = search.IsSealed };
+            _meta = _meta with { IsSealed = search.IsSealed, FreeCount = _free.Count + (ulong)_free.PendingCount };
         }
 
         Volatile.Write(ref _search, null);
@@ -367,9 +366,13 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         return true;
     }
 
-    /// <summary>Maps the file with room to grow, or with less room if the address space is limited (ulimit -v).</summary>
+    /// <summary>
+    /// Maps the file with room to grow. If the address space is limited (ulimit -v), the room takes at most a quarter of what is
+    /// left, because threads and buffers need it too.
+    /// </summary>
     private IFileMapping Map(long needed, long wanted)
     {
+        wanted = Math.Min(wanted, needed + (Math.Max(_options.AddressSpaceLeft() - needed, 0) / 4));
         try
         {
             return _file.Map(wanted);
@@ -382,9 +385,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
     private void Publish()
     {
-        ulong grown = _meta.HighWater - Math.Min(_meta.HighWater, _highWaterAtOpening);
-        ulong most = IsSearching ? _unfoundCount : Math.Min(_borrowed, _free.Count);
-        Volatile.Write(ref _borrowed, Math.Min(grown, most));
+        Volatile.Write(ref _dataCount, _meta.HighWater - Math.Min(_meta.FreeCount, _meta.HighWater));
         Volatile.Write(ref _freeCount, FreeCount);
         Volatile.Write(ref _highWater, _meta.HighWater);
     }

@@ -33,8 +33,8 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
     public UInt128 CheckpointId { get; init; }
 
     /// <summary>
-    /// The number of pages that this state does not use; 0 if it is unknown. It only serves the sizes that are reported until
-    /// these pages are found, so a wrong number cannot harm any data.
+    /// The number of pages that this state does not use; 0 if it is unknown, as every commit frees a page. It only serves the
+    /// quota and the reported sizes, so a wrong number cannot harm any data.
     /// </summary>
     public ulong FreeCount { get; init; }
 

@@ -38,4 +38,7 @@ public sealed record BoltOptions
     /// at once.
     /// </summary>
     public Action? WaitForLock { get; init; }
+
+    /// <summary>Returns the bytes of address space that the process may still take.</summary>
+    internal Func<long> AddressSpaceLeft { get; init; } = Files.Posix.AddressSpaceLeft;
 }

@@ -7,6 +7,9 @@ namespace Quorate.Storage.Bolt;
 /// </summary>
 public sealed class BoltShrinker(BoltDatabase database)
 {
+    /// <summary>One page in this many may stay free.</summary>
+    internal const int FreeShare = 8;
+
     /// <summary>
     /// A plan covers this many pages at the end of the file, or one in <c>PlansPerFile</c> if that is more. Each plan reads all
     /// branches, so the number of plans must not grow with the file.
@@ -36,15 +39,14 @@ public sealed class BoltShrinker(BoltDatabase database)
 
     /// <summary>
     /// Whether enough space is free to make shrinking worthwhile: an eighth of the file and at least 4 MiB, and more than the
-    /// last attempt was unable to free. Space that was only borrowed (<see cref="BoltDatabase.Borrowed"/>) is always returned.
+    /// last attempt was unable to free.
     /// </summary>
     public bool IsWorthwhile()
     {
         long free = FreePages;
         _unreclaimable = Math.Min(_unreclaimable, free);
-        bool mustReturn = !database.IsSearching && database.Borrowed > 0;
         return _moves.Count > 0 || database.Surplus > 0
-            || free > Math.Max(_unreclaimable + Slack, mustReturn ? 0 : database.Size / database.PageSize / 8);
+            || free > Math.Max(_unreclaimable + Slack, database.Size / database.PageSize / FreeShare);
     }
 
     private long FreePages => (long)database.FreePages.Count;

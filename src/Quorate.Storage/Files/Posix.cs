@@ -13,6 +13,23 @@ internal static unsafe partial class Posix
     private const short WriteLock = 1, ReleaseLock = 2;
     private const int ProtectRead = 1, MapShared = 1, MapNoReserve = 0x4000;
 
+    /// <summary>The bytes that "ulimit -v" still allows; <see cref="long.MaxValue"/> if no limit is known.</summary>
+    public static long AddressSpaceLeft()
+    {
+        const int AddressSpace = 9;
+        ulong* softAndHard = stackalloc ulong[2];
+        if (!OperatingSystem.IsLinux() || getrlimit(AddressSpace, softAndHard) != 0 || softAndHard[0] >= long.MaxValue)
+        {
+            return long.MaxValue;
+        }
+
+        // The first number is the size of all mappings, in pages.
+        const string Statistics = "/proc/self/statm";
+        long taken = File.Exists(Statistics) && long.TryParse(File.ReadAllText(Statistics).Split(' ')[0], out long pages)
+            ? pages * Environment.SystemPageSize : 0;
+        return Math.Max((long)softAndHard[0] - taken, 0);
+    }
+
     /// <summary>
     /// Opens a file; only on Linux can it create one. .NET would take a shared flock, which collides with the lock of the
     /// database, and on NFS and kernels without record locks also with those of the log.
@@ -184,6 +201,9 @@ internal static unsafe partial class Posix
 
     [LibraryImport("libc", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int statx(SafeFileHandle handle, string path, int flags, uint wanted, out FileStatus status);
+
+    [LibraryImport("libc")]
+    private static partial int getrlimit(int resource, ulong* limits);
 
     [LibraryImport("libc")]
     private static partial int sync_file_range(SafeFileHandle handle, long offset, long length, uint flags);

@@ -115,50 +115,54 @@ public sealed class BoltShrinkerTests
         Assert.InRange(database.Size, 0, 2_000_000);
     }
 
-    [Fact]
-    public void What_is_taken_from_the_end_while_free_pages_are_searched_for_is_given_back()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Free_pages_are_room_before_they_are_found_however_often_the_database_is_opened(bool isCounted)
     {
         using var directory = new TemporaryDirectory();
-        BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options);
-        Write(database, bucket => Enumerable.Range(0, 100_000).ToList().ForEach(key => bucket.Put(Key(key), new byte[500])));
-        Write(database, bucket => Enumerable.Range(0, 14_000).ToList().ForEach(key => bucket.Delete(Key(key))));
-        long size = database.Size;
-        database.Dispose();
-        using BoltDatabase opened = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"],
-            s_options with { HasCheckpoint = _ => true });
-        Assert.InRange(size - opened.SizeInUse, 9_000_000, 10_000_000);
-        Write(opened, bucket => Enumerable.Range(200_000, 12_000).ToList().ForEach(key => bucket.Put(Key(key), new byte[500])));
-        Assert.InRange(opened.Borrowed, 6_000_000, 9_000_000);
-        Assert.Equal(size, opened.Size - opened.Borrowed);
-        while (opened.IsSearching)
+        long size;
+        using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))
         {
-            opened.SearchStep(1000);
+            Append(database, 0, 10_000);
+            Write(database, bucket => Enumerable.Range(0, 1100).ToList().ForEach(key => bucket.Delete(Key(key))));
+            size = database.Size;
         }
 
-        var shrinker = new BoltShrinker(opened);
-        for (int step = 0; shrinker.IsWorthwhile(); step++)
+        if (!isCounted)
         {
-            Assert.InRange(step, 0, 1000);
-            shrinker.Step(64);
+            // Earlier releases wrote zeros in place of the number of free pages.
+            using IFile file = LocalFileSystem.Instance.Open(directory["db"], OpenMode.ReadWrite);
+            file.Write(BoltMeta.Offset + BoltMeta.SizeWithMarks - 8, new byte[8]);
+            file.Write(4096 + BoltMeta.Offset + BoltMeta.SizeWithMarks - 8, new byte[8]);
         }
 
-        Assert.InRange(opened.Size, 0, size + 1_000_000);
-        Assert.InRange(opened.Size - opened.Borrowed, 0, size);
-        using BoltReadTransaction reader = opened.BeginRead();
-        Assert.Empty(BoltCheck.Run(reader));
+        BoltOptions options = s_options with { HasCheckpoint = _ => true };
+        for (int start = 1; start <= 3; start++)
+        {
+            using BoltDatabase opened = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], options);
+            Append(opened, start * 10_000, 300);
+            Assert.InRange(opened.DataSize, size * 7 / 8, size);
+        }
+
+        using BoltDatabase last = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], options);
+        Append(last, 40_000, 1000);
+        Assert.InRange(last.DataSize, size, last.Size);
+        last.SearchStep(10_000);
+        using BoltReadTransaction reader = last.BeginRead();
+        long used = 2;
+        reader.VisitPages((_, pages) => used += (long)pages);
+        Assert.Equal(used * last.PageSize, last.DataSize);
     }
 
     [Fact]
-    public void No_more_is_borrowed_than_was_free_and_writes_do_not_prolong_the_search()
+    public void Writes_do_not_prolong_the_search()
     {
         using var directory = new TemporaryDirectory();
-        long size, inUse;
         using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))
         {
             Append(database, 0, 10_000);
             Write(database, bucket => Enumerable.Range(0, 1000).ToList().ForEach(key => bucket.Delete(Key(key))));
-            Write(database, _ => { });
-            (size, inUse) = (database.Size, database.SizeInUse);
         }
 
         using BoltDatabase opened = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"],
@@ -168,7 +172,6 @@ public sealed class BoltShrinkerTests
             // Each round adds more pages than it checks.
             Assert.InRange(step, 1, 20);
             Append(opened, step * 10_000, 2000);
-            Assert.InRange(opened.Borrowed, size - inUse, size - inUse + 20_000);
             opened.SearchStep(200);
         }
 

@@ -57,6 +57,23 @@ public sealed class LocalFileTests : IDisposable
         Assert.Empty(BoltCheck.Run(reader));
     }
 
+    [Fact]
+    public void A_database_leaves_most_of_a_limited_address_space_to_the_process()
+    {
+        using var database = BoltDatabase.Open(s_files, _directory["db"], new BoltOptions { AddressSpaceLeft = () => 11L << 30 });
+        Assert.InRange(database.MapSize, 1L << 30, 3L << 30);
+    }
+
+    [Fact]
+    public void A_snapshot_file_that_cannot_be_opened_is_set_aside()
+    {
+        // Not even root can open a link to itself.
+        string path = _directory["0000000000000001-0000000000000002.snap"];
+        File.CreateSymbolicLink(path, path);
+        Assert.Throws<StorageException>(() => new SnapshotFiles(s_files, _directory.Path).Load(path));
+        Assert.Null(new SnapshotFiles(s_files, _directory.Path).LoadNewest([]));
+    }
+
     /// <summary>On NFS, a lock taken by an open would also collide with the record locks of the log.</summary>
     [Fact]
     public void Opening_a_file_takes_no_lock()

@@ -1,0 +1,33 @@
+using Quorate.Protocol;
+using Quorate.Storage.Bolt;
+
+namespace Quorate.Server.Tests.Replication;
+
+/// <summary>The quota counts the data, and lets the file take up to twice as much.</summary>
+public sealed class QuotaTests
+{
+    [Fact]
+    public void Pages_that_a_copy_keeps_raise_the_alarm_only_at_twice_the_quota()
+    {
+        const int Quota = 1_000_000;
+        var cluster = new VirtualCluster("a");
+        VirtualMember machine = cluster[0];
+        machine.Adjust = options => options with { QuotaBackendBytes = Quota };
+        machine.Start();
+        cluster.Until(() => machine.Running.IsReady);
+        using BoltReadTransaction copy = machine.Running.Backend.BeginCopy();
+        EtcdException error = Assert.Throws<EtcdException>(() =>
+        {
+            for (int count = 0; count < 30; count++)
+            {
+                cluster.Put(machine, "key", new string('v', 100_000));
+                var compaction = new CompactionRequest { Revision = machine.Running.Keyspace.Revision };
+                cluster.Wait(machine.Running.ProposeAsync(new() { Compaction = compaction }, CancellationToken.None).AsTask());
+                cluster.RunFor(TimeSpan.FromSeconds(1));
+            }
+        });
+
+        Assert.Equal(EtcdErrors.NoSpace.Message, error.Message);
+        Assert.InRange(machine.Running.Backend.Size, 1.75 * Quota, 2.5 * Quota);
+    }
+}
