@@ -138,7 +138,7 @@ public sealed partial class PeerTransport
                 }
                 catch (Exception error) when (IsFailure(error) || error is StorageException or TimeoutException)
                 {
-                    failure = error.Message;
+                    failure = Describe(error);
                 }
             }
 

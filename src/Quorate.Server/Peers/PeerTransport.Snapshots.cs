@@ -58,7 +58,7 @@ public sealed partial class PeerTransport
         catch (Exception error) when (IsFailure(error) || error is Storage.StorageException)
         {
             failure = error is OperationCanceledException && !_stopped.IsCancellationRequested
-                ? "the peer did not say in time that it has stored the database" : error.Message;
+                ? "the peer did not say in time that it has stored the database" : Describe(error);
         }
         finally
         {
@@ -117,8 +117,9 @@ public sealed partial class PeerTransport
             return new WholeCopy(database, () => 0, long.MaxValue, Time);
         }
 
-        long quota = Quota.Of(member.Options.QuotaBackendBytes), size = member.Backend.Size;
-        long capacity = size + Math.Min(quota - size, member.Options.Files.FreeSpace(Handler.SnapshotDirectory));
+        // The file may grow to twice the quota. A database that is above its quota already must be sent too.
+        long size = member.Backend.Size, quota = Math.Max(Quota.Of(member.Options.QuotaBackendBytes), member.Backend.QuotaSize);
+        long capacity = (long)Math.Min(2.0 * quota, (double)size + member.Options.Files.FreeSpace(Handler.SnapshotDirectory));
         return new WholeCopy(database, () => member.Backend.SizeInUse, capacity, Time);
     }
 }

@@ -26,6 +26,9 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     /// <summary>The bytes that are read in one transaction, and the bytes that the receiver syncs and confirms at once.</summary>
     private const int PartSize = 512 << 10, RequestSize = 8 << 20;
 
+    /// <summary>A copy in one piece is given up after this many times the size of the database: writes outpace it.</summary>
+    private const int MaxRounds = 10;
+
     private const string Replaced = "this member's database was replaced";
 
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30), s_recent = TimeSpan.FromSeconds(5),
@@ -49,8 +52,14 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     {
         using IncrementalCopy pages = backend.BeginIncrementalCopy();
         using var part = new MemoryStream();
-        for (bool hasMore = true; hasMore; part.SetLength(0))
+        long sent = 0;
+        for (bool hasMore = true; hasMore; sent += part.Length, part.SetLength(0))
         {
+            if (sent > MaxRounds * backend.Size)
+            {
+                throw new IOException($"the receiver is too slow: after {sent} bytes, writes still change pages faster");
+            }
+
             using (BoltReadTransaction state = backend.BeginRead())
             {
                 hasMore = pages.CanRead(state) ? pages.Read(state, part, PartSize) : throw new IOException(Replaced);
@@ -146,7 +155,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
             if (!peer.Gone.IsCancellationRequested)
             {
                 transport.Log.Warn("the copy of the database was interrupted", ("remote-peer-id", peer.Id.ToString("x")),
-                    ("resumes-at-bytes", _session?.Done ?? 0), ("error", error.Message));
+                    ("resumes-at-bytes", _session?.Done ?? 0), ("error", PeerTransport.Describe(error)));
                 await Task.Delay(s_retryPause, _time, peer.Gone).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }

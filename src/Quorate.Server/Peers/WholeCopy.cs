@@ -9,12 +9,11 @@ namespace Quorate.Server.Peers;
 /// </summary>
 /// <param name="database">The state. It is disposed with this object.</param>
 /// <param name="sizeInUse">Returns the bytes of the database that are in use now.</param>
-/// <param name="capacity">The size in bytes at which the database reaches the quota or fills the disk.</param>
+/// <param name="capacity">The size in bytes at which the file raises the alarm NOSPACE or fills the disk.</param>
 internal sealed class WholeCopy(BoltReadTransaction database, Func<long> sizeInUse, long capacity, TimeProvider time)
     : IDisposable
 {
-    /// <summary>In bytes: a part, and the cost that is always allowed, so that a full database can be sent too.</summary>
-    private const int Part = 1 << 20, LeastCost = 16 << 20;
+    private const int Part = 1 << 20;
 
     /// <summary>How long a receiver may take for a part. Its disk may be slow.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -63,7 +62,7 @@ internal sealed class WholeCopy(BoltReadTransaction database, Func<long> sizeInU
     private string? FindFault(TimeSpan waited)
     {
         long cost = sizeInUse() - _inUseBefore;
-        if (cost > Math.Max((capacity - _inUseBefore) / 2, LeastCost))
+        if (cost > (capacity - _inUseBefore) / 2)
         {
             return $"the receiver is too slow: writes have taken {cost} bytes meanwhile, half of what the quota and the disk "
                 + "leave; write less during the transfer, or make room";

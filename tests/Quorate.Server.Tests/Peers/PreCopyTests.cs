@@ -10,6 +10,28 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class PreCopyTests
 {
     [Fact]
+    public async Task A_repair_that_writes_outpace_is_given_up()
+    {
+        using var source = Backend.Open(new SimulatedDisk(1).Mount(), "/source", new BoltOptions { InitialMapSize = 1 << 25 });
+        int rounds = 0;
+        ValueTask Overwrite(ReadOnlyMemory<byte> part)
+        {
+            Assert.InRange(++rounds, 1, 200);
+            for (int key = 0; key < 100; key++)
+            {
+                source.Put(Buckets.Lease, BitConverter.GetBytes(key), new byte[10_000]);
+            }
+
+            source.Commit();
+            return default;
+        }
+
+        await Overwrite(default);
+        IOException error = await Assert.ThrowsAsync<IOException>(() => PreCopy.WriteAllAsync(source, Overwrite));
+        Assert.StartsWith("the receiver is too slow", error.Message);
+    }
+
+    [Fact]
     public async Task A_repair_ends_with_the_newest_state_and_keeps_none_open_while_it_waits()
     {
         IFileSystem files = new SimulatedDisk(1).Mount();
