@@ -36,7 +36,7 @@ public sealed partial class SimulatedRun
                 machine.IsUp && machine.Id is not null && CanBeTold(machine.Member)), s_rest),
             "a removed member continues");
 
-        bool CanBeTold(Member? member) =>
+        bool CanBeTold(IMember? member) =>
             member is null || (member.AppliedIndex > 0 && member.Cluster.Members.Keys.Any(id => current.Contains(id)));
     }
 
