@@ -50,9 +50,18 @@ public sealed partial class RaftNode
         return true;
     }
 
-    /// <summary>A vote for an election that this member has given up shows that the voter's disk needs more time.</summary>
+    /// <summary>
+    /// A vote for an election that this member has given up shows that the voter's disk needs more time. After a slow refusal,
+    /// the timer starts anew: the voter may be the only one that can win, and has lost the time of its sync.
+    /// </summary>
     private void NoticeLateVote(Message message)
     {
+        if (message is { Type: MessageType.VoteResp, Reject: true } && message.Term == _term && Role == RaftRole.Candidate
+            && _voteTicks > 0)
+        {
+            _electionElapsed = 0;
+        }
+
         if (message is { Type: MessageType.VoteResp, Reject: false } && message.Term <= _abandonedTerm
             && _options.WaitsForSlowVotes && !IsPlanted(Bug.ElectionsIgnoreSlowDisks))
         {

@@ -37,6 +37,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
     private readonly ApplierWatchdog _watchdog;
     private readonly Worker[] _workers;
     private readonly CancellationTokenSource _ending = new();
+    private readonly TaskCompletionSource _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<string> _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TimeProvider _time;
     private int _isEnding, _hasHandedOver, _isRemoved;
@@ -237,6 +238,7 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
 
         identified?.Invoke(made.Member);
         made.Member.Run(made.Start);
+        made.Member._running.SetResult();
         return made.Member;
     }
 
@@ -381,6 +383,8 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
     {
         if (Options.HasThreads)
         {
+            // A peer can report a removal before all threads are started.
+            await _running.Task.ConfigureAwait(false);
             await _ending.CancelAsync().ConfigureAwait(false);
         }
         else

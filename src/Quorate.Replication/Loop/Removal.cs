@@ -117,10 +117,11 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
         && answer.Members.All(each => each.Id != member.Id);
 
     /// <summary>
-    /// Whether a peer was recovered without this member. It must still have its id: a recovery that was given up may run at an
-    /// address that this cluster has given to a new member.
+    /// Whether a peer was recovered without this member. One that has never started must have its id there: a recovery that was
+    /// given up may run at an address that this cluster has given to a new member.
     /// </summary>
     private bool HasReplaced(ClusterMember peer, RemoteCluster? answer) =>
         answer is { StandingOfAsker: Standing.Removed, History: { } history } && answer.ClusterId == member.ClusterId
-        && history != member.History && history.Replaces(member.History) && answer.Members.Any(each => each.Id == peer.Id);
+        && history != member.History && history.Replaces(member.History)
+        && (peer.HasPublished || answer.Members.Any(each => each.Id == peer.Id));
 }

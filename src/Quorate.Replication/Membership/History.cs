@@ -10,7 +10,7 @@ namespace Quorate.Server.Membership;
 /// </summary>
 /// <param name="Source">
 /// What the history continues: a hash of the state and the options for a restore, the <paramref name="Run"/> of the last history
-/// that was no recovery for a recovery, and otherwise 0.
+/// that was no recovery for a recovery. It is 0 if there is none or it is unknown, which matches every source.
 /// </param>
 /// <param name="Run">
 /// What tells two histories with the same source apart. The members of a founding or a restore start without talking to each
@@ -24,6 +24,9 @@ internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
         + "again (`etcdctl member add`), and start it with an empty data directory";
 
     public static History Founded { get; } = new(HistoryOrigin.Founded, 0, 0);
+
+    /// <summary>The history of a directory that a tool without histories has restored.</summary>
+    public static History RestoredElsewhere { get; } = new(HistoryOrigin.Restored, 0, 0);
 
     public bool IsComplete => Run != 0;
 
@@ -43,7 +46,7 @@ internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
     /// <summary>Whether two members are known to have different histories. Null stands for a member without one.</summary>
     public static bool Differ(History? one, History? other) => one is not null && other is not null
         && !IsPlanted(Bug.HistoriesAreNotCompared)
-        && (one.Origin != other.Origin || one.Source != other.Source || (one.IsComplete && other.IsComplete && one != other));
+        && (one.Origin != other.Origin || Conflict(one.Source, other.Source) || Conflict(one.Run, other.Run));
 
     /// <summary>Parses the result of <see cref="ToString"/>; returns null for any other text.</summary>
     public static History? Parse(string? text) =>
@@ -61,9 +64,11 @@ internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
 
     /// <summary>Whether this is a forced recovery, once or repeatedly, of the cluster that has another history.</summary>
     public bool Replaces(History? former) => Origin == HistoryOrigin.Recovered && former is { IsComplete: true }
-        && Source == former.Root;
+        && !Conflict(Source, former.Root);
 
     public override string ToString() => $"{NameOf(Origin)}-{Source:x}-{Run:x}";
+
+    private static bool Conflict(ulong one, ulong other) => one != other && one != 0 && other != 0;
 
     private static string NameOf(HistoryOrigin origin) => origin.ToString().ToLowerInvariant();
 

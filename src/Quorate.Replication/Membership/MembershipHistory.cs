@@ -15,13 +15,13 @@ internal static class MembershipHistory
 {
     /// <summary>Returns the document of a snapshot if its database may lack parts of the membership; otherwise null.</summary>
     public static V2Membership? DocumentOf(Snapshot snapshot, Backend backend) =>
-        HasWholeMembership(backend) || snapshot.Data.Length == 0 ? null : V2Membership.Parse(snapshot.Data);
+        HasWholeMembership(backend, snapshot) || snapshot.Data.Length == 0 ? null : V2Membership.Parse(snapshot.Data);
 
     /// <summary>Restores the membership at the database's index when a member restarts.</summary>
     /// <param name="snapshot">The snapshot before the first entry of the log; null if the log is complete.</param>
     public static void Restore(ClusterStore cluster, Backend backend, Snapshot? snapshot, IReadOnlyList<Entry> entries)
     {
-        if (HasWholeMembership(backend) && !HasMembersFromBeforeRestore(cluster, backend, snapshot))
+        if (HasWholeMembership(backend, snapshot) && !HasMembersFromBeforeRestore(cluster, backend, snapshot))
         {
             return;
         }
@@ -44,8 +44,13 @@ internal static class MembershipHistory
         }
     }
 
-    /// <summary>From 3.6 on, the database contains the whole membership, and also a storage version.</summary>
-    private static bool HasWholeMembership(Backend backend) => backend.ReadMeta(MetaKeys.StorageVersion).Length > 0;
+    /// <summary>
+    /// From 3.6 on, the database contains the whole membership, and also a storage version. But 3.5 leaves that version in a
+    /// restored database that it runs; then no member has client URLs.
+    /// </summary>
+    private static bool HasWholeMembership(Backend backend, Snapshot? snapshot) =>
+        backend.ReadMeta(MetaKeys.StorageVersion).Length > 0 && (snapshot is not { Data.Length: > 0 }
+            || backend.ReadAll(Buckets.Members).Any(row => row.Value.AsSpan().IndexOf("\"clientURLs\":[\""u8) >= 0));
 
     /// <summary>
     /// The tools of 3.4 leave the old members in a newer database too. Only a restore makes a snapshot of term 1, and no member

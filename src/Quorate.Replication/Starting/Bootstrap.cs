@@ -164,6 +164,12 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
                 + $"effects of entries up to {backend.ConsistentIndex}: the end of the log is lost; {Remedy}");
         }
 
+        if (start.Term == 1 && entries.Count == 0 && _history.Read().History is null)
+        {
+            // The log is a restored snapshot, and nothing else yet.
+            _history.Write(History.RestoredElsewhere);
+        }
+
         if (options.ForceNewCluster)
         {
             var recovery = new ForcedRecovery(metadata.NodeID, cluster.View,

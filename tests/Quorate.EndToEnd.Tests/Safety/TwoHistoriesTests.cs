@@ -76,9 +76,12 @@ public sealed class TwoHistoriesTests
         await Ctl.To(survivor).UntilAsync(output => output == "key\nfirst\n", "get", "key");
     }
 
-    [Fact]
-    public async Task A_member_that_has_missed_a_restore_does_not_undo_it()
+    [Theory]
+    [InlineData("")]
+    [InlineData("next")]
+    public async Task A_member_that_has_missed_a_restore_does_not_undo_it(string tool)
     {
+        string restore = tool.Length == 0 ? Programs.Etcdutl : Programs.Go(tool, "etcdutl");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         Ctl ctl = Ctl.To(cluster.Members[0]);
         string snapshot = $"{cluster.Members[0].DataDirectory}.db";
@@ -89,7 +92,7 @@ public sealed class TwoHistoriesTests
         foreach (ClusterMember member in cluster.Members[..2])
         {
             member.Wipe();
-            await RestoreAsync(Programs.Etcdutl, snapshot, member, cluster);
+            await RestoreAsync(restore, snapshot, member, cluster);
         }
 
         // The old member has the longer log and the higher term, so it would win the first election.
@@ -122,12 +125,85 @@ public sealed class TwoHistoriesTests
         await Ctl.To(cluster.Members[0]).RunAsync("put", "key", "value");
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Old_members_stop_although_the_recovered_member_had_no_history_or_was_replaced(bool isReplaced)
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
+        ClusterMember first = cluster.Members[0];
+        ClusterMember[] old = [.. cluster.Members[1..]];
+        await Ctl.To(old).RunAsync("endpoint", "health");
+        await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
+        if (!isReplaced)
+        {
+            File.Delete($"{first.DataDirectory}/member/history");
+        }
+
+        first.ExtraArguments.AddRange(["--force-new-cluster", "--strict-reconfig-check=false"]);
+        first.Restart();
+        await Ctl.To(first).UntilAsync(_ => true, "put", "key", "value");
+        if (isReplaced)
+        {
+            string id = (await Ctl.To(first).RunAsync("member", "list")).Split(',')[0];
+            var second = new ClusterMember("m4", Host.Loopback(), Programs.Etcd);
+            cluster.Members.Add(second);
+            second.Join(await Ctl.To(first).RunAsync("member", "add", "m4", $"--peer-urls={second.Host.PeerUrl}"));
+            await Ctl.To(second).UntilAsync(_ => true, "member", "remove", id);
+            await first.Program!.ExitAsync();
+            first.Wipe();
+            first.ExtraArguments.Clear();
+            first.Join(await Ctl.To(second).UntilAsync(_ => true, "member", "add", first.Name, $"--peer-urls={first.Host.PeerUrl}"));
+            await Ctl.To(first).UntilAsync(_ => true, "put", "key", "value");
+        }
+
+        Array.ForEach(old, member => member.Restart());
+
+        int[] exitCodes = await Task.WhenAll(old.Select(member => member.Program!.ExitAsync()));
+        Assert.Equal([0, 0], exitCodes);
+    }
+
+    /// <summary>etcd 3.5 stores no client URLs in the database, and leaves a newer storage version in it.</summary>
+    [Fact]
+    public async Task A_restored_cluster_that_etcd_3_5_has_run_agrees_on_its_history_in_a_rolling_upgrade()
+    {
+        string go = Programs.Go("3.5", "etcd");
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
+        await RestoreAllAsync(Programs.Etcdutl, cluster);
+        cluster.Members.ForEach(member => member.Executable = go);
+        cluster.Members.ForEach(member => member.Restart());
+        await cluster.HealthyAsync();
+        await Ctl.To(cluster.Members[0]).RunAsync("put", "key", "value");
+        await Ctl.To(cluster.Members[1]).RunAsync("get", "key");
+
+        foreach (ClusterMember member in cluster.Members)
+        {
+            await member.Program!.StopAsync();
+            member.Executable = Programs.Etcd;
+            member.ExtraArguments.Add("--compat-version=3.5");
+            member.Restart();
+            await cluster.HealthyAsync();
+        }
+
+        Assert.DoesNotContain(", ,", await Ctl.To(cluster.Members[0]).RunAsync("member", "list"), StringComparison.Ordinal);
+        Assert.Single(cluster.Members.Select(member => File.ReadAllText($"{member.DataDirectory}/member/history")).Distinct());
+    }
+
     /// <summary>Its restore leaves the old members in the database, as members that have run.</summary>
     [Fact]
     public async Task A_snapshot_that_etcdctl_3_4_has_restored_starts()
     {
         string restore = Programs.Go("3.4", "etcdctl");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
+        await RestoreAllAsync(restore, cluster);
+
+        cluster.Members.ForEach(member => member.Restart());
+
+        await cluster.HealthyAsync();
+    }
+
+    private static async Task RestoreAllAsync(string restore, TestCluster cluster)
+    {
         string snapshot = $"{cluster.Members[0].DataDirectory}.db";
         await Ctl.To(cluster.Members[0]).UntilAsync(output => output.Contains("\"storageVersion\":\"3.7", StringComparison.Ordinal),
             "endpoint", "status", "--write-out=json");
@@ -138,10 +214,6 @@ public sealed class TwoHistoriesTests
             member.Wipe();
             await RestoreAsync(restore, snapshot, member, cluster);
         }
-
-        cluster.Members.ForEach(member => member.Restart());
-
-        await cluster.HealthyAsync();
     }
 
     private static Task<string> RestoreAsync(string program, string snapshot, ClusterMember member, TestCluster cluster) =>

@@ -12,6 +12,8 @@ public sealed class HistoryTests
     [InlineData("restored-5-0", "restored-5-a", false)]
     [InlineData("restored-5-0", "restored-6-0", true)]
     [InlineData("restored-5-a", "restored-5-b", true)]
+    [InlineData("restored-0-a", "restored-5-a", false)]
+    [InlineData("restored-0-0", "inherited-0-a", true)]
     [InlineData("recovered-a-b", "founded-0-a", true)]
     [InlineData("recovered-a-b", null, false)]
     public void Two_histories_differ_if_a_part_that_both_know_differs(string one, string? other, bool differ)
@@ -39,5 +41,6 @@ public sealed class HistoryTests
         Assert.True(History.Recovered(recovered, new Random(2)).Replaces(History.Parse("founded-0-a")));
         Assert.True(History.Recovered(recovered, new Random(2)).Replaces(recovered));
         Assert.False(History.Recovered(null, new Random(3)).Replaces(History.Parse("restored-5-0")));
+        Assert.True(History.Recovered(null, new Random(3)).Replaces(History.Parse("founded-0-a")));
     }
 }

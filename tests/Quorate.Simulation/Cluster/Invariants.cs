@@ -144,9 +144,11 @@ public sealed class Invariants(ClusterOfMachines cluster)
         ulong own = log.TermAt(log.Committed) ?? core.Term;
         Require(own == core.Term, $"leader {core.Id:x} of term {core.Term} commits {log.Committed}@{own} by counting");
 
-        // A change that was applied in the same step may have taken members out.
+        // Changes that were applied in the same step may have taken members out, and then brought others in.
+        ulong[] kept = [.. last.Configuration.Voters.Intersect(core.ConfState.Voters)];
         Require(IsDurable(core.ConfState, core.Term, log.Committed, own)
-            || IsDurable(last.Configuration, core.Term, log.Committed, own),
+            || IsDurable(last.Configuration, core.Term, log.Committed, own)
+            || (kept.Length > 0 && IsDurable(ConfState.Empty with { Voters = kept }, core.Term, log.Committed, own)),
             $"leader {core.Id:x} commits {log.Committed}@{own} without a majority that has it on disk");
     }
 

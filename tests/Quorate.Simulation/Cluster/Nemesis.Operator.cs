@@ -50,8 +50,9 @@ internal sealed partial class Nemesis
                 DisturbChange(random);
                 return true;
             case FaultKind.ChangesAtOnce when MayChange && cluster.Settings.StrictReconfiguration
-                && Newest!.Members.Values.Count(each => !each.IsLearner) is > 1 and < 7:
-                // Beside a single voter any second one is accepted, as in etcd, and one that never starts ends the quorum.
+                && Newest!.Members.Values.Count(each => !each.IsLearner) is > 2 and < 7:
+                // Beside a single voter any second one is accepted, as in etcd, and one that never starts ends the quorum. Two
+                // voters can become one through a removal that has timed out, but is still in the log.
                 Change(cancellation => AddDeadVotersAsync(random, cancellation), TimeSpan.FromMinutes(10));
                 return true;
             case FaultKind.AddDeadLearner when MayChange && member.Cluster.Members.Count < 7:

@@ -1,0 +1,48 @@
+using Quorate.Server.Peers;
+using Quorate.Server.Replication;
+using RunningMember = Quorate.Server.Replication.Member;
+
+namespace Quorate.Server.Tests.Api;
+
+public sealed class EarlyEndTests
+{
+    /// <summary>A peer can report a removal as soon as the transport runs. A thread that is not started cannot be joined.</summary>
+    [Fact]
+    public async Task A_member_that_must_end_during_its_start_finishes_the_start_first()
+    {
+        DirectoryInfo directory = Directory.CreateTempSubdirectory("quorate-api-");
+        RunningMember? starting = null;
+        bool? wasEnding = null;
+        var options = new MemberOptions
+        {
+            Name = "one",
+            DataDirectory = Path.Combine(directory.FullName, "data"),
+            PeerUrls = ["http://127.0.0.1:1"],
+            ClientUrls = ["http://127.0.0.1:2"],
+            InitialCluster = [("one", ["http://127.0.0.1:1"])],
+            InitialMapSize = 1 << 28,
+            UnsafeNoSync = true,
+            Log = (level, message, fields) =>
+            {
+                if (message == "starting etcd server")
+                {
+                    _ = starting!.EndAsync("removed");
+                    wasEnding = starting.Ending.IsCancellationRequested;
+                }
+            },
+        };
+        try
+        {
+            RunningMember member = await RunningMember.StartAsync(options,
+                new PeerTransport(new SocketsHttpHandler(), TimeProvider.System), CancellationToken.None, made => starting = made);
+
+            Assert.Equal("removed", await member.Stopped.WaitAsync(TimeSpan.FromSeconds(60)));
+            Assert.False(wasEnding);
+            Assert.Null(member.Failure);
+        }
+        finally
+        {
+            directory.Delete(recursive: true);
+        }
+    }
+}
