@@ -52,8 +52,8 @@ public sealed partial class SimulatedRun
                 _cluster.RunUntil(() => call.IsCompleted || machine.IsGone, TimeSpan.FromSeconds(20));
             }
 
-            // A removal that was asked for before may be done only now.
-            Truth.Expect(_cluster.Answered > before || machine.IsGone,
+            // A removal that was asked for before may be done only now. The member then lingers, and serves nobody.
+            Truth.Expect(_cluster.Answered > before || machine.IsGone || !Members().Contains(machine),
                 $"after the faults machine {machine.Number} answers nobody");
         }
     }
