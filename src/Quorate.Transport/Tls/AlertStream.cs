@@ -8,16 +8,37 @@ namespace Quorate.Transport.Tls;
 /// </summary>
 internal sealed class AlertStream(Stream connection, Action<string> refused) : SslStream(new RefusalNoteStream(connection))
 {
+    private volatile bool _hasAnswered;
+
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
         try
         {
-            return await base.ReadAsync(buffer, cancellationToken).ConfigureAwait(false);
+            int count = await base.ReadAsync(buffer, cancellationToken).ConfigureAwait(false);
+            _hasAnswered |= count > 0;
+            return count;
         }
         catch (IOException error) when (AlertOf(error) is { } alert)
         {
             refused(alert);
             throw new IOException(alert);
+        }
+    }
+
+    public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
+        _hasAnswered ? base.WriteAsync(buffer, cancellationToken) : WriteUnansweredAsync(buffer, cancellationToken);
+
+    /// <summary>A write can fail before a read has seen the refusal, and would only report a broken pipe.</summary>
+    private async ValueTask WriteUnansweredAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellation)
+    {
+        try
+        {
+            await base.WriteAsync(buffer, cancellation).ConfigureAwait(false);
+        }
+        catch (IOException) when (!_hasAnswered)
+        {
+            throw new IOException(
+                "the member ended the connection without an answer (does it expect another client certificate?)");
         }
     }
 
