@@ -106,7 +106,9 @@ public sealed partial class Member
                 || await _removal.WaitUntilKnownAsync(_ending.Token).ConfigureAwait(false);
             WasRemoved = true;
             _log.Warn("server error", ("error", RemovedReason), ("remedy", $"to let it in again, {Refusals.Rejoin(Options)}"));
-            _log.Warn(isKnown ? "data-dir used by this member must be removed"
+            _log.Warn(_removal.IsReplaced ? "a peer was recovered by force without this member: keep the data-dir of this member "
+                    + "until you know that this recovery is wanted; if it is not, stop that peer and start this member again"
+                : isKnown ? "data-dir used by this member must be removed"
                 : "the remaining members do not answer: keep the data-dir of this member until they have a leader; "
                     + "if they elect none, start it again");
             _ = Options.HasThreads ? Task.Run(() => EndAsync(RemovedReason)) : EndAsync(RemovedReason);

@@ -23,6 +23,9 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
     /// <summary>Whether a forced recovery has removed this member. Nobody needs its vote then.</summary>
     private volatile bool _isReplaced;
 
+    /// <summary>Whether the removal is only the word of a forced recovery, which the operator may have given up.</summary>
+    public bool IsReplaced => _isReplaced;
+
     /// <summary>
     /// Checks a report that this member was removed. Any web server at a wrong peer URL can cause one, many times a second.
     /// Returns false if no member confirms it, or if an earlier report is still being checked.

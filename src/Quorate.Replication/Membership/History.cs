@@ -62,9 +62,12 @@ internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
     /// </param>
     public History Complete(ReadOnlySpan<byte> entry) => this with { Run = Math.Max(Hash(entry), 1) };
 
-    /// <summary>Whether this is a forced recovery, once or repeatedly, of the cluster that has another history.</summary>
-    public bool Replaces(History? former) => Origin == HistoryOrigin.Recovered && former is { IsComplete: true }
-        && !Conflict(Source, former.Root);
+    /// <summary>
+    /// Whether this may be a forced recovery, once or repeatedly, of the cluster that has another history. With an unknown source
+    /// it may: members that stop in vain can be started again, but two clusters that both take writes cannot be merged.
+    /// </summary>
+    public bool Replaces(History? former) => Origin == HistoryOrigin.Recovered && former is not null
+        && (Source == 0 || Source == former.Root);
 
     public override string ToString() => $"{NameOf(Origin)}-{Source:x}-{Run:x}";
 

@@ -58,10 +58,11 @@ internal sealed class ClusterSurvey(Member member, LocalHistory history, MemberL
         History? found = leader?.ClusterId == member.ClusterId ? leader.History : null;
 
         // A member that is down, or runs another program, may have a history in its directory.
-        History inherited = History.Inherited(member.ClusterId);
-        if (answers.All(answer => answer is { StandingOfAsker: not null } && answer.IsOf(member.ClusterId, inherited)))
+        History[] known = [.. answers.Select(answer => answer?.History).Append(history.Current).OfType<History>()];
+        History common = known.MaxBy(each => each.IsComplete) ?? History.Inherited(member.ClusterId);
+        if (answers.All(answer => answer is { StandingOfAsker: not null } && answer.IsOf(member.ClusterId, common)))
         {
-            found = inherited;
+            found = common;
         }
 
         if (found is not null)

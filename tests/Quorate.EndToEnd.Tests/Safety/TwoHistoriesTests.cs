@@ -161,6 +161,7 @@ public sealed class TwoHistoriesTests
 
         int[] exitCodes = await Task.WhenAll(old.Select(member => member.Program!.ExitAsync()));
         Assert.Equal([0, 0], exitCodes);
+        Assert.All(old, member => Assert.DoesNotContain("must be removed", member.Program!.Output, StringComparison.Ordinal));
     }
 
     /// <summary>etcd 3.5 stores no client URLs in the database, and leaves a newer storage version in it.</summary>

@@ -129,6 +129,26 @@ public sealed class LostDiskTests
         Assert.All(cluster.Machines, machine => Assert.Equal(History.Inherited(machine.Running.ClusterId), machine.Running.History));
     }
 
+    [Fact]
+    public void A_leader_without_a_history_takes_the_one_that_a_follower_has()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        History? kept = cluster[2].Running.History;
+        cluster.Machines.ForEach(machine => machine.Crash(Simulation.Disks.CrashLoss.None));
+        foreach (VirtualMember machine in cluster.Machines[..2])
+        {
+            machine.Disk.Mount().Delete("/data/member/history");
+            machine.Start();
+        }
+
+        cluster.RunFor(TimeSpan.FromSeconds(10));
+        cluster[2].Start();
+        cluster.RunFor(TimeSpan.FromSeconds(11));
+
+        Assert.NotNull(kept);
+        Assert.All(cluster.Machines, machine => Assert.Equal(kept, machine.Running.History));
+    }
+
     /// <summary>All are down. Two members have acknowledged a write, and one of them has lost its disk.</summary>
     private static (VirtualCluster, VirtualMember Leader, VirtualMember Wiped, VirtualMember Lagging) LoseOneOfTwoCopies()
     {

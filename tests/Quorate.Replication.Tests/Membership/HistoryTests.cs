@@ -40,7 +40,8 @@ public sealed class HistoryTests
         Assert.False(recovered.Replaces(History.Parse("restored-5-b")));
         Assert.True(History.Recovered(recovered, new Random(2)).Replaces(History.Parse("founded-0-a")));
         Assert.True(History.Recovered(recovered, new Random(2)).Replaces(recovered));
-        Assert.False(History.Recovered(null, new Random(3)).Replaces(History.Parse("restored-5-0")));
+        Assert.False(recovered.Replaces(History.Parse("restored-5-0")));
+        Assert.True(History.Recovered(History.Parse("restored-5-0"), new Random(3)).Replaces(History.Parse("restored-5-0")));
         Assert.True(History.Recovered(null, new Random(3)).Replaces(History.Parse("founded-0-a")));
     }
 }
