@@ -63,6 +63,12 @@ internal sealed class ControlPlane : IAsyncDisposable
         return plane;
     }
 
+    /// <summary>
+    /// Ends all but the API server, as is advised before a restore: controllers whose caches are from before and after it create
+    /// and delete pods.
+    /// </summary>
+    public Task StopControllersAsync() => Task.WhenAll(_programs.Skip(1).Select(program => program.KillAsync()));
+
     /// <summary>Registers nodes that can have any number of pods.</summary>
     public async Task AddNodesAsync(int count)
     {

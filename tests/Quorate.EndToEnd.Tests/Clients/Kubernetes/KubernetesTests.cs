@@ -63,6 +63,7 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
             (string Name, bool IsBound)[] saved = await plane.PodsAsync("");
             await plane.ScaleAsync(0);
             await plane.HasPodsAsync(0);
+            await plane.StopControllersAsync();
             await Task.WhenAll(members.Select(member => member.Program!.StopAsync()));
             await Task.WhenAll(members.Select(member => member.RestoreAsync(backup, members)));
             await Task.WhenAll(members.Select(member => member.StartAsync()));
