@@ -7,6 +7,9 @@ public sealed class TwoHistoriesTests
 {
     private const string Refused = "refused a member with the same cluster ID but another history";
 
+    /// <summary>An addition that has timed out may have taken effect, and cannot be repeated.</summary>
+    private const string Patience = "--command-timeout=60s";
+
     [Fact]
     public async Task A_wiped_founder_stops_when_its_cluster_reaches_it_and_its_remedy_brings_it_back()
     {
@@ -113,7 +116,8 @@ public sealed class TwoHistoriesTests
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
         cluster.Members[0].ExtraArguments.Add("--force-new-cluster");
         cluster.Members[0].Restart();
-        await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "member", "add", "typo", $"--peer-urls={Host.Loopback().PeerUrl}");
+        await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
+        await Ctl.To(cluster.Members[0]).RunAsync("member", "add", "typo", $"--peer-urls={Host.Loopback().PeerUrl}", Patience);
         await cluster.Members[0].KillAsync();
         cluster.Members[0].Restart();
         await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
@@ -153,7 +157,8 @@ public sealed class TwoHistoriesTests
             await first.Program!.ExitAsync();
             first.Wipe();
             first.ExtraArguments.Clear();
-            first.Join(await Ctl.To(second).UntilAsync(_ => true, "member", "add", first.Name, $"--peer-urls={first.Host.PeerUrl}"));
+            first.Join(await Ctl.To(second).UntilAsync(_ => true, "member", "add", first.Name,
+                $"--peer-urls={first.Host.PeerUrl}", Patience));
             await Ctl.To(first).UntilAsync(_ => true, "put", "key", "value");
         }
 
@@ -226,7 +231,8 @@ public sealed class TwoHistoriesTests
     {
         var member = new ClusterMember(name, Host.Loopback(), Programs.Etcd);
         cluster.Members.Add(member);
-        member.Join(await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "member", "add", name, $"--peer-urls={member.Host.PeerUrl}"));
+        member.Join(await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "member", "add", name,
+            $"--peer-urls={member.Host.PeerUrl}", Patience));
         await cluster.HealthyAsync();
     }
 }
