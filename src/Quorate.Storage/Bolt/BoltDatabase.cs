@@ -21,9 +21,12 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     private readonly BoltOptions _options;
     private readonly Lock _readersLock = new();
     private readonly SortedDictionary<ulong, (int Count, ulong HighWater)> _readers = [];
-    private readonly List<IFileMapping> _oldMappings = [];
     private readonly FreePages _free = new();
     private readonly PageChecksums _seals = new();
+
+    /// <summary>Mappings that the file has outgrown, oldest first, each with the first transaction that does not use it.</summary>
+    private readonly Queue<(IFileMapping Mapping, ulong Until)> _oldMappings = [];
+
     private FreePageSearch? _search;
     private IFileMapping _mapping;
     private BoltMeta _meta;
@@ -199,6 +202,11 @@ public sealed unsafe partial class BoltDatabase : IDisposable
             }
         }
 
+        while (_oldMappings.TryPeek(out var old) && old.Until <= oldest)
+        {
+            _oldMappings.Dequeue().Mapping.Dispose();
+        }
+
         _free.Release(IsPlanted(Bug.PagesAreReusedTooEarly) ? ulong.MaxValue : oldest);
         return new BoltWriteTransaction(this, _meta);
     }
@@ -221,7 +229,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     public void Dispose()
     {
         _mapping.Dispose();
-        foreach (IFileMapping mapping in _oldMappings)
+        foreach ((IFileMapping mapping, _) in _oldMappings)
         {
             mapping.Dispose();
         }
@@ -327,9 +335,9 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         Sync();
         if (needed > _mapping.Length)
         {
-            // Readers continue to use the mapping that they started with. It is released when the database is closed.
+            // Readers continue to use the mapping that they started with.
             IFileMapping larger = Map(needed, 2 * needed);
-            _oldMappings.Add(_mapping);
+            _oldMappings.Enqueue((_mapping, next.Transaction));
             lock (_readersLock)
             {
                 _mapping = larger;

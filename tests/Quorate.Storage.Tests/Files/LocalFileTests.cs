@@ -65,6 +65,34 @@ public sealed class LocalFileTests : IDisposable
     }
 
     [Fact]
+    public void An_outgrown_mapping_is_released_when_its_last_reader_has_ended()
+    {
+        string path = _directory["db"];
+        using var database = BoltDatabase.Open(s_files, path, new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
+        Put(1);
+        using (BoltReadTransaction reader = database.BeginRead())
+        {
+            Put(1 << 20);
+            Put(1 << 22);
+            Put(1);
+            Assert.Equal(3, CountMappings());
+            Assert.Empty(BoltCheck.Run(reader));
+        }
+
+        Put(1);
+        Assert.Equal(1, CountMappings());
+
+        int CountMappings() => File.ReadLines("/proc/self/maps").Count(line => line.EndsWith(path, StringComparison.Ordinal));
+
+        void Put(int length)
+        {
+            using BoltWriteTransaction transaction = database.BeginWrite();
+            transaction.Bucket("key"u8).Put([1], new byte[length]);
+            transaction.Commit();
+        }
+    }
+
+    [Fact]
     public void A_snapshot_file_that_cannot_be_opened_is_set_aside()
     {
         // Not even root can open a link to itself.
