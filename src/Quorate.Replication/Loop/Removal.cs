@@ -64,7 +64,7 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
         ClusterMember[] others = [.. member.Cluster.Sorted.Where(each => each.Id != member.Id)];
         RemoteCluster?[] answers = await Task.WhenAll(others.Select(other =>
             transport.GetClusterAsync(other.PeerUrls, s_askTimeout, cancellation))).ConfigureAwait(false);
-        _isReplaced |= others.Zip(answers).Any(each => HasReplaced(each.First, each.Second));
+        _isReplaced |= answers.Any(HasReplaced);
 
         // etcd's members do not say whether they have removed a member or never heard of it.
         return _isReplaced || answers.Any(answer => Omits(answer) && answer!.StandingOfAsker is null or Standing.Removed);
@@ -120,11 +120,11 @@ internal sealed class Removal(Member member, IPeerTransport transport, TimeProvi
         && answer.Members.All(each => each.Id != member.Id);
 
     /// <summary>
-    /// Whether a peer was recovered without this member. One that has never started must have its id there: a recovery that was
-    /// given up may run at an address that this cluster has given to a new member.
+    /// Whether a peer was recovered without this member. A recovery with a member that this cluster has removed was given up: this
+    /// cluster has had a quorum since, and may have given the address to a new member.
     /// </summary>
-    private bool HasReplaced(ClusterMember peer, RemoteCluster? answer) =>
+    private bool HasReplaced(RemoteCluster? answer) =>
         answer is { StandingOfAsker: Standing.Removed, History: { } history } && answer.ClusterId == member.ClusterId
         && history != member.History && history.Replaces(member.History)
-        && (peer.HasPublished || answer.Members.Any(each => each.Id == peer.Id));
+        && !answer.Members.Any(each => member.Cluster.Removed.Contains(each.Id));
 }

@@ -86,6 +86,40 @@ public sealed class ForcedRecoveryTests
         Assert.True(History.Differ(first, second));
     }
 
+    [Fact]
+    public void An_abandoned_recovery_does_not_stop_the_cluster_that_has_replaced_its_member()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        cluster.RunFor(TimeSpan.FromSeconds(1));
+        VirtualMember abandoned = cluster[0];
+        ulong id = abandoned.Running.Id;
+        Force(cluster, abandoned);
+        abandoned.Crash();
+        abandoned.Adjust = options => options;
+        cluster[1].Start();
+        cluster[2].Start();
+        cluster.RunFor(TimeSpan.FromSeconds(10));
+        cluster.Wait(cluster.Leader.Running.RemoveMemberAsync(id, default));
+
+        // Another machine takes over the address, and later the recovered directory is started there.
+        var successor = new VirtualMember(cluster, "a", 1);
+        cluster.Machines.Add(successor);
+        cluster.Wait(cluster.Leader.Running.AddMemberAsync([successor.PeerUrl], isLearner: false, default));
+        successor.Start(joins: true);
+        cluster.Until(() => successor.Running.IsReady);
+        cluster.RunFor(TimeSpan.FromSeconds(1));
+        successor.Crash();
+        abandoned.Start();
+        cluster.Until(() => abandoned.Running.IsReady);
+
+        cluster[1].Running.ReportRemoved();
+        cluster[2].Running.ReportRemoved();
+        cluster.RunFor(TimeSpan.FromSeconds(2));
+
+        cluster.Put(cluster[1], "key", "value");
+        Assert.Equal("value", cluster.Get(cluster[2], "key"));
+    }
+
     private static HistoryFile HistoryOf(VirtualMember machine)
     {
         MemberOptions options = machine.Options(joins: false);
