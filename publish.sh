@@ -13,8 +13,8 @@ command -v clang >/dev/null || options+=(-p:CppCompilerAndLinker=gcc)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 for name in etcd etcdctl etcdutl; do
-  dotnet publish "src/$name/$name.csproj" -c Release --ucr -o "$work/$name" -v quiet --nologo "${options[@]}"
+  dotnet publish "src/programs/$name/$name.csproj" -c Release --ucr -o "$work/$name" -v quiet --nologo "${options[@]}"
   install -m 755 "$work/$name/$name" "$out/$name"
 done
-dotnet run deploy/licenses.cs -- "$out/THIRD-PARTY-LICENSES.txt" src/{etcd,etcdctl,etcdutl}/obj/project.assets.json
+dotnet run deploy/licenses.cs -- "$out/THIRD-PARTY-LICENSES.txt" src/programs/{etcd,etcdctl,etcdutl}/obj/project.assets.json
 ls -l "$out/etcd" "$out/etcdctl" "$out/etcdutl"

@@ -62,10 +62,10 @@ dotnet pack .ci/Packages.slnf -c Release -o "$out/packages" -v quiet --nologo -c
   "-p:ThirdPartyLicenses=$folder/THIRD-PARTY-LICENSES.txt"
 
 # What is linked into the executables: etcd has all packages that the two tools have.
-dotnet tool exec --yes cyclonedx@6.3.1 -- src/etcd/etcd.csproj --disable-package-restore --exclude-dev --no-serial-number \
+dotnet tool exec --yes cyclonedx@6.3.1 -- src/programs/etcd/etcd.csproj --disable-package-restore --exclude-dev --no-serial-number \
   --framework net10.0 --runtime "$system" --set-name quorate --set-version "$version" \
   --output-format Json --output "$work" --filename sbom >/dev/null
-dotnet run deploy/sbom.cs -- "$work/sbom" src/etcd/obj/project.assets.json "$out/quorate-$version.cdx.json"
+dotnet run deploy/sbom.cs -- "$work/sbom" src/programs/etcd/obj/project.assets.json "$out/quorate-$version.cdx.json"
 
 (cd "$out" && find . -type f -printf '%P\n' | LC_ALL=C sort | xargs -d '\n' sha256sum) > "$work/sums"
 install -m 644 "$work/sums" "$out/SHA256SUMS"

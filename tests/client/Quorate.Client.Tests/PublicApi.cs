@@ -1,0 +1,43 @@
+using PublicApiGenerator;
+
+namespace Quorate;
+
+/// <summary>Lists the public types and members of a package as text.</summary>
+internal static class PublicApi
+{
+    /// <summary>
+    /// Compares the public API with the file PublicApi.txt in the folder of the project. To accept a change, run the test with
+    /// QUORATE_ACCEPT_API=1, which updates the file.
+    /// </summary>
+    public static void IsUnchanged(string project, Type type)
+    {
+        string present = Of(type);
+        string file = Path.Combine(Repository(), "src", "client", project, "PublicApi.txt");
+        if (Environment.GetEnvironmentVariable("QUORATE_ACCEPT_API") == "1")
+        {
+            File.WriteAllText(file, present);
+        }
+
+        Assert.Equal(File.ReadAllText(file), present);
+        Assert.DoesNotContain("Quorate.Protocol", present);
+    }
+
+    public static string Of(Type type) => type.Assembly.GeneratePublicApi(new ApiGeneratorOptions
+    {
+        IncludeAssemblyAttributes = false,
+
+        // The attribute contains a number that changes with every new method.
+        ExcludeAttributes = ["System.Runtime.CompilerServices.AsyncIteratorStateMachineAttribute"],
+    }) + "\n";
+
+    public static string Repository()
+    {
+        DirectoryInfo? folder = new(AppContext.BaseDirectory);
+        while (!File.Exists(Path.Combine(folder!.FullName, "Quorate.slnx")))
+        {
+            folder = folder.Parent;
+        }
+
+        return folder.FullName;
+    }
+}

@@ -1,0 +1,25 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Configuration;
+using Quorate.Extensions.Tests.Documents;
+
+namespace Quorate.Orleans.Clustering.Tests;
+
+public sealed class DocumentTests
+{
+    [Fact]
+    public Task Code_of_the_page_compiles_and_runs() => Document.RunAsync("src/client/Quorate.Orleans.Clustering/README.md", builder =>
+        builder.Services.Configure<EndpointOptions>(options =>
+        {
+            options.AdvertisedIPAddress = IPAddress.Loopback;
+            (options.SiloPort, options.GatewayPort) = (FreePort(), FreePort());
+        }));
+
+    private static int FreePort()
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        return ((IPEndPoint)listener.LocalEndpoint).Port;
+    }
+}

@@ -1,0 +1,163 @@
+using System.Net;
+using Google.Protobuf;
+using Quorate.EndToEnd.Tests.Processes;
+using Quorate.Protocol;
+using Quorate.Server.Tests.Security;
+
+namespace Quorate.EndToEnd.Tests.Clients;
+
+/// <summary>The console in a browser, at real clusters: <c>console.mjs</c> does what a person would, with Chromium.</summary>
+public sealed class ConsoleTests
+{
+    [Fact]
+    public async Task Members_are_added_promoted_and_removed_with_the_mouse()
+    {
+        await NeedBrowserAsync();
+        const string NoOtherSite = "--cors=http://console.example:80";
+        string[] programs = [Programs.Etcd, Programs.Etcd, Programs.Etcd];
+        await using TestCluster cluster = await TestCluster.StartAsync(programs, NoOtherSite);
+
+        // The voter shares the address of the first member, which no other test has.
+        await RunAsync(cluster, "otherSite", "startCommands",
+            $"add m-voter http://{cluster.Members[0].Host.Address}:2381 voter {NoOtherSite}", "remove m-voter",
+            $"add m-learner {Host.Loopback().PeerUrl} learner --quota-backend-bytes=104857600", "lowestQuota m-learner",
+            "promote m-learner", "remove m-learner",
+            "columns", $"killed {cluster.Members[2].Program!.Id}");
+    }
+
+    [Fact]
+    public async Task Keys_watches_leases_and_load_are_shown_and_stored_data_stays_text()
+    {
+        await NeedBrowserAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--max-request-bytes=12000000");
+        string told = await RunAsync(cluster, "edit", "history", "values", "text", "deletion", "links", "keyboard", "watch",
+            "recent", "leases", "load", "commands", "widths", "themes", "delivery", "openToAll", "firstView");
+        TestContext.Current.TestOutputHelper?.WriteLine(told);
+    }
+
+    [Fact]
+    public async Task A_user_has_the_same_rights_as_elsewhere()
+    {
+        await NeedBrowserAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4");
+        using (var connection = new Connection(cluster.Members[0]))
+        {
+            await PutAsync(connection, "/app/mine", "1"u8.ToArray());
+            await PutAsync(connection, "/other", "2"u8.ToArray());
+        }
+
+        var ctl = Ctl.To(cluster.Members[0]);
+        foreach (string command in (string[])
+            ["user add root:secret", "user add ann:secret", "role add app",
+                "role grant-permission app readwrite /app/ --prefix=true", "role grant-permission app read /log",
+                "user grant-role ann app", "auth enable"])
+        {
+            await ctl.RunAsync(command.Split(' '));
+        }
+
+        using (var stranger = new HttpClient())
+        using (HttpResponseMessage refusal = await stranger.GetAsync($"{cluster.Members[0].Host.ClientUrl}/quorate/load"))
+        {
+            Assert.Equal(HttpStatusCode.Unauthorized, refusal.StatusCode);
+        }
+
+        await RunAsync(cluster, "login ann secret", "refusedWrite ann secret", "token ann secret", "permissions secret");
+    }
+
+    [Fact]
+    public async Task A_million_keys_open_without_a_wait()
+    {
+        const int Count = 1_000_000, InTransaction = 100, AtOnce = 16;
+        await NeedBrowserAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--unsafe-no-fsync");
+        using (var connection = new Connection(cluster.Members[0]))
+        {
+            await Parallel.ForAsync(0, Count / InTransaction, new ParallelOptions { MaxDegreeOfParallelism = AtOnce },
+                async (part, stop) =>
+            {
+                var puts = new TxnRequest();
+                puts.Success.AddRange(Enumerable.Range(part * InTransaction, InTransaction).Select(number => new RequestOp
+                {
+                    RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"/many/{number:D7}") },
+                }));
+                await connection.Kv.TxnAsync(puts, cancellationToken: stop);
+            });
+        }
+
+        await RunAsync(cluster, $"many {Count}");
+    }
+
+    [Fact]
+    public async Task A_read_only_console_is_served_to_clients_with_a_certificate()
+    {
+        await NeedBrowserAsync();
+        string directory = Directory.CreateTempSubdirectory("quorate-console-").FullName;
+        using var authority = new TestAuthority(directory);
+        await using var cluster = new TestCluster();
+        var member = new ClusterMember("m1", Host.Loopback() with { Scheme = "https" }, Programs.Etcd);
+        authority.Sign("m1", IPAddress.Parse(member.Host.Address)).Dispose();
+        authority.Sign("client").Dispose();
+        (string own, string client) = (Path.Combine(directory, "m1"), Path.Combine(directory, "client"));
+        member.ExtraArguments.AddRange(
+        [
+            "--console=read-only", $"--cert-file={own}.crt", $"--key-file={own}.key", $"--peer-cert-file={own}.crt",
+            $"--peer-key-file={own}.key", $"--trusted-ca-file={authority.CaFile}", "--client-cert-auth",
+        ]);
+        cluster.Members.Add(member);
+        member.Start(cluster.InitialCluster);
+        string[] options = [$"--cacert={authority.CaFile}", $"--cert={client}.crt", $"--key={client}.key"];
+        Ctl ctl = Ctl.To(member) with { Options = options };
+        await ctl.UntilAsync(output => output.Contains("OK", StringComparison.Ordinal), "put", "seen", "1");
+        await RunAsync(cluster, $"readOnly {client}");
+        Directory.Delete(directory, recursive: true);
+    }
+
+    [Fact]
+    public async Task A_member_of_Go_is_shown_where_it_allows_that()
+    {
+        await NeedBrowserAsync();
+        string program = Programs.Go("3.5", "etcd"), address = Host.Loopback().Address;
+        await using TestCluster cluster = await TestCluster.StartAsync([program], $"--cors=http://{address}:8000");
+        await RunAsync(cluster, $"elsewhere {address} {Folder}");
+    }
+
+    /// <summary>The pages are part of the executable, and of each first visit.</summary>
+    [Fact]
+    public void The_whole_console_is_below_150_KB()
+    {
+        long size = Directory.EnumerateFiles(Folder, "*", SearchOption.AllDirectories)
+            .Where(file => !file.Contains("node_modules", StringComparison.Ordinal) && !file.EndsWith("eslint.config.js",
+                StringComparison.Ordinal) && Path.GetExtension(file) is ".html" or ".css" or ".js" or ".svg")
+            .Sum(file => new FileInfo(file).Length);
+        Assert.InRange(size, 50_000, 150_000);
+    }
+
+    private static string Folder => Path.Combine(Programs.Root, "src", "programs", "console");
+
+    private static async Task PutAsync(Connection connection, string key, byte[] value) => await connection.Kv.PutAsync(
+        new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFrom(value) });
+
+    /// <summary>Runs scenarios one after the other; gives what they print.</summary>
+    private static async Task<string> RunAsync(TestCluster cluster, params string[] scenarios)
+    {
+        string script = Path.Combine(AppContext.BaseDirectory, "Clients", "console.mjs");
+        Command command = await Command.RunAsync("node",
+            [script, cluster.Members[0].Host.ClientUrl, Programs.Etcd, Programs.Etcdctl, .. scenarios], seconds: 600);
+        Assert.True(command.ExitCode == 0, command.Output + command.Error);
+        return command.Output;
+    }
+
+    private static async Task NeedBrowserAsync()
+    {
+        try
+        {
+            Command found = await Command.RunAsync("node", ["-e", "require('playwright-core')"]);
+            Assert.SkipUnless(found.ExitCode == 0 && File.Exists("/usr/bin/chromium"),
+                "playwright-core of npm or Chromium is not installed");
+        }
+        catch (System.ComponentModel.Win32Exception)
+        {
+            Assert.Skip("node is not installed");
+        }
+    }
+}
