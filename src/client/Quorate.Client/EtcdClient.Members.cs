@@ -65,7 +65,7 @@ public sealed partial class EtcdClient
                     .ConfigureAwait(false);
                 return;
             }
-            catch (EtcdException error) when (waitsForCatchUp && error.Message == EtcdErrors.LearnerNotReady.Message)
+            catch (EtcdException error) when (waitsForCatchUp && error.Kind == EtcdErrorKind.LearnerNotReady)
             {
                 await Task.Delay(s_catchUpPause, Options.TimeProvider, cancellation).ConfigureAwait(false);
             }

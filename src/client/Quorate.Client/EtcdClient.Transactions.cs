@@ -30,7 +30,7 @@ public sealed partial class EtcdClient
 
                 conflict = conflict.Results.Count > 0 ? conflict : null;
             }
-            catch (EtcdException error) when (error.Message == EtcdErrors.Compacted.Message)
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.Compacted)
             {
                 // The revision of the first read was compacted during the attempt. The next attempt starts with a new revision.
                 conflict = null;

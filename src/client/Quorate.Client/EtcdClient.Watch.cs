@@ -84,7 +84,7 @@ public sealed partial class EtcdClient
             {
                 response = await reader.ReadAsync().ConfigureAwait(false);
             }
-            catch (EtcdException error) when (error.Message == EtcdErrors.NoLeader.Message)
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.NoLeader)
             {
                 response = WithoutLeader;
             }
@@ -118,7 +118,7 @@ public sealed partial class EtcdClient
         WatchResponse response = await reader.ReadAsync().ConfigureAwait(false);
         if (response.Canceled)
         {
-            throw response.CompactRevision != 0 || response.CancelReason == EtcdErrors.Compacted.Message
+            throw response.CompactRevision != 0 || EtcdErrors.KindOf(response.CancelReason) == EtcdErrorKind.Compacted
                 ? new EtcdCompactedException(response.CompactRevision)
                 : Refusal(response.CancelReason);
         }

@@ -92,7 +92,7 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
         (_, string? error) = await CallAsync(endpoint, (calls, call) =>
             new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), call.WithHeaders(headers)))
             .ConfigureAwait(false);
-        return error == EtcdErrors.NoLeader.Message;
+        return EtcdErrors.KindOf(error) == EtcdErrorKind.NoLeader;
     }
 
     private async Task<T?> TryAsync<T>(string endpoint, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call)

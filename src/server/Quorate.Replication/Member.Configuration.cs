@@ -54,7 +54,7 @@ public sealed partial class Member
                 cancellation)
                 .ConfigureAwait(false);
         }
-        catch (EtcdException error) when (isLearner && error.Message == EtcdErrors.MemberNotLearner.Message)
+        catch (EtcdException error) when (isLearner && error.Kind == EtcdErrorKind.MemberNotLearner)
         {
             // The learner was promoted meanwhile. A voter never becomes a learner again.
             await ChangeAsync(ConfChangeType.UpdateNode, id, new ClusterMember(id, peerUrls, "", [], false).ToJson(),
@@ -85,7 +85,7 @@ public sealed partial class Member
                 await _transport.PromoteAsync(leader, id, token, cancellation).ConfigureAwait(false);
                 return;
             }
-            catch (EtcdException error) when (error.Message == EtcdErrors.TimedOut.Message
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.TimedOut
                 && _time.GetElapsedTime(started) < Options.RequestTimeout)
             {
                 // The leader could not be reached. There may be a new one soon.
@@ -250,7 +250,7 @@ public sealed partial class Member
     /// <param name="requested">The description of the member to add; for other changes, the member's id.</param>
     private void LogRefusal(string change, string requested, EtcdException refusal)
     {
-        bool isUnhealthy = refusal.Message == EtcdErrors.UnhealthyCluster.Message;
+        bool isUnhealthy = refusal.Kind == EtcdErrorKind.UnhealthyCluster;
         if (!isUnhealthy)
         {
             _log.Warn($"rejecting member {change}; started member will be less than quorum",

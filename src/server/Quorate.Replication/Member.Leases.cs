@@ -76,7 +76,7 @@ public sealed partial class Member
             await (IsPlanted(Bug.DeposedLeaderRenewsLeases) ? default : ReadBarrierAsync(s_applyLimit, cancellation))
                 .ConfigureAwait(false);
         }
-        catch (EtcdException error) when (error.Message != EtcdErrors.TimedOutWaitingForApply.Message)
+        catch (EtcdException error) when (error.Kind != EtcdErrorKind.TimedOutWaitingForApply)
         {
             throw new NotPrimaryException();
         }

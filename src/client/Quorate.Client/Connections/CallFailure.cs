@@ -65,14 +65,14 @@ internal static class CallFailure
 
     /// <summary>Converts an error that a member returned. It keeps the code, the text and the advice.</summary>
     public static EtcdException Translate(RpcException error, bool mayHaveHappened = false) =>
-        error.Status.Detail == EtcdErrors.Compacted.Message ? new EtcdCompactedException(0, error)
+        EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.Compacted ? new EtcdCompactedException(0, error)
             : new EtcdException(error.StatusCode, error.Status.Detail, error)
             {
                 Advice = AdviceOf(error),
                 MayHaveHappened = mayHaveHappened,
                 IsTransient = error.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded
-                    || error.Status.Detail == EtcdErrors.NotCapable.Message
-                    || error.Status.Detail == EtcdErrors.TooManyRequests.Message,
+                    || EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NotCapable
+                    || EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.TooManyRequests,
             };
 
     /// <summary>

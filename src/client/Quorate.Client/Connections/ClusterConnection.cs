@@ -130,7 +130,7 @@ internal class ClusterConnection : IAsyncDisposable
                 Log.Authenticated(Options.User);
             }
         }
-        catch (EtcdException error) when (error.Message == EtcdErrors.AuthNotEnabled.Message)
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.AuthNotEnabled)
         {
             Volatile.Write(ref _token, "");
         }
@@ -274,7 +274,7 @@ internal class ClusterConnection : IAsyncDisposable
     /// </summary>
     private bool MayRepeat(RpcException error, bool isRead, int attempt)
     {
-        if (error.Status.Detail == EtcdErrors.NotCapable.Message)
+        if (EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NotCapable)
         {
             return true;
         }

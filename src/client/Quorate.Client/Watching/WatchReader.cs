@@ -116,7 +116,7 @@ internal sealed class WatchReader : IDisposable
                 bool isStale = ClusterConnection.IsStale(error.Status.Detail) && _tokens++ < MostTokens
                     && _client.Connection.ForgetToken();
                 if (!isStale && (!(MayResume(error.StatusCode) || CallFailure.LostConnection(error))
-                    || (NeedsLeader && error.Status.Detail == EtcdErrors.NoLeader.Message)))
+                    || (NeedsLeader && EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoLeader)))
                 {
                     throw CallFailure.Translate(error);
                 }

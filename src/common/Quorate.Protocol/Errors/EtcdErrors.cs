@@ -7,227 +7,283 @@ namespace Quorate.Protocol;
 /// </summary>
 public static class EtcdErrors
 {
-    /// <summary>A request, comparison or transaction operation has an empty key.</summary>
+    private static readonly Dictionary<string, EtcdErrorKind> s_kinds = new()
+    {
+        [EmptyKey.Message] = EtcdErrorKind.EmptyKey,
+        [KeyNotFound.Message] = EtcdErrorKind.KeyNotFound,
+        [ValueIsProvided.Message] = EtcdErrorKind.ValueIsProvided,
+        [LeaseIsProvided.Message] = EtcdErrorKind.LeaseIsProvided,
+        [TooManyOperations.Message] = EtcdErrorKind.TooManyOperations,
+        [DuplicateKey.Message] = EtcdErrorKind.DuplicateKey,
+        [InvalidClientApiVersion.Message] = EtcdErrorKind.InvalidClientApiVersion,
+        [InvalidSortOption.Message] = EtcdErrorKind.InvalidSortOption,
+        [Compacted.Message] = EtcdErrorKind.Compacted,
+        [FutureRevision.Message] = EtcdErrorKind.FutureRevision,
+        [NoSpace.Message] = EtcdErrorKind.NoSpace,
+        [LeaseNotFound.Message] = EtcdErrorKind.LeaseNotFound,
+        [LeaseExists.Message] = EtcdErrorKind.LeaseExists,
+        [LeaseTtlTooLarge.Message] = EtcdErrorKind.LeaseTtlTooLarge,
+        [WatchCanceled.Message] = EtcdErrorKind.WatchCanceled,
+        [MemberExists.Message] = EtcdErrorKind.MemberExists,
+        [PeerUrlsExist.Message] = EtcdErrorKind.PeerUrlsExist,
+        [NotEnoughStartedMembers.Message] = EtcdErrorKind.NotEnoughStartedMembers,
+        [MemberUrlsInvalid.Message] = EtcdErrorKind.MemberUrlsInvalid,
+        [MemberNotFound.Message] = EtcdErrorKind.MemberNotFound,
+        [MemberNotLearner.Message] = EtcdErrorKind.MemberNotLearner,
+        [LearnerNotReady.Message] = EtcdErrorKind.LearnerNotReady,
+        [TooManyLearners.Message] = EtcdErrorKind.TooManyLearners,
+        [ClusterIdMismatch.Message] = EtcdErrorKind.ClusterIdMismatch,
+        [RequestIsTooLarge.Message] = EtcdErrorKind.RequestIsTooLarge,
+        [TooManyRequests.Message] = EtcdErrorKind.TooManyRequests,
+        [RootUserNotExist.Message] = EtcdErrorKind.RootUserNotExist,
+        [RootRoleNotGranted.Message] = EtcdErrorKind.RootRoleNotGranted,
+        [UserExists.Message] = EtcdErrorKind.UserExists,
+        [UserNameEmpty.Message] = EtcdErrorKind.UserNameEmpty,
+        [UserNotFound.Message] = EtcdErrorKind.UserNotFound,
+        [RoleExists.Message] = EtcdErrorKind.RoleExists,
+        [RoleNotFound.Message] = EtcdErrorKind.RoleNotFound,
+        [RoleNameEmpty.Message] = EtcdErrorKind.RoleNameEmpty,
+        [AuthenticationFailed.Message] = EtcdErrorKind.AuthenticationFailed,
+        [PermissionNotGiven.Message] = EtcdErrorKind.PermissionNotGiven,
+        [PermissionDenied.Message] = EtcdErrorKind.PermissionDenied,
+        [RoleNotGranted.Message] = EtcdErrorKind.RoleNotGranted,
+        [PermissionNotGranted.Message] = EtcdErrorKind.PermissionNotGranted,
+        [AuthNotEnabled.Message] = EtcdErrorKind.AuthNotEnabled,
+        [InvalidAuthToken.Message] = EtcdErrorKind.InvalidAuthToken,
+        [InvalidAuthManagement.Message] = EtcdErrorKind.InvalidAuthManagement,
+        [AuthOldRevision.Message] = EtcdErrorKind.AuthOldRevision,
+        [NoLeader.Message] = EtcdErrorKind.NoLeader,
+        [NotLeader.Message] = EtcdErrorKind.NotLeader,
+        [LeaderChanged.Message] = EtcdErrorKind.LeaderChanged,
+        [NotCapable.Message] = EtcdErrorKind.NotCapable,
+        [ServerStopped.Message] = EtcdErrorKind.ServerStopped,
+        [TimedOut.Message] = EtcdErrorKind.TimedOut,
+        [TimedOutDueToLeaderFailure.Message] = EtcdErrorKind.TimedOutDueToLeaderFailure,
+        [TimedOutDueToConnectionLost.Message] = EtcdErrorKind.TimedOutDueToConnectionLost,
+        [TimedOutWaitingForApply.Message] = EtcdErrorKind.TimedOutWaitingForApply,
+        [UnhealthyCluster.Message] = EtcdErrorKind.UnhealthyCluster,
+        [CorruptCluster.Message] = EtcdErrorKind.CorruptCluster,
+        [NotSupportedForLearner.Message] = EtcdErrorKind.NotSupportedForLearner,
+        [BadLeaderTransferee.Message] = EtcdErrorKind.BadLeaderTransferee,
+        [WrongDowngradeTargetVersionFormat.Message] = EtcdErrorKind.WrongDowngradeTargetVersionFormat,
+        [InvalidDowngradeTargetVersion.Message] = EtcdErrorKind.InvalidDowngradeTargetVersion,
+        [ClusterVersionNotFoundDuringDowngrade.Message] = EtcdErrorKind.ClusterVersionNotFoundDuringDowngrade,
+        [ClusterHasADowngradeJobInProgress.Message] = EtcdErrorKind.ClusterHasADowngradeJobInProgress,
+        [NoInflightDowngradeJob.Message] = EtcdErrorKind.NoInflightDowngradeJob,
+        [RequestCanceled.Message] = EtcdErrorKind.RequestCanceled,
+        [ContextDeadlineExceeded.Message] = EtcdErrorKind.ContextDeadlineExceeded,
+    };
+
+    /// <inheritdoc cref="EtcdErrorKind.EmptyKey"/>
     public static EtcdException EmptyKey => new(StatusCode.InvalidArgument, "etcdserver: key is not provided");
 
-    /// <summary>
-    /// A put uses ignore_value or ignore_lease, but the key does not exist. Also: a transaction contains an empty operation.
-    /// </summary>
+    /// <inheritdoc cref="EtcdErrorKind.KeyNotFound"/>
     public static EtcdException KeyNotFound => new(StatusCode.InvalidArgument, "etcdserver: key not found");
 
-    /// <summary>A put uses ignore_value and also has a value.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.ValueIsProvided"/>
     public static EtcdException ValueIsProvided => new(StatusCode.InvalidArgument, "etcdserver: value is provided");
 
-    /// <summary>A put uses ignore_lease and also has a lease.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.LeaseIsProvided"/>
     public static EtcdException LeaseIsProvided => new(StatusCode.InvalidArgument, "etcdserver: lease is provided");
 
-    /// <summary>A transaction has more operations than the flag --max-txn-ops allows.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.TooManyOperations"/>
     public static EtcdException TooManyOperations => new(StatusCode.InvalidArgument,
         "etcdserver: too many operations in txn request");
 
-    /// <summary>A transaction writes the same key twice.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.DuplicateKey"/>
     public static EtcdException DuplicateKey => new(StatusCode.InvalidArgument, "etcdserver: duplicate key given in txn request");
 
-    /// <summary>The metadata field "client-api-version" is not valid UTF-8.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.InvalidClientApiVersion"/>
     public static EtcdException InvalidClientApiVersion => new(StatusCode.InvalidArgument,
         "etcdserver: invalid client api version");
 
-    /// <summary>A range request has an undefined sort order or sort target.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.InvalidSortOption"/>
     public static EtcdException InvalidSortOption => new(StatusCode.InvalidArgument, "etcdserver: invalid sort option");
 
-    /// <summary>
-    /// A read requests a revision that was compacted, or a compaction is at or below the last one. Also the reason for cancelling
-    /// a watch with a negative start revision.
-    /// </summary>
+    /// <inheritdoc cref="EtcdErrorKind.Compacted"/>
     public static EtcdException Compacted => new(StatusCode.OutOfRange, "etcdserver: mvcc: required revision has been compacted");
 
-    /// <summary>A read or a compaction requests a revision above the current one.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.FutureRevision"/>
     public static EtcdException FutureRevision => new(StatusCode.OutOfRange,
         "etcdserver: mvcc: required revision is a future revision");
 
-    /// <summary>The database has reached its quota, so that writes are refused.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.NoSpace"/>
     public static EtcdException NoSpace => new(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded");
 
-    /// <summary>A put or a revocation refers to a lease that does not exist.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.LeaseNotFound"/>
     public static EtcdException LeaseNotFound => new(StatusCode.NotFound, "etcdserver: requested lease not found");
 
-    /// <summary>A lease is granted with an id that is in use.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.LeaseExists"/>
     public static EtcdException LeaseExists => new(StatusCode.FailedPrecondition, "etcdserver: lease already exists");
 
-    /// <summary>A lease is granted for more than 9,000,000,000 seconds.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.LeaseTtlTooLarge"/>
     public static EtcdException LeaseTtlTooLarge => new(StatusCode.OutOfRange, "etcdserver: too large lease TTL");
 
-    /// <summary>The status of a watch stream that the client has cancelled.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.WatchCanceled"/>
     public static EtcdException WatchCanceled => new(StatusCode.Cancelled, "etcdserver: watch canceled");
 
-    /// <summary>A member is added with an id that already exists.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.MemberExists"/>
     public static EtcdException MemberExists => new(StatusCode.FailedPrecondition, "etcdserver: member ID already exist");
 
-    /// <summary>A member is added or updated with peer URLs that another member uses.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.PeerUrlsExist"/>
     public static EtcdException PeerUrlsExist => new(StatusCode.FailedPrecondition, "etcdserver: Peer URLs already exists");
 
-    /// <summary>
-    /// A change of members is refused because too few of the others have started, so the cluster could lose its quorum.
-    /// </summary>
+    /// <inheritdoc cref="EtcdErrorKind.NotEnoughStartedMembers"/>
     public static EtcdException NotEnoughStartedMembers => new(StatusCode.Unknown,
         "etcdserver: re-configuration failed due to not enough started members");
 
-    /// <summary>A member is added or updated with malformed URLs.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.MemberUrlsInvalid"/>
     public static EtcdException MemberUrlsInvalid => new(StatusCode.InvalidArgument, "etcdserver: given member URLs are invalid");
 
-    /// <summary>There is no member with the given id, or it was removed.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.MemberNotFound"/>
     public static EtcdException MemberNotFound => new(StatusCode.NotFound, "etcdserver: member not found");
 
-    /// <summary>The member to promote is not a learner.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.MemberNotLearner"/>
     public static EtcdException MemberNotLearner => new(StatusCode.FailedPrecondition,
         "etcdserver: can only promote a learner member");
 
-    /// <summary>The learner to promote has not yet received enough of the leader's log.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.LearnerNotReady"/>
     public static EtcdException LearnerNotReady => new(StatusCode.FailedPrecondition,
         "etcdserver: can only promote a learner member which is in sync with leader");
 
-    /// <summary>The cluster already has as many learners as the flag --max-learners allows.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.TooManyLearners"/>
     public static EtcdException TooManyLearners => new(StatusCode.FailedPrecondition,
         "etcdserver: too many learner members in cluster");
 
-    /// <summary>A request comes from a member of another cluster.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.ClusterIdMismatch"/>
     public static EtcdException ClusterIdMismatch => new(StatusCode.FailedPrecondition, "etcdserver: cluster ID mismatch");
 
-    /// <summary>A write is larger than the flag --max-request-bytes allows.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.RequestIsTooLarge"/>
     public static EtcdException RequestIsTooLarge => new(StatusCode.InvalidArgument, "etcdserver: request is too large");
 
-    /// <summary>More than 5,000 committed entries are not yet applied, so that new writes are refused.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.TooManyRequests"/>
     public static EtcdException TooManyRequests => new(StatusCode.Unknown, "etcdserver: too many requests");
 
-    /// <summary>Authentication cannot be enabled, because there is no user "root".</summary>
+    /// <inheritdoc cref="EtcdErrorKind.RootUserNotExist"/>
     public static EtcdException RootUserNotExist => new(StatusCode.FailedPrecondition, "etcdserver: root user does not exist");
 
-    /// <summary>Authentication cannot be enabled, because the user "root" does not have the role "root".</summary>
+    /// <inheritdoc cref="EtcdErrorKind.RootRoleNotGranted"/>
     public static EtcdException RootRoleNotGranted => new(StatusCode.FailedPrecondition,
         "etcdserver: root user does not have root role");
 
-    /// <summary>A user is added with a name that exists.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.UserExists"/>
     public static EtcdException UserExists => new(StatusCode.FailedPrecondition, "etcdserver: user name already exists");
 
-    /// <summary>Authentication is enabled and the request has no token. Also: a user is added with an empty name.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.UserNameEmpty"/>
     public static EtcdException UserNameEmpty => new(StatusCode.InvalidArgument, "etcdserver: user name is empty");
 
-    /// <summary>There is no user with the given name.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.UserNotFound"/>
     public static EtcdException UserNotFound => new(StatusCode.FailedPrecondition, "etcdserver: user name not found");
 
-    /// <summary>A role is added with a name that exists.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.RoleExists"/>
     public static EtcdException RoleExists => new(StatusCode.FailedPrecondition, "etcdserver: role name already exists");
 
-    /// <summary>There is no role with the given name.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.RoleNotFound"/>
     public static EtcdException RoleNotFound => new(StatusCode.FailedPrecondition, "etcdserver: role name not found");
 
-    /// <summary>A role is added with an empty name.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.RoleNameEmpty"/>
     public static EtcdException RoleNameEmpty => new(StatusCode.InvalidArgument, "etcdserver: role name is empty");
 
-    /// <summary>The user name or the password is wrong.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.AuthenticationFailed"/>
     public static EtcdException AuthenticationFailed => new(StatusCode.InvalidArgument,
         "etcdserver: authentication failed, invalid user ID or password");
 
-    /// <summary>A permission is granted without saying which one.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.PermissionNotGiven"/>
     public static EtcdException PermissionNotGiven => new(StatusCode.InvalidArgument, "etcdserver: permission not given");
 
-    /// <summary>The user lacks the permission for the key range, or is not an administrator.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.PermissionDenied"/>
     public static EtcdException PermissionDenied => new(StatusCode.PermissionDenied, "etcdserver: permission denied");
 
-    /// <summary>A role is revoked from a user who does not have it.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.RoleNotGranted"/>
     public static EtcdException RoleNotGranted => new(StatusCode.FailedPrecondition,
         "etcdserver: role is not granted to the user");
 
-    /// <summary>A permission is revoked from a role that does not have it.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.PermissionNotGranted"/>
     public static EtcdException PermissionNotGranted => new(StatusCode.FailedPrecondition,
         "etcdserver: permission is not granted to the role");
 
-    /// <summary>A user authenticates although authentication is disabled.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.AuthNotEnabled"/>
     public static EtcdException AuthNotEnabled => new(StatusCode.FailedPrecondition, "etcdserver: authentication is not enabled");
 
-    /// <summary>The authentication token is unknown or has expired.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.InvalidAuthToken"/>
     public static EtcdException InvalidAuthToken => new(StatusCode.Unauthenticated, "etcdserver: invalid auth token");
 
-    /// <summary>
-    /// While authentication is enabled, the request would delete the root user or role, or revoke that role from that user. Also:
-    /// a permission is granted for an invalid key range.
-    /// </summary>
+    /// <inheritdoc cref="EtcdErrorKind.InvalidAuthManagement"/>
     public static EtcdException InvalidAuthManagement => new(StatusCode.InvalidArgument, "etcdserver: invalid auth management");
 
-    /// <summary>Users, roles or permissions have changed since the token was issued, or during the call.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.AuthOldRevision"/>
     public static EtcdException AuthOldRevision => new(StatusCode.InvalidArgument, "etcdserver: revision of auth store is old");
 
-    /// <summary>The client requires a leader (metadata "hasleader: true") or renews a lease, and there is no leader.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.NoLeader"/>
     public static EtcdException NoLeader => new(StatusCode.Unavailable, "etcdserver: no leader");
 
-    /// <summary>A member that is not the leader received a request that only the leader can handle.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.NotLeader"/>
     public static EtcdException NotLeader => new(StatusCode.FailedPrecondition, "etcdserver: not leader");
 
-    /// <summary>The leader changed during a linearizable read, or while the remaining time of a lease was read.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.LeaderChanged"/>
     public static EtcdException LeaderChanged => new(StatusCode.Unavailable, "etcdserver: leader changed");
 
-    /// <summary>The version of the cluster is not yet known.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.NotCapable"/>
     public static EtcdException NotCapable => new(StatusCode.FailedPrecondition, "etcdserver: not capable");
 
-    /// <summary>The server is shutting down.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.ServerStopped"/>
     public static EtcdException ServerStopped => new(StatusCode.Unavailable, "etcdserver: server stopped");
 
-    /// <summary>A write or a linearizable read was not finished in time.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.TimedOut"/>
     public static EtcdException TimedOut => new(StatusCode.Unavailable, "etcdserver: request timed out");
 
-    /// <summary>A write timed out. It was started shortly before the present leader was elected.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.TimedOutDueToLeaderFailure"/>
     public static EtcdException TimedOutDueToLeaderFailure =>
         new(StatusCode.Unavailable, "etcdserver: request timed out, possibly due to previous leader failure");
 
-    /// <summary>
-    /// A write timed out. During all that time there was no connection to the leader or, on the leader, to a quorum.
-    /// </summary>
+    /// <inheritdoc cref="EtcdErrorKind.TimedOutDueToConnectionLost"/>
     public static EtcdException TimedOutDueToConnectionLost =>
         new(StatusCode.Unavailable, "etcdserver: request timed out, possibly due to connection lost");
 
-    /// <summary>The leader did not apply its log within one second while a lease was renewed or read.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.TimedOutWaitingForApply"/>
     public static EtcdException TimedOutWaitingForApply => new(StatusCode.Unavailable,
         "etcdserver: request timed out, waiting for the applied index took too long");
 
-    /// <summary>A change of members or of the leader is refused, because too few members are active for a quorum.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.UnhealthyCluster"/>
     public static EtcdException UnhealthyCluster => new(StatusCode.Unavailable, "etcdserver: unhealthy cluster");
 
-    /// <summary>Writes are refused, because the members' data differ (alarm CORRUPT).</summary>
+    /// <inheritdoc cref="EtcdErrorKind.CorruptCluster"/>
     public static EtcdException CorruptCluster => new(StatusCode.DataLoss, "etcdserver: corrupt cluster");
 
-    /// <summary>
-    /// The request is not available on a learner, which supports only serializable reads, the status and snapshots.
-    /// </summary>
+    /// <inheritdoc cref="EtcdErrorKind.NotSupportedForLearner"/>
     public static EtcdException NotSupportedForLearner => new(StatusCode.FailedPrecondition,
         "etcdserver: rpc not supported for learner");
 
-    /// <summary>Leadership cannot be transferred to the given member.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.BadLeaderTransferee"/>
     public static EtcdException BadLeaderTransferee => new(StatusCode.FailedPrecondition, "etcdserver: bad leader transferee");
 
-    /// <summary>The target version of a downgrade is malformed.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.WrongDowngradeTargetVersionFormat"/>
     public static EtcdException WrongDowngradeTargetVersionFormat =>
         new(StatusCode.InvalidArgument, "etcdserver: wrong downgrade target version format");
 
-    /// <summary>The cluster cannot be downgraded to the given version.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.InvalidDowngradeTargetVersion"/>
     public static EtcdException InvalidDowngradeTargetVersion =>
         new(StatusCode.InvalidArgument, "etcdserver: invalid downgrade target version");
 
-    /// <summary>The version of the cluster is not yet known, so it cannot be downgraded.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.ClusterVersionNotFoundDuringDowngrade"/>
     public static EtcdException ClusterVersionNotFoundDuringDowngrade =>
         new(StatusCode.FailedPrecondition, "etcdserver: cluster version not found during downgrade");
 
-    /// <summary>Another downgrade is in progress.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.ClusterHasADowngradeJobInProgress"/>
     public static EtcdException ClusterHasADowngradeJobInProgress =>
         new(StatusCode.FailedPrecondition, "etcdserver: cluster has a downgrade job in progress");
 
-    /// <summary>There is no downgrade to cancel. etcd 3.6 and later report success instead.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.NoInflightDowngradeJob"/>
     public static EtcdException NoInflightDowngradeJob => new(StatusCode.FailedPrecondition,
         "etcdserver: no inflight downgrade job");
 
-    /// <summary>The client has cancelled a write (etcd 3.7 and later).</summary>
+    /// <inheritdoc cref="EtcdErrorKind.RequestCanceled"/>
     public static EtcdException RequestCanceled => new(StatusCode.Cancelled, "etcdserver: request canceled");
 
-    /// <summary>The deadline of the call was exceeded, for cases in which gRPC itself does not report that.</summary>
+    /// <inheritdoc cref="EtcdErrorKind.ContextDeadlineExceeded"/>
     public static EtcdException ContextDeadlineExceeded => new(StatusCode.DeadlineExceeded,
         "etcdserver: context deadline exceeded");
+
+    /// <summary>Finds the kind of an error by its text, since etcd sends nothing else that tells its errors apart.</summary>
+    public static EtcdErrorKind KindOf(string? text) => s_kinds.GetValueOrDefault(text ?? "");
 }

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Protocol;
 
 namespace Quorate;
 
@@ -12,6 +13,9 @@ public class EtcdException(StatusCode code, string message, Exception? innerExce
     }
 
     public StatusCode Code => code;
+
+    /// <summary>Which of etcd's errors this is. Many of them share a <see cref="Code"/>.</summary>
+    public EtcdErrorKind Kind => EtcdErrors.KindOf(Message);
 
     /// <summary>
     /// Whether the cause is temporary: no member is reachable, there is no leader, or the time limit was exceeded. The same call

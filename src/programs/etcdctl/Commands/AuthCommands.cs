@@ -81,7 +81,7 @@ internal static class AuthCommands
             await client.CallAsync((calls, options) => new Auth.AuthClient(calls)
                 .AuthEnableAsync(new AuthEnableRequest(), options), isRead: false).ConfigureAwait(false);
         }
-        catch (EtcdException error) when (error.Message == EtcdErrors.RootRoleNotGranted.Message)
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.RootRoleNotGranted)
         {
             await client.CallAsync((calls, options) => new Auth.AuthClient(calls)
                 .RoleAddAsync(new AuthRoleAddRequest { Name = "root" }, options), isRead: false).ConfigureAwait(false);

@@ -120,7 +120,7 @@ internal static class EndpointCommands
                 await client.CallAsync((calls, options) => new KV.KVClient(calls).RangeAsync(request, options), isRead: true)
                     .ConfigureAwait(false);
             }
-            catch (EtcdException failure) when (failure.Message != "etcdserver: permission denied")
+            catch (EtcdException failure) when (failure.Kind != EtcdErrorKind.PermissionDenied)
             {
                 error = await context.ExplainAsync(CtlProgram.TextOf(failure), endpoint).ConfigureAwait(false);
             }

@@ -228,7 +228,7 @@ internal static class WatchCommand
         {
             return await responses.MoveNext(CancellationToken.None).ConfigureAwait(false) ? responses.Current : null;
         }
-        catch (RpcException error) when (error.Status.Detail == EtcdErrors.NoLeader.Message)
+        catch (RpcException error) when (EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoLeader)
         {
             return EtcdClient.WithoutLeader;
         }

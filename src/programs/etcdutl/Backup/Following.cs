@@ -105,7 +105,7 @@ internal sealed class Following(Source source, SegmentWriter writer, HistoryEnd 
     {
         if (response.Canceled)
         {
-            throw response.CompactRevision != 0 || response.CancelReason == EtcdErrors.Compacted.Message
+            throw response.CompactRevision != 0 || EtcdErrors.KindOf(response.CancelReason) == EtcdErrorKind.Compacted
                 ? new HistoryLostException($"the cluster has compacted what comes after revision {writer.Revision}")
                 : new EtcdException(StatusCode.Cancelled, response.CancelReason);
         }

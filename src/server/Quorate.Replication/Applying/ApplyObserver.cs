@@ -31,7 +31,7 @@ public sealed class ApplyObserver(MemberMetrics metrics, MemberOptions options)
         if (error is not null)
         {
             // Repeating a compaction is harmless and common: do not log it.
-            if (error.Message != EtcdErrors.Compacted.Message)
+            if (error is not EtcdException { Kind: EtcdErrorKind.Compacted })
             {
                 Log("failed to apply request", request, response, error, ("took", took));
             }

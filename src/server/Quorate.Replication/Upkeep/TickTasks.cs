@@ -448,7 +448,7 @@ internal sealed class TickTasks(Member member, MemberOptions options, MemberLog 
         }
         catch (Exception error) when (error is EtcdException or AuthException or OperationCanceledException)
         {
-            if (error is EtcdException && error.Message != EtcdErrors.LeaseNotFound.Message
+            if (error is EtcdException { Kind: not EtcdErrorKind.LeaseNotFound }
                 && !member.Ending.IsCancellationRequested)
             {
                 log.Warn("failed to propose", log.Local, ("error", error.Message));

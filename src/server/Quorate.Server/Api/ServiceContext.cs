@@ -186,7 +186,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
             }
             catch (EtcdException error)
             {
-                (error.Message == EtcdErrors.TimedOut.Message ? member.Options.Metrics.SlowReads
+                (error.Kind == EtcdErrorKind.TimedOut ? member.Options.Metrics.SlowReads
                     : member.Options.Metrics.FailedReads).Add();
                 throw;
             }
@@ -223,7 +223,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     {
         _times.Of(request, error is null).ObserveSince(start);
         if (error is OperationCanceledException or EtcdException { Code: StatusCode.Unavailable }
-            || error?.Message == EtcdErrors.TooManyRequests.Message)
+            || error is EtcdException { Kind: EtcdErrorKind.TooManyRequests })
         {
             member.Options.Metrics.FailedProposals.Add();
         }

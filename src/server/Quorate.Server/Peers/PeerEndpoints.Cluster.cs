@@ -97,13 +97,11 @@ public sealed partial class PeerEndpoints
                     $"{error.Code} {Uri.EscapeDataString(error.Message)} {Uri.EscapeDataString(advice)}";
             }
 
-            await (error.Message switch
+            await (error.Kind switch
             {
-                "etcdserver: member not found" => ErrorAsync(context, 404, "membership: ID not found"),
-                "etcdserver: can only promote a learner member" =>
-                    ErrorAsync(context, 412, "membership: can only promote a learner member"),
-                "etcdserver: can only promote a learner member which is in sync with leader" =>
-                    ErrorAsync(context, 412, error.Message),
+                EtcdErrorKind.MemberNotFound => ErrorAsync(context, 404, "membership: ID not found"),
+                EtcdErrorKind.MemberNotLearner => ErrorAsync(context, 412, "membership: can only promote a learner member"),
+                EtcdErrorKind.LearnerNotReady => ErrorAsync(context, 412, error.Message),
                 _ => InternalErrorAsync(context),
             });
         }

@@ -54,7 +54,7 @@ public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period
         {
             await target.CompactAsync(revision, cancellation).ConfigureAwait(false);
         }
-        catch (EtcdException error) when (error.Message == EtcdErrors.Compacted.Message)
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.Compacted)
         {
             // Another request has already compacted this revision.
         }

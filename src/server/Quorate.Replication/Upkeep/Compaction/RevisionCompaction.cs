@@ -34,7 +34,7 @@ public sealed class RevisionCompaction(ICompactionTarget target, long retention,
         {
             await target.CompactAsync(revision, cancellation).ConfigureAwait(false);
         }
-        catch (EtcdException error) when (error.Message == EtcdErrors.Compacted.Message)
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.Compacted)
         {
             // Another request has already compacted this revision.
         }

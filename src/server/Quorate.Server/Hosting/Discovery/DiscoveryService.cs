@@ -185,7 +185,7 @@ internal sealed class DiscoveryService(EtcdOptions options, EtcdLog log) : IDisp
     }
 
     private static bool IsStaleToken(string error) =>
-        error == EtcdErrors.InvalidAuthToken.Message || error == EtcdErrors.AuthOldRevision.Message;
+        EtcdErrors.KindOf(error) == EtcdErrorKind.InvalidAuthToken || EtcdErrors.KindOf(error) == EtcdErrorKind.AuthOldRevision;
 
     private static GrpcChannel Connect(string endpoint, EtcdOptions options, EtcdLog log)
     {

@@ -1,0 +1,211 @@
+namespace Quorate;
+
+/// <summary>Which of etcd's errors an <see cref="EtcdException"/> is. New kinds are added at the end.</summary>
+public enum EtcdErrorKind
+{
+    /// <summary>None of the errors below. <see cref="EtcdException.Code"/> and the message say more.</summary>
+    Other,
+
+    /// <summary>A request, comparison or transaction operation has an empty key.</summary>
+    EmptyKey,
+
+    /// <summary>
+    /// A put uses ignore_value or ignore_lease, but the key does not exist. Also: a transaction contains an empty operation.
+    /// </summary>
+    KeyNotFound,
+
+    /// <summary>A put uses ignore_value and also has a value.</summary>
+    ValueIsProvided,
+
+    /// <summary>A put uses ignore_lease and also has a lease.</summary>
+    LeaseIsProvided,
+
+    /// <summary>A transaction has more operations than the flag --max-txn-ops allows.</summary>
+    TooManyOperations,
+
+    /// <summary>A transaction writes the same key twice.</summary>
+    DuplicateKey,
+
+    /// <summary>The metadata field "client-api-version" is not valid UTF-8.</summary>
+    InvalidClientApiVersion,
+
+    /// <summary>A range request has an undefined sort order or sort target.</summary>
+    InvalidSortOption,
+
+    /// <summary>
+    /// A read requests a revision that was compacted, or a compaction is at or below the last one. Also the reason for cancelling
+    /// a watch with a negative start revision.
+    /// </summary>
+    Compacted,
+
+    /// <summary>A read or a compaction requests a revision above the current one.</summary>
+    FutureRevision,
+
+    /// <summary>The database has reached its quota, so that writes are refused.</summary>
+    NoSpace,
+
+    /// <summary>A put or a revocation refers to a lease that does not exist.</summary>
+    LeaseNotFound,
+
+    /// <summary>A lease is granted with an id that is in use.</summary>
+    LeaseExists,
+
+    /// <summary>A lease is granted for more than 9,000,000,000 seconds.</summary>
+    LeaseTtlTooLarge,
+
+    /// <summary>The status of a watch stream that the client has cancelled.</summary>
+    WatchCanceled,
+
+    /// <summary>A member is added with an id that already exists.</summary>
+    MemberExists,
+
+    /// <summary>A member is added or updated with peer URLs that another member uses.</summary>
+    PeerUrlsExist,
+
+    /// <summary>
+    /// A change of members is refused because too few of the others have started, so the cluster could lose its quorum.
+    /// </summary>
+    NotEnoughStartedMembers,
+
+    /// <summary>A member is added or updated with malformed URLs.</summary>
+    MemberUrlsInvalid,
+
+    /// <summary>There is no member with the given id, or it was removed.</summary>
+    MemberNotFound,
+
+    /// <summary>The member to promote is not a learner.</summary>
+    MemberNotLearner,
+
+    /// <summary>The learner to promote has not yet received enough of the leader's log.</summary>
+    LearnerNotReady,
+
+    /// <summary>The cluster already has as many learners as the flag --max-learners allows.</summary>
+    TooManyLearners,
+
+    /// <summary>A request comes from a member of another cluster.</summary>
+    ClusterIdMismatch,
+
+    /// <summary>A write is larger than the flag --max-request-bytes allows.</summary>
+    RequestIsTooLarge,
+
+    /// <summary>More than 5,000 committed entries are not yet applied, so that new writes are refused.</summary>
+    TooManyRequests,
+
+    /// <summary>Authentication cannot be enabled, because there is no user "root".</summary>
+    RootUserNotExist,
+
+    /// <summary>Authentication cannot be enabled, because the user "root" does not have the role "root".</summary>
+    RootRoleNotGranted,
+
+    /// <summary>A user is added with a name that exists.</summary>
+    UserExists,
+
+    /// <summary>Authentication is enabled and the request has no token. Also: a user is added with an empty name.</summary>
+    UserNameEmpty,
+
+    /// <summary>There is no user with the given name.</summary>
+    UserNotFound,
+
+    /// <summary>A role is added with a name that exists.</summary>
+    RoleExists,
+
+    /// <summary>There is no role with the given name.</summary>
+    RoleNotFound,
+
+    /// <summary>A role is added with an empty name.</summary>
+    RoleNameEmpty,
+
+    /// <summary>The user name or the password is wrong.</summary>
+    AuthenticationFailed,
+
+    /// <summary>A permission is granted without saying which one.</summary>
+    PermissionNotGiven,
+
+    /// <summary>The user lacks the permission for the key range, or is not an administrator.</summary>
+    PermissionDenied,
+
+    /// <summary>A role is revoked from a user who does not have it.</summary>
+    RoleNotGranted,
+
+    /// <summary>A permission is revoked from a role that does not have it.</summary>
+    PermissionNotGranted,
+
+    /// <summary>A user authenticates although authentication is disabled.</summary>
+    AuthNotEnabled,
+
+    /// <summary>The authentication token is unknown or has expired.</summary>
+    InvalidAuthToken,
+
+    /// <summary>
+    /// While authentication is enabled, the request would delete the root user or role, or revoke that role from that user. Also:
+    /// a permission is granted for an invalid key range.
+    /// </summary>
+    InvalidAuthManagement,
+
+    /// <summary>Users, roles or permissions have changed since the token was issued, or during the call.</summary>
+    AuthOldRevision,
+
+    /// <summary>The client requires a leader (metadata "hasleader: true") or renews a lease, and there is no leader.</summary>
+    NoLeader,
+
+    /// <summary>A member that is not the leader received a request that only the leader can handle.</summary>
+    NotLeader,
+
+    /// <summary>The leader changed during a linearizable read, or while the remaining time of a lease was read.</summary>
+    LeaderChanged,
+
+    /// <summary>The version of the cluster is not yet known.</summary>
+    NotCapable,
+
+    /// <summary>The server is shutting down.</summary>
+    ServerStopped,
+
+    /// <summary>A write or a linearizable read was not finished in time.</summary>
+    TimedOut,
+
+    /// <summary>A write timed out. It was started shortly before the present leader was elected.</summary>
+    TimedOutDueToLeaderFailure,
+
+    /// <summary>
+    /// A write timed out. During all that time there was no connection to the leader or, on the leader, to a quorum.
+    /// </summary>
+    TimedOutDueToConnectionLost,
+
+    /// <summary>The leader did not apply its log within one second while a lease was renewed or read.</summary>
+    TimedOutWaitingForApply,
+
+    /// <summary>A change of members or of the leader is refused, because too few members are active for a quorum.</summary>
+    UnhealthyCluster,
+
+    /// <summary>Writes are refused, because the members' data differ (alarm CORRUPT).</summary>
+    CorruptCluster,
+
+    /// <summary>
+    /// The request is not available on a learner, which supports only serializable reads, the status and snapshots.
+    /// </summary>
+    NotSupportedForLearner,
+
+    /// <summary>Leadership cannot be transferred to the given member.</summary>
+    BadLeaderTransferee,
+
+    /// <summary>The target version of a downgrade is malformed.</summary>
+    WrongDowngradeTargetVersionFormat,
+
+    /// <summary>The cluster cannot be downgraded to the given version.</summary>
+    InvalidDowngradeTargetVersion,
+
+    /// <summary>The version of the cluster is not yet known, so it cannot be downgraded.</summary>
+    ClusterVersionNotFoundDuringDowngrade,
+
+    /// <summary>Another downgrade is in progress.</summary>
+    ClusterHasADowngradeJobInProgress,
+
+    /// <summary>There is no downgrade to cancel. etcd 3.6 and later report success instead.</summary>
+    NoInflightDowngradeJob,
+
+    /// <summary>The client has cancelled a write (etcd 3.7 and later).</summary>
+    RequestCanceled,
+
+    /// <summary>The deadline of the call was exceeded, for cases in which gRPC itself does not report that.</summary>
+    ContextDeadlineExceeded,
+}

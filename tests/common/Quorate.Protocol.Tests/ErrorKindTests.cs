@@ -1,0 +1,22 @@
+using System.Reflection;
+using Grpc.Core;
+
+namespace Quorate.Protocol.Tests;
+
+public sealed class ErrorKindTests
+{
+    [Fact]
+    public void Each_error_of_etcd_has_the_kind_of_its_name_and_each_kind_has_an_error()
+    {
+        PropertyInfo[] errors = typeof(EtcdErrors).GetProperties();
+
+        Assert.All(errors, error => Assert.Equal(error.Name, ((EtcdException)error.GetValue(null)!).Kind.ToString()));
+        Assert.Equal(errors.Length + 1, Enum.GetValues<EtcdErrorKind>().Length);
+    }
+
+    [Theory]
+    [InlineData("etcdserver: requested lease not found", EtcdErrorKind.LeaseNotFound)]
+    [InlineData("etcdserver: an error of a later version", EtcdErrorKind.Other)]
+    public void A_received_error_gets_its_kind_from_its_text(string text, EtcdErrorKind kind) =>
+        Assert.Equal(kind, new EtcdException(StatusCode.NotFound, text).Kind);
+}
