@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.ServiceDiscovery;
 using OpenTelemetry.Trace;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.Client.DependencyInjection;
 using Quorate.Client.OpenTelemetry;
 using Quorate.DistributedLock;

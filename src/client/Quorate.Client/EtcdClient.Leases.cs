@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Client;

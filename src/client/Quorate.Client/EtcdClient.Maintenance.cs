@@ -1,4 +1,6 @@
 using Grpc.Core;
+using Quorate.Client.Connections;
+using Quorate.Client.Operations;
 using Quorate.Protocol;
 
 namespace Quorate.Client;

@@ -1,5 +1,3 @@
-using Quorate.Protocol;
-
 namespace Quorate.Client;
 
 /// <summary>Transactions of more than one step (software transactional memory).</summary>

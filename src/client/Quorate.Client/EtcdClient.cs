@@ -1,5 +1,7 @@
 using Grpc.Core;
-using Grpc.Core.Interceptors;
+using Quorate.Client.Connections;
+using Quorate.Client.Leasing;
+using Quorate.Client.Namespacing;
 using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Client;

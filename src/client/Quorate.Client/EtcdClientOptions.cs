@@ -1,6 +1,7 @@
 using System.Net.Security;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Quorate.Client.Connections;
 using Quorate.Transport.Proxies;
 
 namespace Quorate.Client;

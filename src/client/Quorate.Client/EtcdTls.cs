@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Security.Cryptography;
+using Quorate.Client.Connections;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Client;

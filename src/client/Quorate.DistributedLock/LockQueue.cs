@@ -1,5 +1,4 @@
 using Medallion.Threading;
-using Quorate.Client;
 
 namespace Quorate.DistributedLock;
 

@@ -3,7 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Transport.Tls;
 

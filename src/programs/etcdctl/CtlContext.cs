@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;

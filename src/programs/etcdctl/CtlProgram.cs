@@ -3,7 +3,6 @@ using Grpc.Core;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Commands;
 using Quorate.Etcdctl.Output;
-using Quorate.Protocol;
 
 namespace Quorate.Etcdctl;
 

@@ -1,4 +1,5 @@
 using Quorate.CommandLine;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 

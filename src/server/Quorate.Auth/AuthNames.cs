@@ -1,6 +1,5 @@
 using System.Text;
 using Grpc.Core;
-using Quorate.Protocol;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Auth;

@@ -1,5 +1,3 @@
-using Quorate.Mvcc.Backing;
-using Quorate.Mvcc.Indexing;
 using Quorate.Protocol;
 
 namespace Quorate.Mvcc;

@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 using Quorate.Protocol;

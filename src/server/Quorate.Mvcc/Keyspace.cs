@@ -1,9 +1,7 @@
-using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
-using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc;
 

@@ -1,6 +1,7 @@
 using System.Security.Authentication;
 using Quorate.CommandLine;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
+using Quorate.Http.Tls;
 using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
 using Quorate.Server.Security;

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using Grpc.Core;
-using Quorate.Server.Api.Rpc;
+using Quorate.Http.Rpc;
 using Quorate.Server.Logging;
 
 namespace Quorate.Proxy;

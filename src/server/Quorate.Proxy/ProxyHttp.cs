@@ -3,10 +3,11 @@ using System.Text;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Client;
-using Quorate.Server.Hosting.Diagnostics;
+using Quorate.Client.Connections;
+using Quorate.Http.Hosting;
 using Quorate.Transport;
 using Quorate.Transport.Tls;
-using Endpoint = Quorate.Client.Endpoint;
+using Endpoint = Quorate.Client.Connections.Endpoint;
 
 namespace Quorate.Proxy;
 

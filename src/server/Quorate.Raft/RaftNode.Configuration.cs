@@ -1,5 +1,3 @@
-using Quorate.Raft.Quorum;
-
 namespace Quorate.Raft;
 
 /// <summary>Configuration changes. They take effect when they are applied, not when they are appended (spec 08 §12.1).</summary>

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using Quorate.Raft.Quorum;
 
 namespace Quorate.Raft;
 

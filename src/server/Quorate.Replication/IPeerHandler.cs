@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 
 namespace Quorate.Server.Replication;

@@ -1,6 +1,9 @@
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Queues;
+using Quorate.Replication.Upkeep;
 using Quorate.Server.Membership;
 
 namespace Quorate.Server.Replication;

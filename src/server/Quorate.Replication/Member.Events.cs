@@ -1,5 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Loop;
 
 namespace Quorate.Server.Replication;
 

@@ -1,4 +1,7 @@
 using Quorate.Raft;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Queues;
+using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 
 namespace Quorate.Server.Replication;

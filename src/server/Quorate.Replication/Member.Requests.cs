@@ -1,8 +1,10 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
+using Quorate.Diagnostics.Text;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Queues;
 using Quorate.Server.Operations;
 using Quorate.Storage.Bolt;
 

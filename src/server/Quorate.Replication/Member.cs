@@ -5,6 +5,13 @@ using Quorate.Mvcc.Leasing;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication;
+using Quorate.Replication.Applying;
+using Quorate.Replication.Loop;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Queues;
+using Quorate.Replication.Starting;
+using Quorate.Replication.Upkeep;
 using Quorate.Server.Membership;
 
 namespace Quorate.Server.Replication;

@@ -1,6 +1,6 @@
 using Quorate.Server.Logging;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication;
 
 /// <summary>Writes a member's log lines, and has the fields that many of them share.</summary>
 internal sealed class MemberLog(Action<LogLevel, string, IReadOnlyList<(string Key, object? Value)>>? write)

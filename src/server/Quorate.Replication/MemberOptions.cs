@@ -1,4 +1,5 @@
 using Quorate.Server.Logging;
+using Quorate.Server.Operations;
 using Quorate.Storage.Files;
 
 namespace Quorate.Server.Replication;
@@ -168,7 +169,7 @@ public sealed record MemberOptions
     public TimeSpan WarningApplyDuration { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The metrics that the member updates.</summary>
-    public Operations.MemberMetrics Metrics { get; init; } = new();
+    public MemberMetrics Metrics { get; init; } = new();
 
     /// <summary>Receives each log line: level, message, fields.</summary>
     public Action<LogLevel, string, IReadOnlyList<(string Key, object? Value)>>? Log { get; init; }

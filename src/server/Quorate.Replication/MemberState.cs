@@ -1,4 +1,4 @@
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication;
 
 /// <summary>
 /// State that the loops publish for other threads to read. Each field is written by one loop, unless its comment says otherwise.

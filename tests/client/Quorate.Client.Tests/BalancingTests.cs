@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
+using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;

@@ -1,3 +1,5 @@
+using Quorate.Client.Connections;
+
 namespace Quorate.Client.Tests;
 
 public sealed class CacheTests : MemberTests

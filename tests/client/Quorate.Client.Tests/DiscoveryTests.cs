@@ -1,4 +1,6 @@
 using System.Net.Sockets;
+using Quorate.Client.Connections;
+using Quorate.Client.Telemetry;
 
 namespace Quorate.Client.Tests;
 

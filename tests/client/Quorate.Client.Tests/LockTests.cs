@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
+using Quorate.Client.Connections;
 
 namespace Quorate.Client.Tests;
 

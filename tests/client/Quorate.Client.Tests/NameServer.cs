@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using DnsClient;
+using Quorate.Client.Connections;
 
 namespace Quorate.Client.Tests;
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Configuration;
+using Quorate.Client.Connections;
 
 namespace Quorate.Client.Tests;
 

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Quorate.Client.Connections;
 
 namespace Quorate.Client.Tests;
 

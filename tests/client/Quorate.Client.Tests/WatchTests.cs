@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
+using Quorate.Client.Connections;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 

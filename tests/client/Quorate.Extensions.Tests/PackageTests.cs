@@ -1,3 +1,5 @@
+using Quorate.Client.Tests;
+
 namespace Quorate.Extensions.Tests;
 
 /// <summary>The public API of each package is stored in a file, so that reviews show every change.</summary>

@@ -6,6 +6,7 @@ using Orleans.Hosting;
 using Orleans.Runtime;
 using Orleans.TestingHost;
 using Quorate.Client;
+using Quorate.Client.Tests;
 using Quorate.Testing;
 
 namespace Quorate.Orleans.Clustering.Tests;

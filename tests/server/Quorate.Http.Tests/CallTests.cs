@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using Google.Protobuf;
+using Quorate.Http.Http2;
 using Quorate.Protocol;
-using Quorate.Server.Api.Http2;
 using static Quorate.Http.Tests.Calls;
 
 namespace Quorate.Http.Tests;

@@ -2,9 +2,9 @@ using System.Buffers.Binary;
 using System.Text;
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Http.Http2;
+using Quorate.Http.Rpc;
 using Quorate.Protocol;
-using Quorate.Server.Api.Http2;
-using Quorate.Server.Api.Rpc;
 
 namespace Quorate.Http.Tests;
 

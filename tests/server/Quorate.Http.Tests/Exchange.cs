@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Globalization;
 using System.Text;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
 namespace Quorate.Http.Tests;
 

@@ -1,4 +1,4 @@
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
 namespace Quorate.Http.Tests;
 

@@ -1,7 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
+using Quorate.Http.Listening;
 using Quorate.Server.Hosting;
 
 namespace Quorate.Http.Tests;

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
 namespace Quorate.Http.Tests;
 

@@ -1,6 +1,4 @@
-using Google.Protobuf;
 using Quorate.Mvcc.Backing;
-using Quorate.Mvcc.Indexing;
 using Quorate.Protocol;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;

@@ -1,7 +1,6 @@
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Simulation.Disks;
-using Quorate.Storage.Files;
 
 namespace Quorate.Mvcc.Tests;
 

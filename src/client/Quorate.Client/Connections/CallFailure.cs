@@ -4,7 +4,7 @@ using System.Text;
 using Grpc.Core;
 using Quorate.Protocol;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>
 /// Explains why a call failed, and whether a write may have been done all the same.

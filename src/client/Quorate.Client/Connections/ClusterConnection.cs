@@ -1,10 +1,10 @@
 using Grpc.Core;
-using Microsoft.Extensions.Logging;
+using Quorate.Client.Namespacing;
+using Quorate.Client.Telemetry;
 using Quorate.Protocol;
-using Quorate.Protocol.Authentication;
 using Metadata = Grpc.Core.Metadata;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>
 /// The state that a client shares with its namespaces: the endpoints and the token. It also decides which calls are repeated

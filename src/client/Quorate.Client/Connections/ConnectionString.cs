@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>Parses connection strings such as "http://a:2379,http://b:2379;user=app;password=secret".</summary>
 internal static class ConnectionString

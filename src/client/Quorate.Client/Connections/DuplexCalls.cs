@@ -1,6 +1,6 @@
 using Grpc.Core;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>Sends messages on streams that may end at any time.</summary>
 internal static class DuplexCalls

@@ -1,4 +1,4 @@
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>
 /// Prepares the options for a client: checks them, adds defaults, and moves the user and the password out of the endpoints.

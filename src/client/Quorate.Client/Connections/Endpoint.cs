@@ -3,10 +3,11 @@ using System.Net.Sockets;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Grpc.Net.Client;
+using Quorate.Client.Telemetry;
 using Quorate.Protocol;
 using Quorate.Transport.Proxies;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>
 /// One address of a member, with the connection to it. A host name with several addresses becomes several endpoints.

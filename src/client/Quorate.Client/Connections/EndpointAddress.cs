@@ -1,6 +1,6 @@
 using System.Net;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>The address of an endpoint.</summary>
 /// <param name="Uri">The URL for calls. With the scheme https, the connection uses TLS.</param>

@@ -1,7 +1,8 @@
 using System.Net.Sockets;
 using Grpc.Core;
+using Quorate.Client.Telemetry;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>
 /// The endpoints of a cluster. The pool chooses the endpoint for each call and skips those that cannot be reached. It resolves

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using DnsClient;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>Finds all addresses of the endpoints: those of host names, and those in the SRV records of a domain.</summary>
 /// <param name="lookup">The client for SRV records; null for one that uses the system's name servers.</param>

@@ -3,7 +3,7 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Transport.Tls;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>Encrypts the connections to one endpoint with TLS, as <see cref="EtcdClientOptions.Tls"/> specifies.</summary>
 internal sealed class EndpointSecurity(SslClientAuthenticationOptions? given)

@@ -1,7 +1,7 @@
 using System.Net.Security;
 using Quorate.Transport.Tls;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>
 /// TLS options whose certificates come from files. This client reads the files again for each connection. Other libraries can use

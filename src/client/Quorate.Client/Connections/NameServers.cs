@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Net;
 using DnsClient;
 
-namespace Quorate;
+namespace Quorate.Client.Connections;
 
 /// <summary>
 /// The settings in /etc/resolv.conf (see resolv.conf(5)): name servers, timeout, attempts and search domains. The client needs

@@ -2,7 +2,7 @@ using System.Net.Sockets;
 using DnsClient;
 using DnsClient.Protocol;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>
 /// Finds the members of a cluster by the SRV records of a domain: <c>_etcd-client-ssl._tcp</c> for TLS and

@@ -1,4 +1,4 @@
-namespace Quorate.Client;
+namespace Quorate.Client.Connections;
 
 /// <summary>A server from an SRV record (RFC 2782).</summary>
 /// <param name="Priority">A server is used only if no server with a lower number can be reached.</param>

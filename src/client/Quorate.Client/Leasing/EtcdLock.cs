@@ -1,3 +1,5 @@
+using Quorate.Client.Leasing;
+
 namespace Quorate.Client;
 
 /// <summary>

@@ -1,4 +1,4 @@
-namespace Quorate.Client;
+namespace Quorate.Client.Leasing;
 
 /// <summary>A lease that a <see cref="LeaseKeeper"/> renews. The lock of the keeper guards its properties.</summary>
 internal sealed class KeptLease : IDisposable

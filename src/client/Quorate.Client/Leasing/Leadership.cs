@@ -1,5 +1,5 @@
 using Grpc.Core;
-using Quorate.Protocol;
+using Quorate.Client.Leasing;
 
 namespace Quorate.Client;
 

@@ -1,8 +1,9 @@
 using System.Globalization;
 using Grpc.Core;
+using Quorate.Client.Connections;
 using Quorate.Protocol;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Leasing;
 
 /// <summary>
 /// Renews all leases of a client over one stream. Each lease is renewed when a third of its time to live has passed. If the

@@ -1,4 +1,6 @@
-namespace Quorate.Client;
+using Quorate.Client.Connections;
+
+namespace Quorate.Client.Leasing;
 
 /// <summary>A connection with the leases that are renewed over it. The renewals end before the connection closes.</summary>
 internal sealed class LeasingConnection : ClusterConnection

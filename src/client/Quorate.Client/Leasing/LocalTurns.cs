@@ -1,4 +1,4 @@
-namespace Quorate.Client;
+namespace Quorate.Client.Leasing;
 
 /// <summary>
 /// Lets the tasks of one session take turns. For the cluster, a lock belongs to a session, so it would give the same lock to

@@ -4,7 +4,7 @@ using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Leasing;
 
 /// <summary>
 /// An entry in the queue of sessions that wait for a lock or a leadership. Each session puts one key under the name. The session

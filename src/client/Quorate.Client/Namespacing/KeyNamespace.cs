@@ -5,7 +5,7 @@ using Quorate.Protocol.Elections;
 using Quorate.Protocol.KeyValues;
 using Quorate.Protocol.Locks;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Namespacing;
 
 /// <summary>
 /// Converts the keys in messages for a client that sees only the keys with a prefix. Requests are copied, because the client may

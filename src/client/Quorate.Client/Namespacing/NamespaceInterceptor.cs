@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Namespacing;
 
 /// <summary>Adds the prefix of a namespace to the keys in every request, and removes it from the keys in every answer.</summary>
 internal sealed class NamespaceInterceptor(KeyNamespace keys) : Interceptor

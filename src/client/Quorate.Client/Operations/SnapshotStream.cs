@@ -1,7 +1,8 @@
 using Grpc.Core;
+using Quorate.Client.Connections;
 using Quorate.Protocol;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Operations;
 
 /// <summary>A snapshot that a member is sending. It can be read once, from the beginning to the end.</summary>
 internal sealed class SnapshotStream(AsyncServerStreamingCall<SnapshotResponse> call) : Stream

@@ -1,7 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Telemetry;
 
 /// <summary>The log messages of a client.</summary>
 internal sealed partial class ClientLog(ILogger logger)

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Telemetry;
 
 /// <summary>Traces and measures the unary calls to one member. It is used only while something collects telemetry.</summary>
 internal sealed class TelemetryInterceptor(Uri member) : Interceptor

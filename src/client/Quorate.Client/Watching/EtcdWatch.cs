@@ -1,3 +1,5 @@
+using Quorate.Client.Watching;
+
 namespace Quorate.Client;
 
 /// <summary>

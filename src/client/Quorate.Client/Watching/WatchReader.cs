@@ -1,8 +1,9 @@
 using Grpc.Core;
+using Quorate.Client.Connections;
 using Quorate.Protocol;
 using Metadata = Grpc.Core.Metadata;
 
-namespace Quorate.Client;
+namespace Quorate.Client.Watching;
 
 /// <summary>
 /// Reads one watch over any number of connections. It remembers the last revision that it has received. If a stream ends or the

@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 
-namespace Quorate.Server.Logging;
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>
 /// A file that every write appends to, using the operating system's append mode. logrotate's "copytruncate" truncates the file

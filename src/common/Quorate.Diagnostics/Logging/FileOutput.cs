@@ -1,4 +1,6 @@
-namespace Quorate.Server.Logging;
+using Quorate.Server.Logging;
+
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>A log file that other programs, such as logrotate, may rename or truncate.</summary>
 internal sealed class FileOutput(string path) : ILogOutput

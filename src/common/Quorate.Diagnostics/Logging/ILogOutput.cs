@@ -1,4 +1,6 @@
-namespace Quorate.Server.Logging;
+using Quorate.Server.Logging;
+
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>
 /// A destination for finished log lines. It ignores errors, because a log that cannot be written must not stop the member.

@@ -2,8 +2,10 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Net.Sockets;
 using System.Text;
+using Quorate.Server.Hosting;
+using Quorate.Server.Logging;
 
-namespace Quorate.Server.Logging;
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>Writes to the systemd journal in its native protocol (systemd.io/JOURNAL_NATIVE_PROTOCOL).</summary>
 internal sealed class JournalOutput : ILogOutput
@@ -24,7 +26,7 @@ internal sealed class JournalOutput : ILogOutput
         catch (SocketException error)
         {
             string reason = File.Exists(address) ? error.Message : "no such file or directory";
-            throw new Hosting.OptionsException($"can't find journal (dial unixgram {address}: connect: {reason})");
+            throw new OptionsException($"can't find journal (dial unixgram {address}: connect: {reason})");
         }
     }
 

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Quorate.Server.Hosting;
 
-namespace Quorate.Server.Logging;
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>When a log file is rotated, and which rotated files are kept (spec 06 §12.4).</summary>
 /// <param name="MaxBytes">The maximum size of a file, in bytes.</param>

@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 
-namespace Quorate.Server.Logging;
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>
 /// Sends data of any length to another process on this host: writes it to a sealed file in memory, and passes the file's

@@ -1,8 +1,9 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Text;
+using Quorate.Server.Logging;
 
-namespace Quorate.Server.Logging;
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>
 /// Writes lines on its own thread, so that a slow or blocked output does not delay the member. Lines that do not fit into the

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.IO.Compression;
+using Quorate.Server.Logging;
 
-namespace Quorate.Server.Logging;
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>
 /// A log file that is renamed and started anew when the next line would exceed its maximum size. The new name contains the time

@@ -1,4 +1,6 @@
-namespace Quorate.Server.Logging;
+using Quorate.Server.Logging;
+
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>A standard stream. Each line is flushed at once.</summary>
 internal sealed class StreamOutput(Stream stream) : ILogOutput

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Quorate.Server.Operations.Metrics;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>
 /// Formats numbers like Prometheus' Go library: in the shortest form, with an exponent from 10⁶ on (1.048576e+06).

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Quorate.Diagnostics.Metrics;
 
 namespace Quorate.Server.Operations.Metrics;
 

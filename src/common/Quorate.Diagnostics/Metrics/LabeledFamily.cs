@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Quorate.Diagnostics.Metrics;
 
 namespace Quorate.Server.Operations.Metrics;
 

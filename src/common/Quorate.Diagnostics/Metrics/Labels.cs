@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace Quorate.Server.Operations.Metrics;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>Formats labels as they appear between the braces.</summary>
 internal static class Labels

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Quorate.Diagnostics.Metrics;
 
 namespace Quorate.Server.Operations.Metrics;
 

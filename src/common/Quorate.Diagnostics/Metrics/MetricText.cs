@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
+using Quorate.Diagnostics.Metrics;
 
 namespace Quorate.Server.Operations.Metrics;
 

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using Quorate.Server.Operations.Metrics;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>Metrics that the operating system provides for the process (spec 06 §15.8).</summary>
 internal static class ProcessMetrics

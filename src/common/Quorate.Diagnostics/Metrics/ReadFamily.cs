@@ -1,4 +1,6 @@
-namespace Quorate.Server.Operations.Metrics;
+using Quorate.Server.Operations.Metrics;
+
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>Gauges whose labels and values a function returns whenever they are read.</summary>
 internal sealed class ReadFamily(string name, string help, string[] labelNames,

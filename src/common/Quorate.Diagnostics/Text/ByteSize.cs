@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Diagnostics.Text;
 
 /// <summary>Formats sizes for people: in powers of 1000, with one decimal below 10.</summary>
 internal static class ByteSize

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Diagnostics.Text;
 
 /// <summary>
 /// Writes protobuf's wire format directly, for responses that are not built as messages. It supports field numbers up to 15,

@@ -1,11 +1,10 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
-using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
-using Quorate.Protocol;
 using Quorate.Transport;
 using Quorate.Transport.Tls;
 

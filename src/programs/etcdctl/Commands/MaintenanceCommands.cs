@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Grpc.Core;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;

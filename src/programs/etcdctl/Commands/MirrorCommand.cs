@@ -1,8 +1,6 @@
 using Google.Protobuf;
 using Quorate.Client;
 using Quorate.CommandLine;
-using Quorate.Protocol;
-using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Etcdctl.Commands;
 

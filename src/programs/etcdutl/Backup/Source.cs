@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Etcdutl.Backup;

@@ -1,4 +1,5 @@
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Transport.Proxies;
 

@@ -1,9 +1,11 @@
 using System.Globalization;
 using System.Text;
 using Microsoft.AspNetCore.Http;
+using Quorate.Diagnostics.Text;
+using Quorate.Server.Hosting;
 using Quorate.Server.Operations;
 
-namespace Quorate.Server.Hosting.Diagnostics;
+namespace Quorate.Http.Hosting;
 
 /// <summary>
 /// The pages under /debug/pprof/, which --enable-pprof enables (spec 06 §14.4). .NET cannot produce Go's profiles, so the pages

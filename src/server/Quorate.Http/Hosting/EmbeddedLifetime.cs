@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Hosting;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Http.Hosting;
 
 /// <summary>
 /// Leaves signals to the program that embeds the server. ASP.NET's default lifetime would handle them, and the program would not

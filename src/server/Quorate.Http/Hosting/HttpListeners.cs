@@ -9,9 +9,12 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using Quorate.Http.Listening;
+using Quorate.Http.Tls;
+using Quorate.Server.Hosting;
 using Quorate.Server.Security;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Http.Hosting;
 
 /// <summary>Creates the HTTP servers for a program's sockets, one for each kind of listener.</summary>
 internal sealed class HttpListeners(ListenerSockets sockets)

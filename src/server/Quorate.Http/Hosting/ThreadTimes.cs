@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Quorate.Server.Hosting.Diagnostics;
+namespace Quorate.Http.Hosting;
 
 /// <summary>
 /// Reads the processor time of each thread from /proc (proc(5)). The member's loops run on named threads, so the result shows

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>A message body that is in memory as a whole.</summary>
 internal sealed class ArrayBody(ReadOnlyMemory<byte> bytes) : IBody

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Http2;
 
 /// <summary>
 /// A queue for calls that may take long, such as lists that wait for the disk. A few threads of its own run them. On the thread

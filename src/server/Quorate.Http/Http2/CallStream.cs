@@ -4,7 +4,7 @@ using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>
 /// A request and its response, as the gRPC method that handles it sees them. The thread that reads the connection delivers the

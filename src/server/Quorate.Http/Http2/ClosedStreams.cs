@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>
 /// Remembers closed streams of a connection. So it can tell frames that arrive late, which are harmless, from frames that violate

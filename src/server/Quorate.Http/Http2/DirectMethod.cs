@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>A gRPC method that the HTTP/2 server calls directly, without ASP.NET.</summary>
 internal abstract class DirectMethod

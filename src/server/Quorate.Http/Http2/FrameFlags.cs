@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>Flags of HTTP/2 frames. The meaning of a bit depends on the type of the frame.</summary>
 [Flags]

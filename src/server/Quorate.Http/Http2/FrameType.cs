@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>Types of HTTP/2 frames (RFC 9113 §6). Frames of other types are ignored.</summary>
 internal enum FrameType : byte

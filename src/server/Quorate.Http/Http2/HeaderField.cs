@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>A header field. All requests that refer to the same entry of a connection's table share the object.</summary>
 internal sealed record HeaderField(string Name, string Value)

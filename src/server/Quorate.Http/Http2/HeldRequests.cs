@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>
 /// Limits the memory of incomplete requests of all connections together. Above the limit, it ends the requests that have made no

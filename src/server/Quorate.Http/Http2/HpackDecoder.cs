@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>
 /// Decodes header blocks with the dynamic table that the client controls (RFC 7541). Requests that refer to the same table entry

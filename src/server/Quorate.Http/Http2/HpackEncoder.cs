@@ -1,7 +1,8 @@
 using System.Buffers;
 using System.Text;
+using Quorate.Diagnostics.Text;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>
 /// Encodes header blocks. The fields that every gRPC response has are added to the client's table once; after that each takes one

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>
 /// Sending of large responses. Whenever the output buffer has room, the connection copies a piece of each waiting response in

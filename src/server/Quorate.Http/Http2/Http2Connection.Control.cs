@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>Settings, flow-control windows and resets (RFC 9113 §5.2, §6).</summary>
 internal sealed partial class Http2Connection

@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Net.Sockets;
-using Quorate.Server.Replication;
+using Quorate.Diagnostics.Threads;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>
 /// The output buffer and the open streams. All state that several threads share is here. <c>_gate</c> guards it.

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>Receiving of requests: header blocks, bodies, and violations of the protocol (RFC 9113 §5.1, §8.1).</summary>
 internal sealed partial class Http2Connection

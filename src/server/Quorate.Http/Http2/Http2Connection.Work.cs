@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>
 /// Limits how many calls the server processes for one connection. A call counts until its work has ended, even if the client has

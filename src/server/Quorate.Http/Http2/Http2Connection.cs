@@ -4,9 +4,9 @@ using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
-using Quorate.Server.Replication;
+using Quorate.Diagnostics.Threads;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>
 /// The server side of an HTTP/2 connection (RFC 9113). gRPC calls are handled without ASP.NET: the thread that reads a call, or

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>Error codes for closing a stream or connection (RFC 9113 §7).</summary>
 internal enum Http2Error

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>Limits that apply to the clients of HTTP/2 connections.</summary>
 internal sealed record Http2Limits

@@ -3,8 +3,9 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using Quorate.Http.Listening;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>State that all HTTP/2 connections of a listener share.</summary>
 /// <param name="handler">Handles all requests that are not gRPC calls.</param>

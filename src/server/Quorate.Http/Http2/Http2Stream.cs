@@ -2,7 +2,7 @@ using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>A stream of an HTTP/2 connection: one request and its response (RFC 9113 §5.1).</summary>
 internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHead head, long sendWindow) : CallStream(head)

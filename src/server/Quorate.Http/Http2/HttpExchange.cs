@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>Represents a request to ASP.NET, for all requests that are not gRPC calls.</summary>
 internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeature, IHttpResponseTrailersFeature,
@@ -59,7 +59,7 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
     /// <summary>Creates a context without the request's body, which is read elsewhere.</summary>
     public static HttpContext ContextOf(Http2Stream stream) => new HttpExchange(stream, _ => Task.CompletedTask).MakeContext();
 
-    public void Start() => Rpc.CallQueue.Add(() => _ = RunAsync());
+    public void Start() => CallQueue.Add(() => _ = RunAsync());
 
     public void ReceiveBody(ReadOnlySpan<byte> piece, bool isLast) => _body.Receive(piece, isLast);
 

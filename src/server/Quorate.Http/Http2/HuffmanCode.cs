@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>
 /// The Huffman code for header strings (RFC 7541 §5.2, appendix B). It is canonical: codes of the same length are consecutive, in

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>A message body that is produced while it is sent.</summary>
 internal interface IBody

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>The byte stream of a connection. One thread may receive while another one sends.</summary>
 internal interface IByteChannel

@@ -1,6 +1,6 @@
 using System.Buffers;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>A buffer for output. It uses pooled memory, and none while it is empty.</summary>
 internal sealed class OutputBuffer

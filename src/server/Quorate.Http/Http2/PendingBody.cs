@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>A body that waits to be sent. The connection copies it at the client's pace.</summary>
 /// <param name="isLast">True if the body completes a successful response.</param>

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>The byte stream of a connection that passes through another layer, such as TLS.</summary>
 internal sealed class PipeChannel(IDuplexPipe pipe) : IByteChannel

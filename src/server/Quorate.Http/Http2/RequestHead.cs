@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Globalization;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>The headers of a request. Requests of a connection whose headers have the same bytes share one object.</summary>
 internal sealed class RequestHead

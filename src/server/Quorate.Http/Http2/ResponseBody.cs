@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>The response body that ASP.NET writes. Flushed data is sent at the client's pace.</summary>
 /// <param name="isDropped">

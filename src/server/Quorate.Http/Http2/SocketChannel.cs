@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Http2;
 
 /// <summary>The byte stream of a connection that uses its socket directly.</summary>
 internal sealed class SocketChannel(Socket socket) : IByteChannel

@@ -1,7 +1,7 @@
 using System.Buffers;
 using Microsoft.AspNetCore.Connections.Features;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Http.Listening;
 
 /// <summary>
 /// Provides memory for Kestrel's HTTP/1.1 connections. They rent blocks without a minimum size but rely on a reasonable one.

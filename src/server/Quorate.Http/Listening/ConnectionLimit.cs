@@ -1,6 +1,7 @@
+using Quorate.Diagnostics.Metrics;
 using Quorate.Server.Operations;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Http.Listening;
 
 /// <summary>
 /// Limits the number of concurrent client connections. Further ones wait in the operating system's queue. So the process always

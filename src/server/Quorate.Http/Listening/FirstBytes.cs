@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Http.Listening;
 
 /// <summary>
 /// Detects a connection's protocol by its first bytes. HTTP/2 begins with "PRI" (RFC 9113 §3.4), TLS with the record type of a

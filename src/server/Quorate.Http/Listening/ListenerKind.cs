@@ -1,4 +1,4 @@
-namespace Quorate.Server.Hosting;
+namespace Quorate.Http.Listening;
 
 /// <summary>The purpose of a listener (spec 06 §9.3).</summary>
 internal enum ListenerKind

@@ -1,8 +1,9 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
+using Quorate.Server.Hosting;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Http.Listening;
 
 /// <summary>
 /// The listening sockets. They are bound first at a start, so if a port is in use, the start fails before any file is changed.

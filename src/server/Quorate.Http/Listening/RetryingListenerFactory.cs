@@ -2,7 +2,7 @@ using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Http.Listening;
 
 /// <summary>
 /// Kestrel's listeners, which try again if the system cannot watch another socket. .NET reports that failure of epoll as an

@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Quorate.Server.Api.Http2;
+namespace Quorate.Http.Listening;
 
 /// <summary>
 /// A connection without TLS whose socket is read and written directly. Kestrel only counts it among its open connections.
@@ -17,7 +17,7 @@ internal sealed class SocketConnection : ConnectionContext
     {
         Socket = socket;
         LocalEndPoint = socket.LocalEndPoint;
-        RemoteEndPoint = Hosting.ListenerSockets.Plain(socket.RemoteEndPoint);
+        RemoteEndPoint = ListenerSockets.Plain(socket.RemoteEndPoint);
         ConnectionClosed = _closed.Token;
     }
 

@@ -1,6 +1,6 @@
 using System.Net;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Http.Listening;
 
 /// <summary>The endpoint of one of several servers that share a port.</summary>
 /// <param name="sides">All protocols that have a server at the address. Connections with another protocol are closed.</param>

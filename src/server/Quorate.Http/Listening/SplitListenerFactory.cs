@@ -5,9 +5,8 @@ using System.Threading.Channels;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
-using Quorate.Server.Api.Http2;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Http.Listening;
 
 /// <summary>
 /// Lets several servers share a port, for example for gRPC, HTTP/1.1 and TLS. The first bytes of a connection decide which server

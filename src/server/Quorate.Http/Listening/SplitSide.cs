@@ -1,4 +1,4 @@
-namespace Quorate.Server.Hosting;
+namespace Quorate.Http.Listening;
 
 /// <summary>The protocol of a connection on a shared port.</summary>
 internal enum SplitSide

@@ -1,6 +1,6 @@
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>The gRPC-specific headers of a call. Calls with the same headers share one object.</summary>
 internal sealed class CallHead

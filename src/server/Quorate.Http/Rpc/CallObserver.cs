@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Grpc.Core;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>What a server adds to the calls of a method: limits, metrics, traces, logs and the translation of errors.</summary>
 internal abstract class CallObserver

@@ -3,9 +3,9 @@ using System.Globalization;
 using System.Text;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>The context of a gRPC call for the services. It creates expensive parts only when they are used.</summary>
 internal sealed class DirectCall : ServerCallContext, IDisposable

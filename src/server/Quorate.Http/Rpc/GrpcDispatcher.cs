@@ -1,9 +1,9 @@
 using System.Collections.Frozen;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>
 /// Finds the method of a gRPC call by its path, and refuses invalid calls. It uses a table of exact paths, because ASP.NET's

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>The header grpc-timeout, which is a number with a unit (gRPC over HTTP/2).</summary>
 internal static class GrpcTimeout

@@ -3,9 +3,9 @@ using System.IO.Pipelines;
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>A gRPC call that arrived through ASP.NET. This happens if a program hosts a member in its own web server.</summary>
 internal sealed class HttpCallStream : CallStream

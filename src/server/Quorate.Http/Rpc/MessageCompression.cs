@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.IO.Compression;
 using Grpc.Core;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>Compression of messages with gzip, the only supported algorithm.</summary>
 internal static class MessageCompression

@@ -1,8 +1,8 @@
 using Google.Protobuf;
 using Grpc.Core;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>A unary method whose response is a protobuf message.</summary>
 internal class MessageMethod<TRequest, TResponse>(string path, MessageReader<TRequest> reader,

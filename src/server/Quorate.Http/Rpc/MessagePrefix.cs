@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
 using System.Globalization;
 using Grpc.Core;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>The prefix before each gRPC message: a compression flag and the length.</summary>
 internal static class MessagePrefix

@@ -1,8 +1,9 @@
 using System.Buffers;
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>The gRPC methods by path. Services add their methods when they are bound to this table.</summary>
 /// <param name="observe">Returns the observer of a method's calls; null if the method must not be available.</param>

@@ -1,8 +1,8 @@
 using System.Globalization;
 using Grpc.Core;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>Answers an invalid call, or a call of an unknown method, with an error, without waiting for the request.</summary>
 /// <param name="httpStatus">The HTTP status code. It is not 200 if the request is already invalid at the level of HTTP.</param>

@@ -1,7 +1,7 @@
 using System.Threading.Channels;
 using Grpc.Core;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>
 /// Received requests of a stream that the handler has not read yet. Reading a request reopens the client's window.

@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using Google.Protobuf;
 using Grpc.Core;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>Parses a message.</summary>
 internal delegate T MessageReader<out T>(ReadOnlySpan<byte> bytes);

@@ -1,8 +1,8 @@
 using Google.Protobuf;
 using Grpc.Core;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>
 /// A method with a stream in one direction or in both. The handler runs on the thread that reads the connection until it first

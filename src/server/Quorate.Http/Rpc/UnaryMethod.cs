@@ -1,7 +1,7 @@
 using Grpc.Core;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Http.Rpc;
 
 /// <summary>A method with one request and one response.</summary>
 /// <param name="isQuick">

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace Quorate.Server.Security;
+namespace Quorate.Http.Tls;
 
 /// <summary>The rule that a peer's certificate must be valid for the address from which it connects (spec 06 §10.3).</summary>
 internal static class CallerAddressRule

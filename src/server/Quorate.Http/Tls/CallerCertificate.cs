@@ -2,7 +2,7 @@ using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Transport.Tls;
 
-namespace Quorate.Server.Security;
+namespace Quorate.Http.Tls;
 
 /// <summary>The data of a client certificate that the log and the check of addresses need.</summary>
 /// <param name="Description">The subject and the serial number.</param>

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Transport.Tls;
 
-namespace Quorate.Server.Security;
+namespace Quorate.Http.Tls;
 
 /// <summary>
 /// A certificate revocation list (RFC 5280 §5) in DER or PEM format. As in etcd, only the serial numbers are compared

@@ -1,6 +1,6 @@
 using System.Net.Security;
 
-namespace Quorate.Server.Security;
+namespace Quorate.Http.Tls;
 
 /// <summary>The names that the flag --cipher-suites accepts (spec 06 §10.7).</summary>
 internal static class CipherSuiteNames

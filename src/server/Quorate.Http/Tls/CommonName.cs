@@ -1,7 +1,7 @@
 using System.Formats.Asn1;
 using System.Security.Cryptography.X509Certificates;
 
-namespace Quorate.Server.Security;
+namespace Quorate.Http.Tls;
 
 /// <summary>
 /// Reads the common name from a certificate's subject. .NET's "simple name" must not be used: if there is no common name, it

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Quorate.Server.Security;
+namespace Quorate.Http.Tls;
 
 /// <summary>
 /// Receives Kestrel's log messages about failed TLS handshakes, and stores the exception with the connection attempt.

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Server.Logging;
 
-namespace Quorate.Server.Security;
+namespace Quorate.Http.Tls;
 
 /// <summary>
 /// Logs the reason when this member and a peer that it connects to refuse each other's certificates: at once, and then every 30

@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using Quorate.Server.Logging;
 using Quorate.Transport.Tls;
 
-namespace Quorate.Server.Security;
+namespace Quorate.Http.Tls;
 
 /// <summary>The certificates that --auto-tls and --peer-auto-tls generate (spec 06 §10.6).</summary>
 internal static class SelfSignedCertificate

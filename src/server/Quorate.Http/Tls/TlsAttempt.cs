@@ -1,7 +1,7 @@
 using System.Net;
 using Quorate.Transport.Tls;
 
-namespace Quorate.Server.Security;
+namespace Quorate.Http.Tls;
 
 /// <summary>The data of a connection during its TLS handshake, for the log message if the connection is refused.</summary>
 internal sealed class TlsAttempt

@@ -1,5 +1,6 @@
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Quorate.Http.Tls;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Security;

@@ -6,9 +6,10 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Quorate.Server.Logging;
+using Quorate.Server.Security;
 using Quorate.Transport.Tls;
 
-namespace Quorate.Server.Security;
+namespace Quorate.Http.Tls;
 
 /// <summary>
 /// Performs the TLS handshake of incoming connections, refuses unauthorised ones, and logs the reason (spec 06 §10.2).
@@ -147,6 +148,6 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
 
         // Port scanners and health checks open and close connections without a handshake. Log them at debug level only.
         log.Write(reason == "EOF"
-            ? Logging.LogLevel.Debug : Logging.LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
+            ? Server.Logging.LogLevel.Debug : Server.Logging.LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
     }
 }

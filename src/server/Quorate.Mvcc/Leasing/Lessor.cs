@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
-using Quorate.Protocol.Leases;
 using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc.Leasing;

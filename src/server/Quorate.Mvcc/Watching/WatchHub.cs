@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
-using Quorate.Mvcc.Backing;
 
 namespace Quorate.Mvcc.Watching;
 

@@ -1,6 +1,7 @@
 using System.Text;
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Connections;
 
 namespace Quorate.Proxy.Api;
 

@@ -1,7 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Http.Listening;
 using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
 

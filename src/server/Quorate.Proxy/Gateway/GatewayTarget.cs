@@ -1,4 +1,5 @@
 using Quorate.Client;
+using Quorate.Client.Connections;
 
 namespace Quorate.Proxy.Gateway;
 

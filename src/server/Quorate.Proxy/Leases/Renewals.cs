@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.Protocol;
 using Metadata = Grpc.Core.Metadata;
 

@@ -1,4 +1,5 @@
 using Quorate.Client;
+using Quorate.Client.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 

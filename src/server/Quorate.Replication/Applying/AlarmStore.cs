@@ -3,7 +3,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Storage.Schema;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// The replicated set of raised alarms (spec 03 §4.1). Only the applier thread changes it; any thread may read <see cref="All"/>.

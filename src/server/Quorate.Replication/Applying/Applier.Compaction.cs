@@ -1,6 +1,7 @@
+using Quorate.Diagnostics.Text;
 using Quorate.Server.Operations;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Applying;
 
 /// <summary>The applier's part of a compaction: the changes in memory. The committer does the reading.</summary>
 internal sealed partial class Applier

@@ -1,9 +1,12 @@
 using Quorate.Raft;
 using Quorate.Raft.Quorum;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Queues;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 using Quorate.Storage.Schema;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Applying;
 
 /// <summary>Commits of the database, and snapshots of the committed state.</summary>
 internal sealed partial class Applier

@@ -5,12 +5,16 @@ using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Raft.Quorum;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Queues;
+using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;
+using Quorate.Server.Replication;
 using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// Applies committed entries in order. It is the only writer of the replicated state. The same database commit contains the
@@ -43,7 +47,7 @@ internal sealed partial class Applier : Worker
     private readonly MemberLog _log;
     private readonly TimeProvider _time;
     private readonly long _quota;
-    private readonly Operations.ApplyObserver _observer;
+    private readonly ApplyObserver _observer;
     private Configuration _configuration;
     private ulong _applied;
     private long _lastFreeze;
@@ -72,7 +76,7 @@ internal sealed partial class Applier : Worker
         _log = log;
         _time = options.Time;
         _quota = Quota.Of(options.QuotaBackendBytes);
-        _observer = new Operations.ApplyObserver(options.Metrics, options);
+        _observer = new ApplyObserver(options.Metrics, options);
         _configuration = Configuration.From(start.Configuration);
         _applied = start.Applied;
         _snapshotIndex = start.SnapshotIndex;

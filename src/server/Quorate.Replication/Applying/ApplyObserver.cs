@@ -1,5 +1,7 @@
 using System.Diagnostics;
 using Quorate.Protocol;
+using Quorate.Replication.Applying;
+using Quorate.Replication.Metrics;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations.Metrics;
 using Quorate.Server.Replication;

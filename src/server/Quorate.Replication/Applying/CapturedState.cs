@@ -2,7 +2,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Raft;
 using Quorate.Storage.Bolt;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// The state at an index whose database has just been committed. It is valid only during the callback that receives it, because

@@ -1,9 +1,11 @@
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
+using Quorate.Replication.Queues;
+using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// Commits the database while the applier continues. Between commits it does the other work that waits for the disk: it reads the

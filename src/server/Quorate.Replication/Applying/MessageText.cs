@@ -3,7 +3,7 @@ using System.Text;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// Formats a message on one line in protobuf's text form, as etcd's logs do: <c>key:"a" limit:1 perm:{key:"b"}</c>. It reads the

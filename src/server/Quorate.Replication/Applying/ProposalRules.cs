@@ -3,8 +3,9 @@ using Google.Protobuf.Collections;
 using Quorate.Auth;
 using Quorate.Mvcc;
 using Quorate.Protocol;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// Refuses requests that members of different versions would apply differently (spec 04 §7.6), before they enter the log. Where

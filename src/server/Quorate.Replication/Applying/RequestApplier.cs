@@ -4,9 +4,11 @@ using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// Applies each kind of request to the replicated state (spec 04 §7.6). The outcome depends only on that state and the request,

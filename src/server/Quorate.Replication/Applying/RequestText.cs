@@ -2,7 +2,7 @@ using System.Globalization;
 using Google.Protobuf;
 using Quorate.Protocol;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Replication.Applying;
 
 /// <summary>Formats requests for log lines (spec 06 §12.6), without values, passwords and tokens.</summary>
 internal static class RequestText

@@ -1,7 +1,8 @@
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Loop;
 
 /// <summary>What the member loop asks of the member. The loop calls these methods itself, so none of them may block.</summary>
 internal interface ILoopOwner

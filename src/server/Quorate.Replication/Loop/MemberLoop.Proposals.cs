@@ -1,6 +1,7 @@
 using Quorate.Raft;
+using Quorate.Replication.Queues;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Loop;
 
 /// <summary>
 /// Holds proposals back while the core would drop them: while leadership is moving, while there is no leader, and while a

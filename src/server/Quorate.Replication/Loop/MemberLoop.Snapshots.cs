@@ -1,7 +1,8 @@
 using Quorate.Raft;
+using Quorate.Replication.Applying;
 using Quorate.Storage.Bolt;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Loop;
 
 /// <summary>Snapshots for members that lag behind, and the part of the log that is kept in memory for them.</summary>
 internal sealed partial class MemberLoop

@@ -2,9 +2,10 @@ using Grpc.Core;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Queues;
 using Quorate.Server.Operations;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Loop;
 
 /// <summary>The loop's work at each tick, and after a change of leader.</summary>
 internal sealed partial class MemberLoop

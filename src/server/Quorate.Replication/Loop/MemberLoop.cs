@@ -3,8 +3,11 @@ using Grpc.Core;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Applying;
+using Quorate.Replication.Queues;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Loop;
 
 /// <summary>
 /// The loop that owns the consensus core. It handles messages, proposals, ticks and acknowledgements, and passes on what must be

@@ -2,8 +2,9 @@ using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Queues;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Loop;
 
 /// <summary>
 /// Makes reads linearizable (spec 04 §9.4). All waiting reads share one ReadIndex request to the leader; reads that arrive before

@@ -1,6 +1,8 @@
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Loop;
 
 /// <summary>
 /// Asks the other members whether this one was removed. A removed member keeps running for a while: until the remaining members

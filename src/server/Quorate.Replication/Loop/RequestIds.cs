@@ -1,4 +1,4 @@
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Loop;
 
 /// <summary>
 /// Creates unique request ids (spec 04 §7.3): the low 16 bits of the member's id, 40 bits of the start time in milliseconds, and

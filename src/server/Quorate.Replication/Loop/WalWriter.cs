@@ -1,8 +1,11 @@
 using System.Collections.Concurrent;
 using Quorate.Raft;
+using Quorate.Replication.Queues;
+using Quorate.Server.Operations;
+using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Loop;
 
 /// <summary>
 /// Writes the write-ahead log. Everything queued while the disk was busy goes into the next write, and one sync makes all of it
@@ -31,7 +34,7 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
     /// <summary>Called on the writer's thread after each sync, with its duration.</summary>
     public Action<TimeSpan>? Synced { get; set; }
 
-    public required Operations.MemberMetrics Metrics { get; init; }
+    public required MemberMetrics Metrics { get; init; }
 
     /// <summary>
     /// Queues an append. If it only raises the commit index, no message waits for it, and it is written with the next one or at

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text.Json;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Server.Membership;
 

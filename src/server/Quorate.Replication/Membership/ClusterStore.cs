@@ -4,6 +4,7 @@ using System.Text.Json;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Storage.Schema;
 
 namespace Quorate.Server.Membership;

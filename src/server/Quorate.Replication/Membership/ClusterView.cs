@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Server.Membership;
 

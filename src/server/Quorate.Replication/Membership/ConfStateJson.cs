@@ -2,7 +2,7 @@ using System.Text;
 using Quorate.Raft;
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Membership;
 
 /// <summary>Encodes the raft configuration as etcd stores it in the bucket "meta" (spec 05 §5).</summary>
 internal static class ConfStateJson

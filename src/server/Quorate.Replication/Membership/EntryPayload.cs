@@ -6,7 +6,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.Membership;
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Membership;
 
 /// <summary>
 /// The data of a normal log entry: a request of the v3 API, or one of the v2 API, with which members of 3.4 and 3.5 publish their

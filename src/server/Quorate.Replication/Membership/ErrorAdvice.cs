@@ -1,4 +1,4 @@
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 internal static class ErrorAdvice
 {

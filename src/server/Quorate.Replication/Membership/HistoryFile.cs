@@ -1,7 +1,7 @@
 using System.Text;
 using Quorate.Storage.Files;
 
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>
 /// The file <c>member/history</c>. Its first line is the member's <see cref="History"/>. A second line forbids the member to

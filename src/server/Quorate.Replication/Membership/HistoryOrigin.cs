@@ -1,4 +1,4 @@
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>How a <see cref="History"/> began.</summary>
 internal enum HistoryOrigin

@@ -1,4 +1,6 @@
-namespace Quorate.Server.Membership;
+using Quorate.Server.Membership;
+
+namespace Quorate.Replication.Membership;
 
 /// <summary>
 /// The history of the local member, which can only become more complete. Only the applier thread changes it; any thread may read

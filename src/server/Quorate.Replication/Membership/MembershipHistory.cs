@@ -4,7 +4,7 @@ using Quorate.Raft;
 using Quorate.Server.Membership;
 using Quorate.Storage.Schema;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Membership;
 
 /// <summary>
 /// Restores the membership of members that ran etcd up to 3.5, which keeps it in the snapshot's document and the log after it. In

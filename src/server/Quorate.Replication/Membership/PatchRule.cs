@@ -1,4 +1,4 @@
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>
 /// Patch releases of etcd that changed the effect of some log entries (spec 04 §7.6). If a cluster mixes members from before and

@@ -1,6 +1,7 @@
 using Quorate.Protocol;
+using Quorate.Server.Membership;
 
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>
 /// Checks a membership change before it is proposed, so that an operator does not lose the quorum by mistake (spec 03 §3, 04

@@ -1,3 +1,5 @@
+using Quorate.Replication.Membership;
+
 namespace Quorate.Server.Membership;
 
 /// <summary>A cluster as reported by one of its members.</summary>

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>What one member knows about another.</summary>
 internal enum Standing

@@ -2,7 +2,7 @@ using System.Text;
 using Quorate.Server.Replication;
 using Quorate.Storage.Schema;
 
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>The version of a member's database format (spec 04 §10.3).</summary>
 internal static class StorageVersion

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>Determines the cluster version from the versions of the members (spec 04 §10.1).</summary>
 internal static class VersionRule

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using Quorate.Diagnostics.Metrics;
 using Quorate.Server.Operations.Metrics;
 using Quorate.Server.Replication;
 

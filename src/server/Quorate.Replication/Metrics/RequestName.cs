@@ -1,6 +1,6 @@
 using Quorate.Protocol;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Replication.Metrics;
 
 /// <summary>The names of log requests in metrics (spec 06 §15.2).</summary>
 internal static class RequestName

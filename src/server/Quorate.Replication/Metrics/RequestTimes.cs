@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Quorate.Protocol;
+using Quorate.Replication.Metrics;
 using Quorate.Server.Operations.Metrics;
 
 namespace Quorate.Server.Operations;

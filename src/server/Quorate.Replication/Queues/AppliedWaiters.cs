@@ -1,4 +1,4 @@
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Queues;
 
 /// <summary>
 /// Reads that wait until an index is applied. Thread-safe: a lock guards the queue and orders it with the applied index.

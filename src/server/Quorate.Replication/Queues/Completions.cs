@@ -1,4 +1,6 @@
-namespace Quorate.Server.Replication;
+using Quorate.Diagnostics.Threads;
+
+namespace Quorate.Replication.Queues;
 
 /// <summary>
 /// Runs the continuations of finished calls. A few short ones run on the calling thread (the member loop or the applier), all

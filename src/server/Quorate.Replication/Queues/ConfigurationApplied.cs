@@ -1,6 +1,6 @@
 using Quorate.Raft;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Queues;
 
 /// <summary>A configuration change that the applier has processed. If it was refused, the change has the member id 0.</summary>
 internal sealed record ConfigurationApplied(ConfChangeV2 Change, PendingProposal? Proposal);

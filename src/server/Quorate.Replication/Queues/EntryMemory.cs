@@ -1,4 +1,4 @@
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Queues;
 
 /// <summary>
 /// Allocates memory for the data of proposals. The log keeps thousands of entries in memory for a while. As parts of large arrays

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using Quorate.Raft;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Queues;
 
 /// <summary>
 /// The events that wait for the member loop. The other loops report to it only through this queue, so none of them has to know

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Queues;
 
 internal enum LoopEventKind
 {

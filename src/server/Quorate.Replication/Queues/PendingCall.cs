@@ -1,6 +1,6 @@
 using System.Threading.Tasks.Sources;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Queues;
 
 /// <summary>
 /// A proposal or a read that waits for the member. Several threads may try to finish it (the applier, the loop on a time limit,

@@ -1,8 +1,9 @@
 using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Queues;
 
 /// <summary>A proposal that waits until this member has applied its entry.</summary>
 internal sealed class PendingProposal : PendingCall

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Queues;
 
 /// <summary>A read that waits until the local state is linearizable, or until an index is applied.</summary>
 internal sealed class PendingRead : PendingCall

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Queues;
 
 /// <summary>
 /// Proposals by this member's callers that are not applied yet, by request id. Callers add them; the applier and the member loop

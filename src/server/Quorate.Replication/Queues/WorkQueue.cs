@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Queues;
 
 /// <summary>
 /// A thread-safe queue whose first item can be looked at. A <c>ConcurrentQueue</c> does not release its items after that: they

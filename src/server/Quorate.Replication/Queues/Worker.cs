@@ -1,4 +1,6 @@
-namespace Quorate.Server.Replication;
+using Quorate.Diagnostics.Threads;
+
+namespace Quorate.Replication.Queues;
 
 /// <summary>
 /// One loop of a member: the member loop, the log writer, the applier or the committer. It runs on a thread of its own, which

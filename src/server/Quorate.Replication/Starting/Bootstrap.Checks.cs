@@ -1,6 +1,8 @@
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>Checks whether a first start can form or join the configured cluster (spec 04 §8.3, §8.5, 06 §7.3).</summary>
 internal sealed partial class Bootstrap

@@ -1,13 +1,15 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>
 /// Replaces a damaged database by a copy from another member. The member's votes and acknowledged entries are in its log, which

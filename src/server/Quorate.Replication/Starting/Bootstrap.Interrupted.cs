@@ -1,7 +1,8 @@
 using Quorate.Raft;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>
 /// Completes a first start that was interrupted after the log was created and before its first write. If that were treated as a

@@ -2,13 +2,15 @@ using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>
 /// Starts a member (spec 04 §8, 05 §7). If there is a log, the member continues from it; otherwise it forms a new cluster or

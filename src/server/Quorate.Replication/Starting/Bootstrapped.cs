@@ -1,9 +1,10 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>The state with which the loops begin, read from the disk or created by the first start.</summary>
 internal sealed record Bootstrapped

@@ -2,6 +2,8 @@ using System.Text.Json;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;

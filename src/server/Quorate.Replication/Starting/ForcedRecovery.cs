@@ -1,8 +1,9 @@
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>
 /// Makes one member a cluster of its own, for --force-new-cluster and "etcdutl recover" (spec 04 §8.9). It keeps every entry of

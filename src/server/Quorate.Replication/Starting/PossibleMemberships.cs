@@ -1,7 +1,8 @@
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>
 /// The memberships that may be in force according to one log. A change after the commit index may have taken effect elsewhere,

@@ -2,12 +2,14 @@ using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>
 /// Writes a new log for a copy of a database whose own log cannot be continued: it is damaged, or it removes its member. The new

@@ -1,3 +1,5 @@
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;

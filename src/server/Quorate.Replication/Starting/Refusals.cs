@@ -1,6 +1,7 @@
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>The errors of members that must not run with their flags or their data directory, each with its remedy.</summary>
 internal static class Refusals

@@ -3,6 +3,8 @@ using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;

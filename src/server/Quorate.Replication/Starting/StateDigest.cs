@@ -4,7 +4,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Schema;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>
 /// Computes a digest of the state that clients see in a database: the current revision, the keys that exist at it, leases, users

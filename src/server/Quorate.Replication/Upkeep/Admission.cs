@@ -1,7 +1,11 @@
 using Quorate.Raft;
+using Quorate.Replication.Applying;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Upkeep;
 
 /// <summary>
 /// Stops a member that has lost its data and was started under its old id. Such a member has forgotten its votes and the writes

@@ -1,7 +1,8 @@
 using Quorate.Raft;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Upkeep;
 
 /// <summary>
 /// Makes a leader hand over when it no longer applies entries, as when the disk of its database hangs. It then answers no client

@@ -1,3 +1,4 @@
+using Quorate.Diagnostics.Metrics;
 using Quorate.Protocol;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations.Compaction;

@@ -1,6 +1,9 @@
+using Quorate.Replication.Applying;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Upkeep;
 
 /// <summary>
 /// Asks the peers about themselves at intervals while something is missing. Without a leader, it logs which members are at

@@ -1,6 +1,8 @@
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Upkeep;
 
 /// <summary>
 /// Warns of members with an old patch release of etcd, which applies some log entries differently: when such a member joins, and

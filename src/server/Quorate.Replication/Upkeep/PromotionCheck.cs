@@ -1,9 +1,12 @@
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+using Member = Quorate.Server.Replication.Member;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Upkeep;
 
 /// <summary>Decides on the leader whether a learner is fit to become a voter (spec 03 §3.5).</summary>
 internal sealed class PromotionCheck(Member member)

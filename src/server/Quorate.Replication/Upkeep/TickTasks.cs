@@ -1,12 +1,17 @@
 using System.Text;
 using Quorate.Auth;
+using Quorate.Diagnostics.Text;
 using Quorate.Protocol;
 using Quorate.Protocol.Membership;
+using Quorate.Replication.Applying;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;
+using Quorate.Server.Replication;
 using Quorate.Storage.Schema;
+using Member = Quorate.Server.Replication.Member;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Upkeep;
 
 /// <summary>
 /// The member's tasks that ticks of its loop start: publish its name and URLs and, on the leader, end expired leases, raise the

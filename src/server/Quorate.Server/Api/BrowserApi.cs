@@ -1,9 +1,9 @@
 using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
 using Quorate.Protocol;
-using Quorate.Server.Api;
+using Quorate.Server.Browser;
 
-namespace Quorate.Server.Browser;
+namespace Quorate.Server.Api;
 
 /// <summary>
 /// What a member answers to browsers beside etcd's API: the console, and two routes with what the member recorded.

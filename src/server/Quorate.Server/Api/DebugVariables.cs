@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text.Json;
+using Quorate.Diagnostics.Metrics;
 using Quorate.Raft;
 using Quorate.Server.Hosting;
 using Quorate.Server.Operations;

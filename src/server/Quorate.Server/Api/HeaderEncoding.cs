@@ -1,3 +1,4 @@
+using Quorate.Diagnostics.Text;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Api;

@@ -1,9 +1,11 @@
 using System.Diagnostics;
 using Grpc.Core;
 using Quorate.Auth;
+using Quorate.Http.Http2;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
+using Quorate.Replication.Applying;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
 
@@ -212,7 +214,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
                 if (!request.RangeEnd.IsEmpty)
                 {
                     // Other callers wait for this thread to complete their reads, and reading a list may take long.
-                    await Rpc.CallQueue.EnterAsync();
+                    await CallQueue.EnterAsync();
                 }
             }
         }

@@ -3,11 +3,14 @@ using System.Security.Cryptography;
 using System.Text;
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Diagnostics.Text;
 using Quorate.Mvcc;
 using Quorate.Protocol;
+using Quorate.Replication.Membership;
 using Quorate.Server.Logging;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;
+using Quorate.Server.Replication;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
@@ -51,7 +54,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         RunAsync(context, learnerMay: true, async () =>
     {
         await services.CheckCallerAsync(context).ConfigureAwait(false);
-        Replication.IMember member = services.Member;
+        IMember member = services.Member;
         bool isNew = member.Options.CompatVersion >= new Version(3, 6);
         var response = new StatusResponse
         {

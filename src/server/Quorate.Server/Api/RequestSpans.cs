@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Server.Api.Rpc;
 

@@ -3,7 +3,10 @@ using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
+using Quorate.Http.Rpc;
+using Quorate.Http.Tls;
 using Quorate.Protocol;
+using Quorate.Replication.Applying;
 using Quorate.Server.Browser;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
@@ -103,15 +106,15 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     /// from all headers for each call.
     /// </summary>
     public static string? MetadataOf(ServerCallContext call, string name) =>
-        call is Rpc.DirectCall direct ? direct.MetadataOf(name)
+        call is DirectCall direct ? direct.MetadataOf(name)
         : call is Gateway.GatewayCall gateway ? gateway.MetadataOf(name)
         : call.RequestHeaders.GetValue(name);
 
     public static HttpContext HttpOf(ServerCallContext call) =>
-        call is Rpc.DirectCall direct ? direct.Http : (HttpContext)call.UserState["__HttpContext"];
+        call is DirectCall direct ? direct.Http : (HttpContext)call.UserState["__HttpContext"];
 
     private static X509Certificate2? CertificateOf(ServerCallContext call) =>
-        call is Rpc.DirectCall direct ? direct.Stream.Tls?.ClientCertificate : HttpOf(call).Connection.ClientCertificate;
+        call is DirectCall direct ? direct.Stream.Tls?.ClientCertificate : HttpOf(call).Connection.ClientCertificate;
 
     public void Log(LogLevel level, string message, params (string Key, object? Value)[] fields) =>
         member.Options.Log?.Invoke(level, message, fields);
@@ -246,7 +249,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     internal void CountEndless(int change) => Interlocked.Add(ref _endlessCalls, change);
 
     /// <summary>Logs a call if it was slow, or if all calls are to be logged (spec 06 §12.6).</summary>
-    internal void LogIfSlow(Rpc.DirectCall call)
+    internal void LogIfSlow(DirectCall call)
     {
         TimeSpan took = Stopwatch.GetElapsedTime(call.Start);
         if (took <= options.SlowCall && !options.LogsCalls)

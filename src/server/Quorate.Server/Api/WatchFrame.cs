@@ -1,5 +1,6 @@
 using System.Text;
 using Grpc.Core;
+using Quorate.Diagnostics.Text;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Server.Replication;

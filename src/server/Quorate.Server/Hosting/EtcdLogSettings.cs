@@ -1,3 +1,4 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Server.Hosting;
 
 namespace Quorate.Server.Logging;

@@ -1,5 +1,6 @@
 using System.Net;
 using Quorate.Server.Logging;
+using Quorate.Server.Operations;
 
 namespace Quorate.Server.Hosting;
 
@@ -143,7 +144,7 @@ public sealed partial class EtcdOptions
         }
 
         Require(Duration("compact-hash-check-time") > TimeSpan.Zero,
-            $"--compact-hash-check-time must be >0 (set to {Operations.GoDuration.Format(Duration("compact-hash-check-time"))})");
+            $"--compact-hash-check-time must be >0 (set to {GoDuration.Format(Duration("compact-hash-check-time"))})");
     }
 
     private void ValidateTls()

@@ -1,5 +1,6 @@
 using System.Net;
 using Quorate.Protocol;
+using Quorate.Server.Replication;
 
 namespace Quorate.Server.Hosting;
 

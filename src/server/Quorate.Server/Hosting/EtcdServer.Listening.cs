@@ -1,6 +1,9 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Hosting;
+using Quorate.Http.Hosting;
+using Quorate.Http.Listening;
+using Quorate.Http.Tls;
 using Quorate.Server.Api;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Logging;

@@ -1,8 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using Quorate.Http.Http2;
+using Quorate.Http.Listening;
+using Quorate.Http.Tls;
 using Quorate.Server.Api;
-using Quorate.Server.Api.Http2;
 using Quorate.Server.Browser;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
@@ -58,7 +60,7 @@ public sealed partial class EtcdServer
         AuthTokenTtl = (int)options.Integer("auth-token-ttl"),
         WarningApplyDuration = options.Duration("warning-apply-duration", TimeSpan.FromMilliseconds(100)),
         ResolveUrl = new HostNames(log).ResolveAsync,
-        Metrics = new Operations.MemberMetrics(options.Text("metrics") == "extensive"),
+        Metrics = new MemberMetrics(options.Text("metrics") == "extensive"),
         Log = log.Write,
         LogStepDuration = () => log.LineDuration,
     };

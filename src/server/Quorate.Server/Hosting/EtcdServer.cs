@@ -1,5 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Hosting;
+using Quorate.Http.Hosting;
+using Quorate.Http.Listening;
 using Quorate.Server.Api;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Discovery;

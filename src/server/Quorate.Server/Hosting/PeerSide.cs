@@ -1,5 +1,8 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
+using Quorate.Http.Hosting;
+using Quorate.Http.Listening;
+using Quorate.Http.Tls;
 using Quorate.Server.Logging;
 using Quorate.Server.Peers;
 using Quorate.Server.Security;

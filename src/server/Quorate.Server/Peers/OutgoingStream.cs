@@ -1,5 +1,6 @@
 using System.IO.Pipelines;
 using System.Threading.Channels;
+using Quorate.Diagnostics.Threads;
 using Quorate.Raft;
 using Quorate.Server.Replication;
 

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Quorate.Replication;
 
 namespace Quorate.Server.Peers;
 
@@ -15,7 +16,7 @@ internal static class PeerClock
     /// <param name="answer">The answer to <c>/raft/probing</c>.</param>
     /// <param name="received">When it arrived, by the clock of this member.</param>
     /// <param name="roundTrip">How long the request took.</param>
-    public static void Check(ulong peer, byte[] answer, DateTimeOffset received, TimeSpan roundTrip, Replication.MemberLog log)
+    public static void Check(ulong peer, byte[] answer, DateTimeOffset received, TimeSpan roundTrip, MemberLog log)
     {
         if (Difference(answer, received, roundTrip) is { } difference && difference.Duration() > s_limit)
         {

@@ -5,6 +5,7 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Quorate.Mvcc;
 using Quorate.Protocol;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 
 namespace Quorate.Server.Peers;

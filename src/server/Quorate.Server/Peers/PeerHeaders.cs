@@ -45,6 +45,6 @@ internal static class PeerHeaders
     public static ulong? ClusterIdOf(HttpResponseMessage response) =>
         NumberOf(response, ClusterId, NumberStyles.AllowHexSpecifier);
 
-    public static Membership.History? HistoryOf(HttpResponseMessage response) =>
-        Membership.History.Parse(TextOf(response, History));
+    public static Quorate.Replication.Membership.History? HistoryOf(HttpResponseMessage response) =>
+        Quorate.Replication.Membership.History.Parse(TextOf(response, History));
 }

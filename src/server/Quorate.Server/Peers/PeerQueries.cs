@@ -5,6 +5,7 @@ using System.Text;
 using System.Text.Json;
 using Quorate.Mvcc;
 using Quorate.Protocol;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Net;
+using Quorate.Diagnostics.Text;
 using Quorate.Raft;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;

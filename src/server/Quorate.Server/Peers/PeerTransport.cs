@@ -2,6 +2,8 @@ using System.Collections.Concurrent;
 using System.Net;
 using Quorate.Mvcc;
 using Quorate.Raft;
+using Quorate.Replication;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;

@@ -1,5 +1,5 @@
 using Quorate.Fuzzing.Engine;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
 namespace Quorate.Fuzzing.Targets;
 

@@ -4,8 +4,9 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Quorate.Fuzzing.Engine;
+using Quorate.Http.Http2;
+using Quorate.Http.Rpc;
 using Quorate.Protocol;
-using Quorate.Server.Api.Http2;
 using Quorate.Server.Api.Rpc;
 
 namespace Quorate.Fuzzing.Targets;

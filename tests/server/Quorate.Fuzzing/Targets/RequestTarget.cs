@@ -6,6 +6,8 @@ using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
+using Quorate.Replication;
+using Quorate.Replication.Applying;
 using Quorate.Server.Api;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;

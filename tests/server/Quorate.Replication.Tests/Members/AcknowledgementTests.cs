@@ -1,6 +1,6 @@
 using Quorate.Raft;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>A follower does not answer an append that only says what is committed.</summary>
 public sealed class AcknowledgementTests

@@ -1,7 +1,7 @@
 using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 public sealed class BootstrapTests
 {

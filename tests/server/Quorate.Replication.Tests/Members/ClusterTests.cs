@@ -2,7 +2,7 @@ using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 public sealed class ClusterTests
 {

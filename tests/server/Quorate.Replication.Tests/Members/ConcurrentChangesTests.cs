@@ -1,7 +1,7 @@
 using Quorate.Protocol;
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>Changes of the members that are asked for at once: each is judged by what those before it have left.</summary>
 public sealed class ConcurrentChangesTests

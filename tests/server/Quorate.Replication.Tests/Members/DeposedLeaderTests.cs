@@ -1,7 +1,7 @@
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
 /// A leader that stood still while another was elected has no say in leases any more (spec 08 §21, B-36 and B-37).

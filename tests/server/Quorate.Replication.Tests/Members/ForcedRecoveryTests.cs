@@ -1,7 +1,8 @@
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>A start with --force-new-cluster.</summary>
 public sealed class ForcedRecoveryTests

@@ -3,7 +3,7 @@ using Quorate.Auth;
 using Quorate.Protocol;
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
 /// Entries that this version would refuse to propose, as an old log or a leader of Go's has them. A member must survive them, and

@@ -1,7 +1,7 @@
 using Quorate.Protocol;
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>Proposals at moments when the core would drop them: their callers must not wait for a timeout.</summary>
 public sealed class HandoverTests

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 public sealed class HeartbeatTests
 {

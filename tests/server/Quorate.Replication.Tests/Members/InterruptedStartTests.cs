@@ -1,6 +1,6 @@
 using Quorate.Simulation.Disks;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>A first start that ends at any operation on the disk; the next one makes a member that serves.</summary>
 public sealed class InterruptedStartTests

@@ -1,6 +1,6 @@
 using Quorate.Protocol;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>What leases have left survives a change of the leader where checkpoints are on (spec 02 §11.3).</summary>
 public sealed class LeaseCheckpointTests

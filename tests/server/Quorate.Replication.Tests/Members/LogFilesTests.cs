@@ -1,6 +1,6 @@
 using Quorate.Simulation.Disks;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>The log on the disk is bounded in bytes, however few its entries are.</summary>
 public sealed class LogFilesTests

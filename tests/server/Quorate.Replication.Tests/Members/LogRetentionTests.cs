@@ -1,4 +1,4 @@
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>How much of the log stays in memory depends on who needs it, and on what a snapshot would cost.</summary>
 public sealed class LogRetentionTests

@@ -1,8 +1,9 @@
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>A member that has lost its data directory must not take part under its old id.</summary>
 public sealed class LostDiskTests

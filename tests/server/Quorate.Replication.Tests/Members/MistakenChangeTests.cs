@@ -1,7 +1,7 @@
 using Quorate.Protocol;
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>Changes of the members at the wrong moment, or on false evidence.</summary>
 public sealed class MistakenChangeTests

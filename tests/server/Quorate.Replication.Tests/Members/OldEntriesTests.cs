@@ -1,8 +1,9 @@
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
 /// Members of etcd 3.7 stop at entries of the second API. When a cluster that was of 3.5 or less is raised to 3.6 or more, none

@@ -2,7 +2,7 @@ using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
 /// Old patches of etcd take a learner for a voter once its URLs were updated, and then refuse the promotion that all others make.

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
 /// What members of different patch releases judge differently does not get into the log (spec 04 §7.6). The rules of this

@@ -1,7 +1,7 @@
 using Quorate.Protocol;
 using Quorate.Simulation.Disks;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>A start after a crash finds a recent key index, even if the last one was stored only seconds before.</summary>
 public sealed class QuickStartTests

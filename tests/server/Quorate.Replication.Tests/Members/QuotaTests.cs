@@ -1,7 +1,7 @@
 using Quorate.Protocol;
 using Quorate.Storage.Bolt;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>The quota counts the data, and lets the file take up to twice as much.</summary>
 public sealed class QuotaTests

@@ -1,7 +1,7 @@
 using Quorate.Raft;
 using Quorate.Simulation.Disks;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>What becomes of the snapshots that a member receives (spec 08 §21, B-39 and B-41).</summary>
 public sealed class ReceivedSnapshotTests

@@ -1,6 +1,6 @@
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>A member that cannot take part safely ends, and says why and what helps.</summary>
 public sealed class RefusalTests

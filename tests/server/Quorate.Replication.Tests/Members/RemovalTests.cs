@@ -1,7 +1,7 @@
 using Quorate.Raft;
 using Quorate.Simulation.Disks;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
 /// A member that was removed stays until the others can do without its vote. Of two members the leader is removed, and the other

@@ -1,6 +1,6 @@
 using Quorate.Protocol;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 public sealed class SingleMemberTests
 {

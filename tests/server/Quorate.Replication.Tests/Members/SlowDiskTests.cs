@@ -1,6 +1,6 @@
 using Quorate.Protocol;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>A remedy for one sick member must work, and must not fire when all members are as sick.</summary>
 public sealed class SlowDiskTests

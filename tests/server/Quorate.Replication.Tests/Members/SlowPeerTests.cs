@@ -1,7 +1,7 @@
 using Quorate.Protocol;
 using Quorate.Raft;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>A peer that takes nothing decides neither how much memory a leader needs, nor for how long.</summary>
 public sealed class SlowPeerTests

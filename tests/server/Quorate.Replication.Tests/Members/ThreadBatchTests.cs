@@ -1,6 +1,7 @@
+using Quorate.Diagnostics.Threads;
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>Work that is put off until the end of what happens on a thread.</summary>
 public sealed class ThreadBatchTests

@@ -5,7 +5,7 @@ using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>Members with simulated disks and links under virtual time, all on the test's thread.</summary>
 public sealed class VirtualCluster

@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
@@ -6,7 +7,7 @@ using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>A machine of a <see cref="VirtualCluster"/>: a disk, a link, and a member while it runs.</summary>
 public sealed class VirtualMember(VirtualCluster cluster, string name, int number) : IPeerTransport

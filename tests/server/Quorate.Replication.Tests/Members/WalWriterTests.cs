@@ -1,11 +1,13 @@
 using Quorate.Raft;
+using Quorate.Replication.Loop;
+using Quorate.Replication.Queues;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>What a crash leaves of the log's last write.</summary>
 public sealed class WalWriterTests

@@ -1,6 +1,7 @@
+using Quorate.Replication.Queues;
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Replication.Tests.Members;
 
 /// <summary>A loop with a thread of its own, whose short work is done by whoever wakes it.</summary>
 public sealed class WorkerTests

@@ -1,6 +1,7 @@
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Tests.Membership;
+namespace Quorate.Replication.Tests.Membership;
 
 public sealed class HistoryTests
 {

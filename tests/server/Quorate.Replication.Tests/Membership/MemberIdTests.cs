@@ -1,6 +1,6 @@
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Tests.Membership;
+namespace Quorate.Replication.Tests.Membership;
 
 public sealed class MemberIdTests
 {

@@ -1,8 +1,8 @@
 using Quorate.Protocol;
+using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
-using Quorate.Server.Tests.Replication;
 
-namespace Quorate.Server.Tests.Membership;
+namespace Quorate.Replication.Tests.Membership;
 
 public sealed class MembershipChangeTests
 {

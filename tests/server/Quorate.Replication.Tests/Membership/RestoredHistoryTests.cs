@@ -1,13 +1,15 @@
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol.KeyValues;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 
-namespace Quorate.Server.Tests.Membership;
+namespace Quorate.Replication.Tests.Membership;
 
 /// <summary>Restored members have the same history if, and only if, they have the same state and options.</summary>
 public sealed class RestoredHistoryTests

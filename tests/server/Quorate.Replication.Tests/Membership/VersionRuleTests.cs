@@ -1,6 +1,7 @@
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Tests.Membership;
+namespace Quorate.Replication.Tests.Membership;
 
 /// <summary>Which form entries on members and the version have (spec 04 §7.5).</summary>
 public sealed class VersionRuleTests

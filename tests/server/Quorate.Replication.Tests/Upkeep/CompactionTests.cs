@@ -3,7 +3,7 @@ using Quorate.Protocol;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations.Compaction;
 
-namespace Quorate.Server.Tests.Operations;
+namespace Quorate.Replication.Tests.Upkeep;
 
 /// <summary>Compaction on its own, by a clock that the tests turn (spec 03 §5.1).</summary>
 public sealed class CompactionTests

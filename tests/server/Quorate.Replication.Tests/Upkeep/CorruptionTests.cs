@@ -1,10 +1,10 @@
 using Google.Protobuf;
 using Quorate.Protocol;
+using Quorate.Replication.Tests.Members;
 using Quorate.Server.Operations.Corruption;
 using Quorate.Server.Replication;
-using Quorate.Server.Tests.Replication;
 
-namespace Quorate.Server.Tests.Operations;
+namespace Quorate.Replication.Tests.Upkeep;
 
 /// <summary>Members whose data differs are found and named (spec 03 §5.3), on clusters under virtual time.</summary>
 public sealed class CorruptionTests

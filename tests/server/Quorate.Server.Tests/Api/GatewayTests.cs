@@ -252,7 +252,7 @@ public sealed class GatewayTests : IAsyncLifetime
     [Fact]
     public async Task Every_route_of_the_table_is_there()
     {
-        foreach (string path in Server.Api.Gateway.GatewayRoutes.Paths.Values.SelectMany(paths => paths))
+        foreach (string path in GatewayRoutes.Paths.Values.SelectMany(paths => paths))
         {
             using HttpResponseMessage response = await _server.Http.GetAsync(path);
             Assert.Equal(501, (int)response.StatusCode);

@@ -6,6 +6,7 @@ using Quorate.Protocol.Elections;
 using Quorate.Protocol.Health;
 using Quorate.Protocol.Locks;
 using Quorate.Server.Api;
+using Quorate.Server.Api.Gateway;
 using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
@@ -205,7 +206,7 @@ public sealed class ServiceTests : IAsyncLifetime
         using var ended = new CancellationTokenSource();
         var service = new HealthService(new ServiceContext(_server.Member, new ApiOptions()));
         var told = new Told();
-        var call = new Server.Api.Gateway.GatewayCall(new Microsoft.AspNetCore.Http.DefaultHttpContext(), null!,
+        var call = new GatewayCall(new Microsoft.AspNetCore.Http.DefaultHttpContext(), null!,
             DateTime.MaxValue, ended.Token);
         Task watching = service.Watch(new HealthCheckRequest(), told, call);
         Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, await told.NextAsync());

@@ -1,11 +1,12 @@
 using System.Text.Json;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
+using Quorate.Replication.Tests.Members;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Gateway;
 using Quorate.Server.Api.Rpc;
 
-namespace Quorate.Server.Tests.Replication;
+namespace Quorate.Server.Tests.Api;
 
 /// <summary>The services of a member under virtual time, called as the JSON gateway calls them.</summary>
 internal sealed class VirtualServices

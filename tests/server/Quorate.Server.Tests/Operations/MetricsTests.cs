@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Google.Protobuf;
+using Quorate.Diagnostics.Metrics;
 using Quorate.Protocol;
 using Quorate.Server.Operations;
 using Quorate.Server.Operations.Metrics;

@@ -1,4 +1,5 @@
 using System.Text;
+using Quorate.Replication;
 using Quorate.Server.Peers;
 using Quorate.Server.Replication;
 

@@ -1,8 +1,8 @@
 using Microsoft.AspNetCore.Http;
 using Quorate.Raft;
+using Quorate.Replication.Tests.Members;
 using Quorate.Server.Peers;
 using Quorate.Server.Replication;
-using Quorate.Server.Tests.Replication;
 
 namespace Quorate.Server.Tests.Peers;
 

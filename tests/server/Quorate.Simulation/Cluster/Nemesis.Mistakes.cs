@@ -1,3 +1,4 @@
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;

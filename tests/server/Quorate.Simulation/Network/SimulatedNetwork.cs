@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Simulation.Reporting;
 using Quorate.Simulation.Time;

@@ -3,6 +3,7 @@ using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Protocol.Leases;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;

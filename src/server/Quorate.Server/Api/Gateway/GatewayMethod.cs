@@ -5,6 +5,7 @@ using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Quorate.Http.Rpc;
 using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Gateway;
@@ -63,7 +64,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         _all.ClientReceivedBytes.Add(bytes.Length);
         return bytes.Length <= limits.MaxReceiveBytes
             ? _parse(bytes)
-            : throw new RpcException(Rpc.MessagePrefix.TooLarge(bytes.Length, limits.MaxReceiveBytes));
+            : throw new RpcException(MessagePrefix.TooLarge(bytes.Length, limits.MaxReceiveBytes));
     }
 
     /// <summary>Reads the whole body of a request.</summary>
@@ -75,7 +76,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
             ReadResult read = await body.ReadAsync(http.RequestAborted);
             if (read.Buffer.Length > limits.MaxJsonBytes)
             {
-                throw new RpcException(Rpc.MessagePrefix.TooLarge(read.Buffer.Length, limits.MaxReceiveBytes));
+                throw new RpcException(MessagePrefix.TooLarge(read.Buffer.Length, limits.MaxReceiveBytes));
             }
 
             if (read.IsCompleted)

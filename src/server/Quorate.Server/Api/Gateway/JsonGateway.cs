@@ -5,6 +5,7 @@ using System.Globalization;
 using System.Text.Json;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Server.Api.Rpc;
 using Quorate.Server.Operations;

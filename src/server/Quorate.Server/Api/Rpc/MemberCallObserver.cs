@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Grpc.Core;
+using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Server.Operations;
 

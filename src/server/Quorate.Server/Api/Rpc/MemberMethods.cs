@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Server.Operations;
 

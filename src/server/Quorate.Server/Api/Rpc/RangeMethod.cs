@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Grpc.Core;
+using Quorate.Http.Rpc;
 using Quorate.Mvcc;
 using Quorate.Protocol;
 

@@ -2,6 +2,7 @@ using OpenTelemetry;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
+using Quorate.Server.Api;
 using Quorate.Server.Logging;
 using Quorate.Transport;
 using Quorate.Transport.Proxies;
@@ -23,7 +24,7 @@ internal sealed class Tracing : IDisposable
         string address = options.Text("distributed-tracing-address"), instance = options.Text("distributed-tracing-instance-id");
         long rate = options.Integer("distributed-tracing-sampling-rate");
         _provider = Sdk.CreateTracerProviderBuilder()
-            .AddSource(Api.RequestSpans.Source)
+            .AddSource(RequestSpans.Source)
             .SetResourceBuilder(ResourceBuilder.CreateEmpty().AddService(options.Text("distributed-tracing-service-name"),
                 autoGenerateServiceInstanceId: false, serviceInstanceId: instance.Length > 0 ? instance : null))
             .SetSampler(new ParentBasedSampler(new TraceIdRatioBasedSampler(rate / Million)))

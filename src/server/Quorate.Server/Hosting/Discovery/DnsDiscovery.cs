@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using DnsClient;
 using DnsClient.Protocol;
+using Quorate.Client.Connections;
 using Quorate.Server.Logging;
 
 namespace Quorate.Server.Hosting.Discovery;

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Net.Sockets;
 using Google.Protobuf;
-using Quorate.Server.Api.Http2;
+using Quorate.Http.Http2;
 
 namespace Quorate.Server.Tests.Api.Http2;
 

@@ -1,7 +1,7 @@
 using Google.Protobuf;
+using Quorate.Http.Http2;
 using Quorate.Protocol;
 using Quorate.Protocol.Locks;
-using Quorate.Server.Api.Http2;
 
 namespace Quorate.Server.Tests.Api.Http2;
 
