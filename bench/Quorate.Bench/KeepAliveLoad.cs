@@ -7,7 +7,9 @@ namespace Quorate.Bench;
 /// <summary>Leases that are kept alive on streams, each renewed again when it was renewed.</summary>
 public static class KeepAliveLoad
 {
-    private const int Connections = 16, StreamsPerConnection = 16, Seconds = 36_000;
+    private const int Connections = 16;
+    private const int StreamsPerConnection = 16;
+    private const int Seconds = 36_000;
 
     /// <summary>Grants so many, with the numbers from 1 on.</summary>
     public static Sample Grant(ServerUnderTest server, int leases)

@@ -15,7 +15,8 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
     public static readonly IReadOnlyList<string> Tasks = ["list", "hash", "save", "member", "compact", "defragment"];
 
     /// <summary>In bytes: a value, and the pages that it needs.</summary>
-    private const int ObjectSize = 15_000, StoredSize = 16_384;
+    private const int ObjectSize = 15_000;
+    private const int StoredSize = 16_384;
     private const int PageOfList = 500;
     private const string Quiet = "quiet";
 

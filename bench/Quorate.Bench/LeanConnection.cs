@@ -14,9 +14,17 @@ namespace Quorate.Bench;
 /// </summary>
 public sealed class LeanConnection : IDisposable
 {
-    private const int FrameHeader = 9, MaxFrame = 16_384;
-    private const byte Data = 0, Headers = 1, Reset = 3, Settings = 4, Ping = 6, GoAway = 7;
-    private const byte EndStream = 1, Acknowledge = 1, EndHeaders = 4;
+    private const int FrameHeader = 9;
+    private const int MaxFrame = 16_384;
+    private const byte Data = 0;
+    private const byte Headers = 1;
+    private const byte Reset = 3;
+    private const byte Settings = 4;
+    private const byte Ping = 6;
+    private const byte GoAway = 7;
+    private const byte EndStream = 1;
+    private const byte Acknowledge = 1;
+    private const byte EndHeaders = 4;
 
     /// <summary>Method and scheme, and the four fields of the table.</summary>
     private static readonly byte[] s_laterHeaders = [0x83, 0x86, 0xc1, 0xc0, 0xbf, 0xbe];
@@ -27,7 +35,8 @@ public sealed class LeanConnection : IDisposable
 
     /// <summary>Bytes by which the windows of the connection (0) and of streaming calls are still to be reopened.</summary>
     private readonly Dictionary<uint, int> _receivedByStream = new() { [0] = 0 };
-    private int _start, _end;
+    private int _start;
+    private int _end;
     private uint _nextStream = 1;
     private byte[] _output = new byte[64 * 1024];
     private int _queued;

@@ -6,12 +6,20 @@ namespace Quorate.Bench;
 /// <summary>The requests of the rows, encoded beforehand.</summary>
 public static class Requests
 {
-    public const string Put = "/etcdserverpb.KV/Put", Range = "/etcdserverpb.KV/Range", Txn = "/etcdserverpb.KV/Txn",
-        Compact = "/etcdserverpb.KV/Compact", Watch = "/etcdserverpb.Watch/Watch", Grant = "/etcdserverpb.Lease/LeaseGrant",
-        KeepAlive = "/etcdserverpb.Lease/LeaseKeepAlive", Defragment = "/etcdserverpb.Maintenance/Defragment",
-        Snapshot = "/etcdserverpb.Maintenance/Snapshot", Status = "/etcdserverpb.Maintenance/Status",
-        MoveLeader = "/etcdserverpb.Maintenance/MoveLeader", HashKv = "/etcdserverpb.Maintenance/HashKV",
-        MemberAdd = "/etcdserverpb.Cluster/MemberAdd", MemberRemove = "/etcdserverpb.Cluster/MemberRemove";
+    public const string Put = "/etcdserverpb.KV/Put";
+    public const string Range = "/etcdserverpb.KV/Range";
+    public const string Txn = "/etcdserverpb.KV/Txn";
+    public const string Compact = "/etcdserverpb.KV/Compact";
+    public const string Watch = "/etcdserverpb.Watch/Watch";
+    public const string Grant = "/etcdserverpb.Lease/LeaseGrant";
+    public const string KeepAlive = "/etcdserverpb.Lease/LeaseKeepAlive";
+    public const string Defragment = "/etcdserverpb.Maintenance/Defragment";
+    public const string Snapshot = "/etcdserverpb.Maintenance/Snapshot";
+    public const string Status = "/etcdserverpb.Maintenance/Status";
+    public const string MoveLeader = "/etcdserverpb.Maintenance/MoveLeader";
+    public const string HashKv = "/etcdserverpb.Maintenance/HashKV";
+    public const string MemberAdd = "/etcdserverpb.Cluster/MemberAdd";
+    public const string MemberRemove = "/etcdserverpb.Cluster/MemberRemove";
 
     /// <summary>Keys that the rows write and read.</summary>
     public const int KeyCount = 10_000;

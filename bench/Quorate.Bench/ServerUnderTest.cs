@@ -11,7 +11,8 @@ public sealed class ServerUnderTest : IDisposable
 {
     private static int s_count;
 
-    private readonly string _program = "", _logLevel = "";
+    private readonly string _program = "";
+    private readonly string _logLevel = "";
     private readonly List<Process> _processes = [];
     private readonly bool _isOurs;
     private readonly string _directory = "";

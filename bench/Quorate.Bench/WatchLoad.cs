@@ -7,7 +7,8 @@ namespace Quorate.Bench;
 /// <summary>Watchers on streams of some connections, and the messages that they get.</summary>
 public sealed class WatchLoad : IDisposable
 {
-    private const int Connections = 8, StreamsPerConnection = 8;
+    private const int Connections = 8;
+    private const int StreamsPerConnection = 8;
 
     private readonly ServerUnderTest _server;
     private readonly List<LeanConnection> _connections = [];

@@ -13,7 +13,9 @@ namespace Quorate.Soak;
 /// </summary>
 internal sealed class MixedLoad(string address, int rate) : IAsyncDisposable
 {
-    private const int Workers = 8, Keys = 20_000, MaxValue = 2048;
+    private const int Workers = 8;
+    private const int Keys = 20_000;
+    private const int MaxValue = 2048;
 
     private readonly GrpcChannel _channel = GrpcChannel.ForAddress(address,
         new GrpcChannelOptions { MaxReceiveMessageSize = null });

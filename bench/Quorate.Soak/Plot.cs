@@ -6,7 +6,11 @@ namespace Quorate.Soak;
 /// <summary>Draws memory and the sizes of the database over time.</summary>
 internal static class Plot
 {
-    private const int Width = 800, Height = 320, Left = 60, Bottom = 40, Top = 30;
+    private const int Width = 800;
+    private const int Height = 320;
+    private const int Left = 60;
+    private const int Bottom = 40;
+    private const int Top = 30;
 
     private static readonly (string Name, string Color, Func<Sample, double> Value)[] s_lines =
     [

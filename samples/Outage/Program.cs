@@ -101,7 +101,8 @@ static async Task UntilAsync(string what, Func<Task<bool>> holds)
 /// <summary>Runs on one host at a time.</summary>
 internal sealed class Worker : BackgroundService
 {
-    private static int s_starts, s_running;
+    private static int s_starts;
+    private static int s_running;
 
     public static int Starts => s_starts;
 

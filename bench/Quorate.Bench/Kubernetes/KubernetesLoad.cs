@@ -11,7 +11,8 @@ namespace Quorate.Bench.Kubernetes;
 public sealed class KubernetesLoad
 {
     /// <summary>With its lease and status a node has eight objects, so 130,000 nodes have a million.</summary>
-    private const int Connections = 6, PodsPerNode = 6;
+    private const int Connections = 6;
+    private const int PodsPerNode = 6;
 
     /// <summary>In seconds. API servers keep events for an hour; here they must expire during a run.</summary>
     private const int EventLifetime = 5;

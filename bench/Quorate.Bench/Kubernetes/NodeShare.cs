@@ -12,7 +12,8 @@ public sealed class NodeShare
     public const double RateAlone = 50;
 
     /// <summary>Seconds between the renewals of a lease, and of the status of a node.</summary>
-    private const double LeaseInterval = 10, StatusInterval = 300;
+    private const double LeaseInterval = 10;
+    private const double StatusInterval = 300;
 
     /// <summary>So many nodes start one pod a second.</summary>
     private const double NodesPerPod = 130;
@@ -21,16 +22,26 @@ public sealed class NodeShare
     private const int MostOpen = 5000;
 
     /// <summary>Sizes in bytes of the stored objects.</summary>
-    private static readonly ByteString s_lease = Object(500), s_node = Object(12_000), s_pod = Object(10_000), s_event = Object(800);
+    private static readonly ByteString s_lease = Object(500);
+    private static readonly ByteString s_node = Object(12_000);
+    private static readonly ByteString s_pod = Object(10_000);
+    private static readonly ByteString s_event = Object(800);
 
-    private static readonly ByteString s_leases = Prefix("leases/kube-node-lease"), s_nodes = Prefix("minions"),
-        s_events = Prefix("events/default");
+    private static readonly ByteString s_leases = Prefix("leases/kube-node-lease");
+    private static readonly ByteString s_nodes = Prefix("minions");
+    private static readonly ByteString s_events = Prefix("events/default");
 
     private readonly List<double>[] _latencies = [.. Enum.GetValues<RequestKind>().Select(_ => new List<double>())];
     private readonly Dictionary<uint, Call> _open = [];
     private readonly Dictionary<ByteString, long> _revisions = [];
-    private readonly int _nodes, _pods;
-    private long _oldestPod, _newestPod, _podSteps, _renewals, _statuses, _events;
+    private readonly int _nodes;
+    private readonly int _pods;
+    private long _oldestPod;
+    private long _newestPod;
+    private long _podSteps;
+    private long _renewals;
+    private long _statuses;
+    private long _events;
 
     public NodeShare(int number, int nodes, int podsPerNode)
     {

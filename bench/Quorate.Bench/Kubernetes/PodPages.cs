@@ -10,7 +10,8 @@ namespace Quorate.Bench.Kubernetes;
 /// </summary>
 public sealed class PodPages(ServerUnderTest server, TimeSpan patience) : IDisposable
 {
-    private const int PageSize = 500, Prefix = 5;
+    private const int PageSize = 500;
+    private const int Prefix = 5;
 
     private readonly LeanConnection _connection = new(server.Addresses[0], 2379, Requests.Range) { Patience = patience };
     private readonly MemoryStream _answer = new();

@@ -9,7 +9,8 @@ namespace Quorate.Client;
 /// <summary>Watches.</summary>
 public sealed partial class EtcdClient
 {
-    private const string RefusalStart = "rpc error: code = ", RefusalText = " desc = ";
+    private const string RefusalStart = "rpc error: code = ";
+    private const string RefusalText = " desc = ";
 
     /// <summary>
     /// Returns the changes of a key or a range until it is cancelled. If the connection is lost or the member has no leader, the

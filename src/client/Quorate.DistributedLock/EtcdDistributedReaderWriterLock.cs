@@ -5,7 +5,8 @@ namespace Quorate.DistributedLock;
 /// <summary>A lock that one writer or any number of readers hold at a time, across all processes.</summary>
 public sealed class EtcdDistributedReaderWriterLock : IDistributedReaderWriterLock
 {
-    private readonly LockQueue _readers, _writers;
+    private readonly LockQueue _readers;
+    private readonly LockQueue _writers;
 
     internal EtcdDistributedReaderWriterLock(string name, LockQueue readers, LockQueue writers) =>
         (Name, _readers, _writers) = (name, readers, writers);

@@ -12,7 +12,9 @@ namespace Quorate.DistributedLock;
 /// <param name="maxHolders">The size of the semaphore.</param>
 internal sealed class SharedQueue(EtcdClient client, string prefix, TimeSpan ttl, string role, int maxHolders = 1) : LockQueue
 {
-    public const string Reader = "reader", Writer = "writer", Holder = "holder";
+    public const string Reader = "reader";
+    public const string Writer = "writer";
+    public const string Holder = "holder";
 
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(250);
 

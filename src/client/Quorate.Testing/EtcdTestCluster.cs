@@ -10,7 +10,8 @@ namespace Quorate.Testing;
 /// </summary>
 public sealed class EtcdTestCluster : IAsyncDisposable
 {
-    private static readonly TimeSpan s_callTimeout = TimeSpan.FromSeconds(30), s_pause = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan s_callTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(5);
 
     /// <summary>
     /// The longest time to wait for the renewal of a lease. If all members are stopped, leases are not renewed.

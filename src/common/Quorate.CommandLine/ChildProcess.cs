@@ -9,8 +9,12 @@ namespace Quorate.CommandLine;
 /// </summary>
 public static partial class ChildProcess
 {
-    private const int NotFound = 2, NotPermitted = 13, Interrupted = 4, BrokenPipe = 13;
-    private const short SetDefaultActions = 0x04, SetMask = 0x08;
+    private const int NotFound = 2;
+    private const int NotPermitted = 13;
+    private const int Interrupted = 4;
+    private const int BrokenPipe = 13;
+    private const short SetDefaultActions = 0x04;
+    private const short SetMask = 0x08;
 
     /// <summary>The size in bytes reserved for each of the C library's structures; larger than on any system.</summary>
     private const int StructureSize = 1024;

@@ -10,10 +10,11 @@ namespace Quorate.CommandLine;
 /// </summary>
 public static class EndpointList
 {
-    private const int DefaultPort = 2379, LowestBarePort = 1000;
+    private const int DefaultPort = 2379;
+    private const int LowestBarePort = 1000;
 
-    private static readonly char[] s_separators = [',', ';', ' ', '\t', '\r', '\n'],
-        s_quotes = ['"', '\'', '`', '“', '”', '\ufeff'];
+    private static readonly char[] s_separators = [',', ';', ' ', '\t', '\r', '\n'];
+    private static readonly char[] s_quotes = ['"', '\'', '`', '“', '”', '\ufeff'];
 
     /// <summary>Returns the endpoints in a text, each in the form in which it was typed if that is unambiguous.</summary>
     /// <exception cref="CommandException">An endpoint is invalid. The message names it and the reason.</exception>

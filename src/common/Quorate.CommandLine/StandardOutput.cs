@@ -8,7 +8,11 @@ namespace Quorate.CommandLine;
 /// </summary>
 public sealed unsafe partial class StandardOutput : Stream
 {
-    private const int BrokenPipe = 32, Interrupted = 4, TryAgain = 11, SignalOfPipe = 13, DefaultAction = 0;
+    private const int BrokenPipe = 32;
+    private const int Interrupted = 4;
+    private const int TryAgain = 11;
+    private const int SignalOfPipe = 13;
+    private const int DefaultAction = 0;
 
     private StandardOutput()
     {

@@ -9,7 +9,10 @@ namespace Quorate.CommandLine;
 /// </summary>
 public static unsafe partial class StandardStreams
 {
-    private const int Count = 3, GetFlags = 1, ClosedOnExecute = 1, ReadAndWrite = 2;
+    private const int Count = 3;
+    private const int GetFlags = 1;
+    private const int ClosedOnExecute = 1;
+    private const int ReadAndWrite = 2;
 
     /// <summary>
     /// Opens /dev/null in place of missing streams and restarts the program. The restart is necessary because .NET may already

@@ -9,7 +9,9 @@ namespace Quorate.CommandLine;
 /// </summary>
 public static partial class UnusedSignals
 {
-    private const int Default = 0, Ignore = 1, Last = 64;
+    private const int Default = 0;
+    private const int Ignore = 1;
+    private const int Last = 64;
 
     /// <summary>
     /// The signals that must keep their effect on Linux: HUP, INT, QUIT, ILL, TRAP, ABRT, BUS, FPE, KILL, SEGV, PIPE, TERM, CHLD,

@@ -14,7 +14,8 @@ namespace Quorate.Etcdctl;
 /// </summary>
 internal static class ConnectionCheck
 {
-    private const byte TlsAlert = 0x15, SettingsFrame = 4;
+    private const byte TlsAlert = 0x15;
+    private const byte SettingsFrame = 4;
 
     private const string NoGrpc = "the server does not speak gRPC: use the client port (usually 2379), not the peer port";
 

@@ -15,7 +15,8 @@ internal static partial class Passwords
     /// The offset of the local modes in Linux's terminal settings (struct termios), and the flag that makes the terminal show
     /// what is typed.
     /// </summary>
-    private const int ModesOffset = 12, Echo = 8;
+    private const int ModesOffset = 12;
+    private const int Echo = 8;
 
     public static string Ask(string prompt)
     {

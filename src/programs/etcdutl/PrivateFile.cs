@@ -11,9 +11,16 @@ namespace Quorate.Etcdutl;
 /// </summary>
 internal sealed unsafe partial class PrivateFile : IFile
 {
-    private const int ReadOnly = 0, CloseOnExecute = 0x80000, SharedLock = 1, WithoutWaiting = 4;
-    private const int ReadAndWrite = 3, Private = 2, Fixed = 0x10, WithoutReserve = 0x4000;
-    private const int Chunk = 16 << 20, PageOfMemory = 1 << 16;
+    private const int ReadOnly = 0;
+    private const int CloseOnExecute = 0x80000;
+    private const int SharedLock = 1;
+    private const int WithoutWaiting = 4;
+    private const int ReadAndWrite = 3;
+    private const int Private = 2;
+    private const int Fixed = 0x10;
+    private const int WithoutReserve = 0x4000;
+    private const int Chunk = 16 << 20;
+    private const int PageOfMemory = 1 << 16;
 
     /// <summary>Address space for what is written behind the file's end.</summary>
     private const long Headroom = 1L << 30;

@@ -12,7 +12,8 @@ namespace Quorate.Etcdutl;
 /// <param name="output">The directory of a new cluster; the directories of further members are named after it.</param>
 internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses, string output)
 {
-    private const string EndpointsVariable = "ETCDCTL_ENDPOINTS", Wait = "--wait=1h";
+    private const string EndpointsVariable = "ETCDCTL_ENDPOINTS";
+    private const string Wait = "--wait=1h";
 
     private const string Hosts = "Run each `etcd` on the host of its member, with its other flags as before, such as "
         + "certificates and listen URLs. Only a member that keeps its data directory may keep its --wal-dir: leave it out for "

@@ -15,7 +15,8 @@ namespace Quorate.Etcdutl;
 /// </summary>
 internal static class SnapshotRestore
 {
-    private const int HashSize = 32, Sector = 512;
+    private const int HashSize = 32;
+    private const int Sector = 512;
 
     /// <summary>The highest revision after a bump. It leaves room for 2^40 writes before the revision overflows.</summary>
     private const long HighestRevision = long.MaxValue - (1L << 40);

@@ -9,7 +9,8 @@ namespace Quorate.Auth;
 /// </summary>
 internal sealed class EmptyRangeRule
 {
-    private const int Left = 0, Right = 1;
+    private const int Left = 0;
+    private const int Right = 1;
 
     private readonly Node? _root;
 

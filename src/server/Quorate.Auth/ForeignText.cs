@@ -12,7 +12,8 @@ namespace Quorate.Auth;
 /// </summary>
 public static class ForeignText
 {
-    private const char First = '\ufdd0', Last = '\ufddf';
+    private const char First = '\ufdd0';
+    private const char Last = '\ufddf';
 
     /// <summary>No message has text deeper than this. Transactions, which can be nested much deeper, have none.</summary>
     private const int MaxDepth = 3;

@@ -11,7 +11,8 @@ internal sealed class RangePermissions
 {
     private readonly List<(byte[] Start, byte[]? Below)> _read;
     private readonly List<(byte[] Start, byte[]? Below)> _write;
-    private readonly EmptyRangeRule _emptyRead, _emptyWrite;
+    private readonly EmptyRangeRule _emptyRead;
+    private readonly EmptyRangeRule _emptyWrite;
 
     public RangePermissions(IEnumerable<Role> roles)
     {

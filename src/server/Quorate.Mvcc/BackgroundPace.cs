@@ -15,7 +15,8 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
     private static readonly TimeSpan s_quiet = TimeSpan.FromSeconds(1);
 
     private long _revision = keyspace.Revision;
-    private long _began = time.GetTimestamp(), _ended = time.GetTimestamp();
+    private long _began = time.GetTimestamp();
+    private long _ended = time.GetTimestamp();
     private long? _written;
     private TimeSpan _pause;
     private long _credit = 64L * BytesPerStep;

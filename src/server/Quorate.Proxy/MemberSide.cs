@@ -15,8 +15,9 @@ internal sealed record MemberSide(EtcdClientOptions Options)
     /// Lower limits for the keepalive flags. A member closes connections that are pinged more often; etcd's client has the same
     /// limits (spec 03 §9).
     /// </summary>
-    private static readonly TimeSpan s_never = Timeout.InfiniteTimeSpan, s_minPingInterval = TimeSpan.FromSeconds(10),
-        s_minPingTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_never = Timeout.InfiniteTimeSpan;
+    private static readonly TimeSpan s_minPingInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_minPingTimeout = TimeSpan.FromSeconds(1);
 
     public static async Task<MemberSide> FromAsync(FlagSet flags, EtcdLog log)
     {

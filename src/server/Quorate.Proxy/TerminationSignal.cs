@@ -5,7 +5,9 @@ namespace Quorate.Proxy;
 /// <summary>Waits for a signal to terminate, so that the program can remove its registration before it ends.</summary>
 internal sealed class TerminationSignal : IDisposable
 {
-    private const int SignalBase = 128, Interrupt = 2, Terminate = 15;
+    private const int SignalBase = 128;
+    private const int Interrupt = 2;
+    private const int Terminate = 15;
 
     private readonly CancellationTokenSource _ending = new();
     private readonly PosixSignalRegistration _terminate;

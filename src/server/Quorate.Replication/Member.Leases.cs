@@ -9,7 +9,8 @@ namespace Quorate.Server.Replication;
 /// <summary>Renews and reads leases on the leader; other members forward the requests to it (spec 02 §11, 04 §4.6).</summary>
 public sealed partial class Member
 {
-    private const string RenewPath = "/leases", LookUpPath = "/leases/internal";
+    private const string RenewPath = "/leases";
+    private const string LookUpPath = "/leases/internal";
 
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(50);
 

@@ -14,7 +14,8 @@ namespace Quorate.Server.Replication;
 public sealed partial class Member
 {
     /// <summary>Number of committed entries that may wait to be applied before requests are refused.</summary>
-    private const ulong MaxGap = 5000, MaxPriorityGap = 10_000;
+    private const ulong MaxGap = 5000;
+    private const ulong MaxPriorityGap = 10_000;
 
     /// <summary>
     /// Limit on waiting requests of this member's callers. It is far more than clients send before they wait for an answer.

@@ -47,7 +47,9 @@ public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
     private readonly TaskCompletionSource _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<string> _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TimeProvider _time;
-    private int _isEnding, _hasHandedOver, _isRemoved;
+    private int _isEnding;
+    private int _hasHandedOver;
+    private int _isRemoved;
     private Task? _ended;
 
     private Member(MemberOptions options, IPeerTransport transport, MemberLog log, Bootstrapped start)

@@ -6,7 +6,9 @@ namespace Quorate.Server.Replication;
 /// <summary>Estimates, as etcd does, how many bytes a request adds to the database (spec 03 §5.2).</summary>
 public static class Quota
 {
-    private const long PutOverhead = 256, LeaseCost = 64, Default = 2L * 1024 * 1024 * 1024;
+    private const long PutOverhead = 256;
+    private const long LeaseCost = 64;
+    private const long Default = 2L * 1024 * 1024 * 1024;
 
     /// <summary>
     /// Returns the quota in bytes for a value of --quota-backend-bytes; <see cref="long.MaxValue"/> for no quota.

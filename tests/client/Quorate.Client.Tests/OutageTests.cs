@@ -9,7 +9,8 @@ namespace Quorate.Client.Tests;
 /// <summary>Recovery from outages that are longer than a lease, and the log messages about them.</summary>
 public sealed class OutageTests
 {
-    private static readonly TimeSpan s_ttl = TimeSpan.FromSeconds(1), s_limit = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan s_ttl = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task What_hangs_on_a_lease_comes_back_when_the_lease_was_lost()

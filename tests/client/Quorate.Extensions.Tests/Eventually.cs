@@ -3,7 +3,8 @@ namespace Quorate.Extensions.Tests;
 /// <summary>Waits until a condition is true because of work on other threads.</summary>
 internal static class Eventually
 {
-    private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60), s_pause = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(5);
 
     public static Task HoldsAsync(Func<bool> condition) => HoldsAsync(() => Task.FromResult(condition()));
 

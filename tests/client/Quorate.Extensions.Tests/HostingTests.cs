@@ -108,7 +108,8 @@ public sealed class HostingTests
 
     private sealed class Runs
     {
-        private int _started, _most;
+        private int _started;
+        private int _most;
 
         public ConcurrentDictionary<Worker, bool> Current { get; } = [];
 

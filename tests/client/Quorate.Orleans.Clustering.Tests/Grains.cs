@@ -16,7 +16,8 @@ public interface ICounterGrain : IGrainWithStringKey
 
 public sealed class CounterGrain : Grain, ICounterGrain, IRemindable
 {
-    private int _count, _wakes;
+    private int _count;
+    private int _wakes;
 
     public Task<int> IncrementAsync() => Task.FromResult(++_count);
 

@@ -7,7 +7,8 @@ namespace Quorate.Protocol.Tests;
 /// </summary>
 public sealed partial class LayoutTests
 {
-    private const int MaxLine = 130, MaxLines = 500;
+    private const int MaxLine = 130;
+    private const int MaxLines = 500;
 
     private static readonly string s_root = FindRoot();
 

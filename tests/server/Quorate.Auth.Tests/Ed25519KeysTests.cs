@@ -8,13 +8,13 @@ namespace Quorate.Auth.Tests;
 /// <summary>The vectors of RFC 8037, appendix A.</summary>
 public sealed class Ed25519KeysTests
 {
-    private const string Secret = "nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A",
-        Public = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo",
-        Signed = "eyJhbGciOiJFZERTQSJ9.RXhhbXBsZSBvZiBFZDI1NTE5IHNpZ25pbmc",
-        Signature = "hgyY0il_MGCjP0JzlnLWG1PPOt7-09PGcvMg3AIbQR6dWbhijcNR4ki4iylGjg5BhVsPt9g7sVvpAr_MuM0KAg";
+    private const string Secret = "nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A";
+    private const string Public = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo";
+    private const string Signed = "eyJhbGciOiJFZERTQSJ9.RXhhbXBsZSBvZiBFZDI1NTE5IHNpZ25pbmc";
+    private const string Signature = "hgyY0il_MGCjP0JzlnLWG1PPOt7-09PGcvMg3AIbQR6dWbhijcNR4ki4iylGjg5BhVsPt9g7sVvpAr_MuM0KAg";
 
-    private static readonly byte[] s_privateFile = Pem("PRIVATE KEY", "302e020100300506032b657004220420", Secret),
-        s_publicFile = Pem("PUBLIC KEY", "302a300506032b6570032100", Public);
+    private static readonly byte[] s_privateFile = Pem("PRIVATE KEY", "302e020100300506032b657004220420", Secret);
+    private static readonly byte[] s_publicFile = Pem("PUBLIC KEY", "302a300506032b6570032100", Public);
 
     [Fact]
     public void Signatures_are_those_of_the_standard()

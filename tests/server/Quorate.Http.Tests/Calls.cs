@@ -14,7 +14,11 @@ namespace Quorate.Http.Tests;
 /// </summary>
 internal sealed class Calls : CallObserver
 {
-    public const string Put = "/t/Put", Get = "/t/Get", Wait = "/t/Wait", Echo = "/t/Echo", Fail = "/t/Fail";
+    public const string Put = "/t/Put";
+    public const string Get = "/t/Get";
+    public const string Wait = "/t/Wait";
+    public const string Echo = "/t/Echo";
+    public const string Fail = "/t/Fail";
 
     private static readonly byte[] s_contentType = [0x0f, 0x10, 16, .. "application/grpc"u8];
 

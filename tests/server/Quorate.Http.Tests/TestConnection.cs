@@ -13,8 +13,8 @@ internal sealed class TestConnection : IAsyncDisposable
 {
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
 
-    private readonly Pipe _toServer = new(new PipeOptions(pauseWriterThreshold: 0)),
-        _toClient = new(new PipeOptions(pauseWriterThreshold: 0));
+    private readonly Pipe _toServer = new(new PipeOptions(pauseWriterThreshold: 0));
+    private readonly Pipe _toClient = new(new PipeOptions(pauseWriterThreshold: 0));
     private readonly Task _running;
 
     public TestConnection(Func<RequestHead, DirectMethod?>? find = null, Http2Limits? limits = null)

@@ -10,7 +10,8 @@ namespace Quorate.Mvcc.Tests;
 /// <summary>Tests when a start uses the stored key index, and that the result is the same as from all rows.</summary>
 public sealed class CheckpointTests
 {
-    private const string Database = "/data/db", Index = "/data/index";
+    private const string Database = "/data/db";
+    private const string Index = "/data/index";
 
     [Fact]
     public void Wherever_a_crash_comes_a_start_knows_the_keys_of_the_last_commit()

@@ -7,7 +7,8 @@ namespace Quorate.Mvcc.Tests;
 
 public sealed class LessorTests
 {
-    private const int Ttl = 10, Spread = 750;
+    private const int Ttl = 10;
+    private const int Spread = 750;
 
     private readonly FakeTimeProvider _time = new();
 

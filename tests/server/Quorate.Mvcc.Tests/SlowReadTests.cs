@@ -8,7 +8,8 @@ namespace Quorate.Mvcc.Tests;
 /// <summary>Read transactions that a client's pace would keep open.</summary>
 public sealed class SlowReadTests : IDisposable
 {
-    private const int Keys = 100, Length = 10_000;
+    private const int Keys = 100;
+    private const int Length = 10_000;
 
     private readonly FakeTimeProvider _time = new();
     private readonly TestStore _store = new(new SimulatedDisk(1).Mount(), "/db");

@@ -13,7 +13,9 @@ namespace Quorate.Mvcc.Tests;
 /// </summary>
 public sealed class StressTests : IDisposable
 {
-    private const int Keys = 200, Readers = 3, Watchers = 4;
+    private const int Keys = 200;
+    private const int Readers = 3;
+    private const int Watchers = 4;
 
     private static readonly TimeSpan s_time =
         TimeSpan.FromSeconds(int.Parse(Environment.GetEnvironmentVariable("QUORATE_STRESS_SECONDS") ?? "3"));
@@ -26,7 +28,11 @@ public sealed class StressTests : IDisposable
 
     /// <summary>By the revision of a compaction: a hash that the other store computed after it, while nothing changed.</summary>
     private readonly ConcurrentDictionary<long, KeyHash> _hashes = new();
-    private long _reads, _events, _replacements, _compactions, _cancelled;
+    private long _reads;
+    private long _events;
+    private long _replacements;
+    private long _compactions;
+    private long _cancelled;
 
     public StressTests()
     {

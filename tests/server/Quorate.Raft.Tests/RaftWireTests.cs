@@ -5,7 +5,9 @@ namespace Quorate.Raft.Tests;
 /// <summary>Golden bytes of spec 08 §3.4, captured from etcd 3.5.30 and 3.7.1.</summary>
 public sealed class RaftWireTests
 {
-    private const ulong A = 0xea973838add34d5d, B = 0xe6b2505f22ce8ff7, C = 0xf4df715f8872df46;
+    private const ulong A = 0xea973838add34d5d;
+    private const ulong B = 0xe6b2505f22ce8ff7;
+    private const ulong C = 0xf4df715f8872df46;
 
     private const string Head = "10f79fba96f28b94d9e60118dd9acdee8a87cecbea01";
 

@@ -12,7 +12,9 @@ internal sealed unsafe partial class SimulatedContent
     private const int Sector = 512;
     private const long Reserved = 16L << 30; // address space only
     private const int PageSize = 4096;
-    private const int Nothing = 0, ReadWrite = 3, PrivateAnonymousNoReserve = 0x2 | 0x20 | 0x4000;
+    private const int Nothing = 0;
+    private const int ReadWrite = 3;
+    private const int PrivateAnonymousNoReserve = 0x2 | 0x20 | 0x4000;
 
     private static readonly byte[] Zeros = new byte[Sector];
 

@@ -15,7 +15,8 @@ internal class ClusterConnection : IAsyncDisposable
 {
     private const int MostTokens = 3;
 
-    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(50), s_patience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(1);
 
     private readonly SemaphoreSlim _authenticating = new(1, 1);
     private string? _token;

@@ -19,7 +19,8 @@ internal sealed class Endpoint : IDisposable
     private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(500);
 
     private readonly GrpcChannel _channel;
-    private readonly CallInvoker _calls, _observedCalls;
+    private readonly CallInvoker _calls;
+    private readonly CallInvoker _observedCalls;
     private readonly EndpointSecurity _security;
     private readonly TimeProvider _time;
     private readonly TimeSpan _connectTimeout;

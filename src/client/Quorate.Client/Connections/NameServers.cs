@@ -11,7 +11,11 @@ namespace Quorate.Client.Connections;
 internal sealed class NameServers
 {
     private const string Configuration = "/etc/resolv.conf";
-    private const int DefaultSeconds = 5, DefaultAttempts = 2, MostSeconds = 30, MostAttempts = 5, MostDots = 15;
+    private const int DefaultSeconds = 5;
+    private const int DefaultAttempts = 2;
+    private const int MostSeconds = 30;
+    private const int MostAttempts = 5;
+    private const int MostDots = 15;
 
     private static readonly Lazy<NameServers> s_own = new(() => new NameServers(File.Exists(Configuration)
         ? File.ReadLines(Configuration) : []));

@@ -13,7 +13,8 @@ namespace Quorate.Client.Leasing;
 /// </summary>
 internal sealed class LockQueueEntry
 {
-    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(100), s_longestPause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(2);
 
     private readonly EtcdSession _session;
     private readonly KeyRange _all;

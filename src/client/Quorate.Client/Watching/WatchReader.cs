@@ -17,7 +17,8 @@ internal sealed class WatchReader : IDisposable
     /// <summary>The watch id in the answer to a progress request, which concerns all watches of the stream.</summary>
     private const long RequestedProgress = -1;
 
-    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(1), s_progressPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_progressPause = TimeSpan.FromSeconds(5);
 
     private readonly EtcdClient _client;
     private readonly long _createdAt;
@@ -33,7 +34,8 @@ internal sealed class WatchReader : IDisposable
     private int _failures;
     private int _tokens;
     private int _isDisposed;
-    private bool _isStarted, _isBusy;
+    private bool _isStarted;
+    private bool _isBusy;
 
     /// <param name="headers">Additional headers for the member; null for none.</param>
     public WatchReader(EtcdClient client, WatchCreateRequest wanted, CancellationToken cancellation, Metadata? headers = null)

@@ -9,7 +9,11 @@ namespace Quorate.Diagnostics.Logging;
 /// </summary>
 internal sealed unsafe partial class AppendedFile : IDisposable
 {
-    private const int WriteOnly = 1, Interrupted = 4, NotFound = 2, NotAllowed = 13, IsDirectory = 21;
+    private const int WriteOnly = 1;
+    private const int Interrupted = 4;
+    private const int NotFound = 2;
+    private const int NotAllowed = 13;
+    private const int IsDirectory = 21;
 
     private readonly SafeFileHandle _file;
     private readonly string _path;

@@ -11,7 +11,8 @@ namespace Quorate.Diagnostics.Logging;
 /// <param name="Compress">Whether to compress rotated files with gzip.</param>
 internal sealed record LogRotation(long MaxBytes, int MaxDays, int MaxBackups, bool LocalTime, bool Compress)
 {
-    private const int DefaultMegabytes = 100, Megabyte = 1024 * 1024;
+    private const int DefaultMegabytes = 100;
+    private const int Megabyte = 1024 * 1024;
 
     /// <summary>
     /// Parses the value of --log-rotation-config-json. Throws an <see cref="OptionsException"/> with etcd's message if it is

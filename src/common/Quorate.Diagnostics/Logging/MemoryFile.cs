@@ -9,8 +9,13 @@ namespace Quorate.Diagnostics.Logging;
 /// </summary>
 internal static unsafe partial class MemoryFile
 {
-    private const int CloseOnExecute = 1, AllowSealing = 2, AddSeals = 1033, AllSeals = 0b1111;
-    private const int LevelOfSocket = 1, Descriptors = 1, NoSignal = 0x4000;
+    private const int CloseOnExecute = 1;
+    private const int AllowSealing = 2;
+    private const int AddSeals = 1033;
+    private const int AllSeals = 0b1111;
+    private const int LevelOfSocket = 1;
+    private const int Descriptors = 1;
+    private const int NoSignal = 0x4000;
 
     /// <exception cref="SocketException">The receiver has closed the socket.</exception>
     public static void Send(Socket socket, ReadOnlySpan<byte> data)

@@ -10,9 +10,12 @@ namespace Quorate.Diagnostics.Logging;
 /// </summary>
 internal sealed class RotatingFileOutput : ILogOutput
 {
-    private const string TimeFormat = "yyyy-MM-dd'T'HH-mm-ss.fff", Packed = ".gz";
+    private const string TimeFormat = "yyyy-MM-dd'T'HH-mm-ss.fff";
+    private const string Packed = ".gz";
 
-    private readonly string _path, _stem, _extension;
+    private readonly string _path;
+    private readonly string _stem;
+    private readonly string _extension;
     private readonly LogRotation _rotation;
     private readonly TimeProvider _time;
     private AppendedFile _file;

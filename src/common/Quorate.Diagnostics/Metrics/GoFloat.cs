@@ -7,7 +7,8 @@ namespace Quorate.Diagnostics.Metrics;
 /// </summary>
 internal static class GoFloat
 {
-    private const int SmallestPlainExponent = -4, FirstLargeExponent = 6;
+    private const int SmallestPlainExponent = -4;
+    private const int FirstLargeExponent = 6;
 
     public static string Format(double value)
     {

@@ -11,7 +11,8 @@ namespace Quorate.Server.Hosting;
 /// <param name="lookup">Returns the addresses of a name.</param>
 public sealed class HostNames(EtcdLog log, TimeProvider time, Func<string, CancellationToken, Task<IPAddress[]>> lookup)
 {
-    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1), s_timeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(30);
 
     private readonly long _begin = time.GetTimestamp();
 

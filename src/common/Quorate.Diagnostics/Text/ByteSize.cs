@@ -5,7 +5,8 @@ namespace Quorate.Diagnostics.Text;
 /// <summary>Formats sizes for people: in powers of 1000, with one decimal below 10.</summary>
 internal static class ByteSize
 {
-    private const double Step = 1000, Few = 10;
+    private const double Step = 1000;
+    private const double Few = 10;
 
     private static readonly string[] s_units = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
 

@@ -5,7 +5,8 @@ namespace Quorate.Server.Operations;
 /// <summary>Formats durations like Go: 1h2m3.5s, 12.5ms, 181.2µs, 0s.</summary>
 public static class GoDuration
 {
-    private const double NanosecondsPerTick = 100, Thousand = 1000;
+    private const double NanosecondsPerTick = 100;
+    private const double Thousand = 1000;
 
     public static string Format(TimeSpan duration)
     {

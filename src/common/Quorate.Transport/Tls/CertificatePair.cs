@@ -13,7 +13,8 @@ namespace Quorate.Transport.Tls;
 internal sealed class CertificatePair(string certFile, string keyFile)
 {
     private readonly Lock _lock = new();
-    private byte[] _certBytes = [], _keyBytes = [];
+    private byte[] _certBytes = [];
+    private byte[] _keyBytes = [];
     private SslStreamCertificateContext? _context;
 
     public string CertFile => certFile;

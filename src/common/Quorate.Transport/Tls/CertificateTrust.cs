@@ -15,7 +15,8 @@ internal sealed class CertificateTrust(X509Certificate2Collection? authorities)
     /// <summary>The extended key usage for servers (RFC 5280 §4.2.1.12).</summary>
     public const string ServerUsage = "1.3.6.1.5.5.7.3.1";
 
-    private const string ClientUsage = "1.3.6.1.5.5.7.3.2", AnyUsage = "2.5.29.37.0";
+    private const string ClientUsage = "1.3.6.1.5.5.7.3.2";
+    private const string AnyUsage = "2.5.29.37.0";
 
     /// <summary>Signature algorithms with MD5 or SHA-1, which are refused because such signatures can be forged.</summary>
     private static readonly Dictionary<string, string> s_weakSignatures = new(StringComparer.Ordinal)

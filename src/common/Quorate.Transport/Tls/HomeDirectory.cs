@@ -10,7 +10,8 @@ namespace Quorate.Transport.Tls;
 /// </summary>
 internal static class HomeDirectory
 {
-    private const string Variable = "HOME", Nowhere = "/nonexistent";
+    private const string Variable = "HOME";
+    private const string Nowhere = "/nonexistent";
 
     private static readonly Lazy<bool> s_isFound = new(Find);
 

@@ -10,7 +10,10 @@ namespace Quorate.Transport.Tls;
 /// </summary>
 internal static class PemFile
 {
-    private const string Begin = "-----BEGIN ", Dashes = "-----", CertificateLabel = "CERTIFICATE", KeyEnding = "PRIVATE KEY";
+    private const string Begin = "-----BEGIN ";
+    private const string Dashes = "-----";
+    private const string CertificateLabel = "CERTIFICATE";
+    private const string KeyEnding = "PRIVATE KEY";
 
     public static byte[] Read(string path)
     {

@@ -8,7 +8,8 @@ namespace Quorate.Transport.Tls;
 /// <summary>Detects own certificates whose RSA keys are so short that every handshake would fail.</summary>
 internal static class WeakKeys
 {
-    private const int SafeBits = 2048, HandshakeRecord = 22;
+    private const int SafeBits = 2048;
+    private const int HandshakeRecord = 22;
 
     /// <summary>Returns why the certificate cannot be used; null if it can.</summary>
     public static string? Fault(SslStreamCertificateContext context)

@@ -9,8 +9,10 @@ internal sealed class BackupFolder : IDisposable
 {
     public const string Marker = "README";
 
-    private const string HistoryPrefix = "history-", LockFile = "lock", UnfinishedMarker = "lock.part",
-        MountedFileSystem = "lost+found";
+    private const string HistoryPrefix = "history-";
+    private const string LockFile = "lock";
+    private const string UnfinishedMarker = "lock.part";
+    private const string MountedFileSystem = "lost+found";
 
     private static readonly LocalFileSystem s_files = LocalFileSystem.Instance;
 

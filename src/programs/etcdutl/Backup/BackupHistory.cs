@@ -12,12 +12,17 @@ namespace Quorate.Etcdutl.Backup;
 /// </summary>
 internal sealed class BackupHistory
 {
-    public const string UnfinishedBase = "base.part", UnfinishedInfo = "info.part", UnfinishedSegment = "changes.part";
+    public const string UnfinishedBase = "base.part";
+    public const string UnfinishedInfo = "info.part";
+    public const string UnfinishedSegment = "changes.part";
 
     /// <summary>Files that are being made; those of an interrupted backup are of no use.</summary>
     public static readonly IReadOnlyList<string> Unfinished = [UnfinishedBase, UnfinishedInfo, UnfinishedSegment];
 
-    private const string BasePrefix = "base-", SegmentPrefix = "changes-", BaseSuffix = ".db", InfoSuffix = ".info";
+    private const string BasePrefix = "base-";
+    private const string SegmentPrefix = "changes-";
+    private const string BaseSuffix = ".db";
+    private const string InfoSuffix = ".info";
 
     private BackupHistory(string path, IReadOnlyList<long> bases, IReadOnlyList<Segment> segments,
         IReadOnlyList<string> superseded)

@@ -12,7 +12,8 @@ namespace Quorate.Etcdutl.Backup;
 /// </summary>
 internal sealed class BaseTaker : IAsyncDisposable
 {
-    private static readonly TimeSpan s_firstPause = TimeSpan.FromSeconds(2), s_longestPause = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan s_firstPause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromMinutes(5);
 
     private static readonly LocalFileSystem s_files = LocalFileSystem.Instance;
 

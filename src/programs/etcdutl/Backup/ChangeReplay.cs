@@ -16,7 +16,8 @@ internal sealed class ChangeReplay
     /// <summary>Seconds for a lease whose own time was not learned: it had ended, or was one of very many.</summary>
     public const long UnknownLeaseTime = 60;
 
-    private const int RowsInCommit = 10_000, BytesInCommit = 16 << 20;
+    private const int RowsInCommit = 10_000;
+    private const int BytesInCommit = 16 << 20;
 
     private readonly Dictionary<ByteString, long> _leased = [];
     private readonly Dictionary<long, long> _times = [];

@@ -7,7 +7,8 @@ namespace Quorate.Etcdutl.Backup;
 /// <summary>backup run: follows a cluster until a signal ends it.</summary>
 internal static class RunCommand
 {
-    private static readonly TimeSpan s_shortestInterval = TimeSpan.FromMilliseconds(100), s_sameSignal = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_shortestInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan s_sameSignal = TimeSpan.FromSeconds(1);
 
     public static void Flags(FlagSet flags)
     {

@@ -11,7 +11,8 @@ namespace Quorate.Etcdutl.Backup;
 /// </summary>
 internal sealed class Runner(BackupFolder folder, RunOptions options, RunReport report) : IAsyncDisposable
 {
-    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(250), s_longestPause = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(10);
 
     private readonly SurroundingsRecorder _surroundings = new();
     private BaseTaker? _bases;

@@ -15,7 +15,8 @@ internal static class DiagnosticPages
 {
     public const string Root = "/debug/pprof";
 
-    private const int DefaultSeconds = 5, MaxSeconds = 300;
+    private const int DefaultSeconds = 5;
+    private const int MaxSeconds = 300;
 
     /// <summary>Handles a request. Returns false for an unknown page.</summary>
     public static async Task<bool> TryAnswerAsync(HttpContext context)

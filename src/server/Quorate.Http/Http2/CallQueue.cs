@@ -12,7 +12,8 @@ internal static class CallQueue
     private static readonly Queue<Action> s_calls = [];
     private static readonly int s_maxWorkers = Math.Max(4, 2 * Environment.ProcessorCount);
     private static readonly TimeSpan s_idleLimit = TimeSpan.FromSeconds(20);
-    private static int s_workers, s_idle;
+    private static int s_workers;
+    private static int s_idle;
 
     /// <summary>Runs a call as soon as a thread is available.</summary>
     public static void Add(Action call)

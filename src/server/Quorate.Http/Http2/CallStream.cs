@@ -21,7 +21,8 @@ internal abstract class CallStream(RequestHead head)
     private Lock? _partGate;
 
     private byte[] _part = [];
-    private int _length, _refilled;
+    private int _length;
+    private int _refilled;
     private bool _isDropped;
 
     public RequestHead Head => head;

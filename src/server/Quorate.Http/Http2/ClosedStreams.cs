@@ -6,7 +6,8 @@ namespace Quorate.Http.Http2;
 /// </summary>
 internal sealed class ClosedStreams
 {
-    private const int MaxKnown = 1000, MaxGaps = 16;
+    private const int MaxKnown = 1000;
+    private const int MaxGaps = 16;
 
     private readonly HashSet<uint> _unfinished = [];
     private readonly Queue<uint> _order = [];

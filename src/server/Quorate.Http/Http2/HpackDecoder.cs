@@ -39,7 +39,10 @@ internal sealed class HpackDecoder
     ];
 
     private readonly HeaderField[] _table = new HeaderField[MaxEntries];
-    private int _newest, _count, _size, _limit = TableSize;
+    private int _newest;
+    private int _count;
+    private int _size;
+    private int _limit = TableSize;
 
     /// <summary>Increases when the table changes. While it stays the same, equal blocks decode to equal fields.</summary>
     public long Version { get; private set; }

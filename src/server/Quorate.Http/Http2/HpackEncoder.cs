@@ -15,10 +15,17 @@ internal sealed class HpackEncoder
     /// </summary>
     public const int MaxGrpcSize = 32;
 
-    private const byte Status200 = 0x88, Indexed = 0x80, Added = 0x40, ContentTypeName = 31, NoTable = 0x20;
+    private const byte Status200 = 0x88;
+    private const byte Indexed = 0x80;
+    private const byte Added = 0x40;
+    private const byte ContentTypeName = 31;
+    private const byte NoTable = 0x20;
     private const int FirstOfTable = 62;
 
-    private bool _hasContentType, _hasTail, _usesTable = true, _mustAnnounceSize;
+    private bool _hasContentType;
+    private bool _hasTail;
+    private bool _usesTable = true;
+    private bool _mustAnnounceSize;
 
     /// <summary>
     /// Applies the table size that the client allows. If it is below the default, the table is never used again (RFC 7541 §4.2).

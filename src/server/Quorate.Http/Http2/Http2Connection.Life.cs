@@ -6,7 +6,8 @@ namespace Quorate.Http.Http2;
 /// <summary>Keepalive and the end of the connection.</summary>
 internal sealed partial class Http2Connection
 {
-    private static readonly TimeSpan s_minIntervalWithoutCalls = TimeSpan.FromHours(2), s_lingerTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_minIntervalWithoutCalls = TimeSpan.FromHours(2);
+    private static readonly TimeSpan s_lingerTime = TimeSpan.FromSeconds(1);
 
     // The reading thread writes this time without a lock, and the check for silent clients reads it on a timer thread. An
     // outdated value only delays a ping by a second.

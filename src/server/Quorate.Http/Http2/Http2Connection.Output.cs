@@ -13,7 +13,8 @@ internal sealed partial class Http2Connection
     /// <summary>
     /// Limits of the output buffer in bytes. Above the first, large responses wait. Above the second, no more requests are read.
     /// </summary>
-    private const int MaxUnsent = 64 * 1024, MaxUnread = 1024 * 1024;
+    private const int MaxUnsent = 64 * 1024;
+    private const int MaxUnread = 1024 * 1024;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<uint, Http2Stream> _streams = [];
@@ -23,9 +24,14 @@ internal sealed partial class Http2Connection
     private readonly OutputBuffer _output = new();
     private readonly HpackEncoder _encoder = new();
     private readonly Action _send;
-    private long _sendWindow = DefaultWindow, _receiveWindow = ConnectionWindow, _unacknowledged, _sentAt;
+    private long _sendWindow = DefaultWindow;
+    private long _receiveWindow = ConnectionWindow;
+    private long _unacknowledged;
+    private long _sentAt;
     private uint _firstWindow = DefaultWindow;
-    private bool _isSending, _isBroken, _isClosing;
+    private bool _isSending;
+    private bool _isBroken;
+    private bool _isClosing;
     private TaskCompletionSource? _sent;
 
     /// <inheritdoc cref="CallStream.TryRespond"/>

@@ -18,8 +18,10 @@ internal sealed partial class Http2Connection
     private List<byte> _block = [];
     private byte[] _lastBlock = [];
     private RequestHead? _lastHead;
-    private uint _lastStream, _blockOf;
-    private bool _blockEndsStream, _blockIsWrong;
+    private uint _lastStream;
+    private uint _blockOf;
+    private bool _blockEndsStream;
+    private bool _blockIsWrong;
 
     private void ReceiveHeaders(FrameFlags flags, uint stream, ReadOnlySpan<byte> payload)
     {

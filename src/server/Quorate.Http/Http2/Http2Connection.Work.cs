@@ -25,7 +25,9 @@ internal sealed partial class Http2Connection
 
     // The reading thread counts new calls in _work without the lock. All other changes happen under _gate. So _work is changed
     // atomically, and the rest is guarded by _gate.
-    private int _work, _cancelled, _finished;
+    private int _work;
+    private int _cancelled;
+    private int _finished;
 
     /// <summary>The number of calls in progress.</summary>
     public int Work => Volatile.Read(ref _work);

@@ -15,9 +15,14 @@ namespace Quorate.Http.Http2;
 internal sealed partial class Http2Connection
 {
     /// <summary>The flow-control windows for the client's data in bytes: per stream, and for the whole connection.</summary>
-    public const int StreamWindow = 1 << 20, ConnectionWindow = 4 << 20;
+    public const int StreamWindow = 1 << 20;
+    public const int ConnectionWindow = 4 << 20;
 
-    private const int DefaultWindow = 65_535, MaxFrame = 16_384, FrameHeader = 9, FirstInput = 4096, MaxInput = 64 * 1024;
+    private const int DefaultWindow = 65_535;
+    private const int MaxFrame = 16_384;
+    private const int FrameHeader = 9;
+    private const int FirstInput = 4096;
+    private const int MaxInput = 64 * 1024;
 
     /// <summary>
     /// After this many frames without waiting, the connection queues behind the other work of the thread pool. Otherwise a client
@@ -29,7 +34,9 @@ internal sealed partial class Http2Connection
     private readonly Http2Server _server;
     private readonly ConnectionContext _context;
     private byte[] _input = new byte[FirstInput];
-    private int _start, _end, _framesInTurn;
+    private int _start;
+    private int _end;
+    private int _framesInTurn;
     private bool _hasSettings;
 
     public Http2Connection(ConnectionContext context, IByteChannel channel, Http2Server server)

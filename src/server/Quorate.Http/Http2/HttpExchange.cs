@@ -16,7 +16,8 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
     private readonly RequestDelegate _handler;
     private readonly RequestBody _body;
     private readonly ResponseBody _output;
-    private readonly List<(Func<object, Task> Callback, object State)> _starting = [], _completed = [];
+    private readonly List<(Func<object, Task> Callback, object State)> _starting = [];
+    private readonly List<(Func<object, Task> Callback, object State)> _completed = [];
     private Stream? _outputStream;
     private bool _isComplete;
 

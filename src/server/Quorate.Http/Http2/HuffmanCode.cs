@@ -6,7 +6,8 @@ namespace Quorate.Http.Http2;
 /// </summary>
 internal static class HuffmanCode
 {
-    private const int EndOfString = 256, MaxLength = 30;
+    private const int EndOfString = 256;
+    private const int MaxLength = 30;
 
     /// <summary>The length of each symbol's code in bits.</summary>
     private static readonly byte[] s_lengths =

@@ -9,7 +9,8 @@ namespace Quorate.Http.Tls;
 /// <summary>The certificates that --auto-tls and --peer-auto-tls generate (spec 06 §10.6).</summary>
 internal static class SelfSignedCertificate
 {
-    private const int DaysOfYear = 365, SerialBytes = 16;
+    private const int DaysOfYear = 365;
+    private const int SerialBytes = 16;
 
     /// <summary>Generates cert.pem and key.pem in a directory if they do not exist.</summary>
     /// <param name="hosts">The IP addresses and DNS names for which the certificate is valid.</param>

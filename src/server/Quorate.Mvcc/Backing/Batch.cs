@@ -13,10 +13,14 @@ internal sealed class Batch
     /// In bytes. Small rows are copied into chunks: they wait long enough to survive a garbage collection, whose time grows with
     /// the number of objects and references.
     /// </summary>
-    private const int ChunkSize = 64 * 1024, MaxCopied = ChunkSize / 16;
+    private const int ChunkSize = 64 * 1024;
+    private const int MaxCopied = ChunkSize / 16;
 
     private byte[][] _chunks = new byte[8][];
-    private int _chunkCount, _openChunk, _openUsed, _openSize;
+    private int _chunkCount;
+    private int _openChunk;
+    private int _openUsed;
+    private int _openSize;
     private PendingRow[] _rows = new PendingRow[64];
     private int _rowCount;
 

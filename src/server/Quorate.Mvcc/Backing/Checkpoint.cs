@@ -35,7 +35,9 @@ internal sealed class Checkpoint(IFileSystem files, string path)
     private const int BytesOfRow = 64;
 
     private UInt128 _id;
-    private long _revision, _length, _rows;
+    private long _revision;
+    private long _length;
+    private long _rows;
     private StoredIndex? _stored;
     private Draft? _draft;
     private UInt128 _committed;
@@ -273,7 +275,8 @@ internal sealed class Checkpoint(IFileSystem files, string path)
     /// <param name="rows">The bytes of rows since the previous file when this one was begun.</param>
     private sealed class Draft(UInt128 id, long revision, KeyIndexView view, IKeyLeases leases, int place, long rows)
     {
-        private volatile bool _isWhole, _isGivenUp;
+        private volatile bool _isWhole;
+        private volatile bool _isGivenUp;
 
         public UInt128 Id => id;
 

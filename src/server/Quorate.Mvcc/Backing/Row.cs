@@ -8,7 +8,8 @@ public readonly unsafe struct Row
 {
     private readonly byte[]? _array;
     private readonly byte* _pointer;
-    private readonly int _offset, _length;
+    private readonly int _offset;
+    private readonly int _length;
 
     public Row(byte[] bytes)
     {

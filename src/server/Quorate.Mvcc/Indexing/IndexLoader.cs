@@ -17,7 +17,8 @@ internal sealed unsafe class IndexLoader : IDisposable
     /// <c>FewKeys</c>: smaller groups are sorted by comparing whole keys. <c>MaxSplits</c>: after this many divisions by the next
     /// eight bytes, a group of any size is sorted in that way.
     /// </summary>
-    private const int FewKeys = 24, MaxSplits = 64;
+    private const int FewKeys = 24;
+    private const int MaxSplits = 64;
 
     /// <summary>The bits of a slot that have a place plus one. The others are those of the key's hash.</summary>
     private const long PlaceBits = (1L << 40) - 1;
@@ -28,7 +29,8 @@ internal sealed unsafe class IndexLoader : IDisposable
     private readonly Stack<Revision> _reversed = [];
     private readonly Comparison<long> _compare;
     private byte* _keys;
-    private long _length, _keysCapacity;
+    private long _length;
+    private long _keysCapacity;
     private int _count;
     private LoadedRevision* _revisions;
     private long _revisionsCapacity;

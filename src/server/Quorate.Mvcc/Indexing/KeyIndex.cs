@@ -20,9 +20,12 @@ internal sealed class KeyIndex
     /// The number of changes between two steps of packing, and the number of histories that a step visits and packs at most. A
     /// step takes a few hundred microseconds.
     /// </summary>
-    private const int ChangesPerStep = 64, MaxSeen = 4096, MaxPacked = 1024;
+    private const int ChangesPerStep = 64;
+    private const int MaxSeen = 4096;
+    private const int MaxPacked = 1024;
 
-    private readonly int _leastChanged, _runLength;
+    private readonly int _leastChanged;
+    private readonly int _runLength;
     private readonly RecentHistories _recent = new();
     private KeyNode _changed = new(isLeaf: true, 0);
     private PackedKeys _packed = PackedKeys.Empty;

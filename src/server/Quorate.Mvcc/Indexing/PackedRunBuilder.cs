@@ -7,7 +7,8 @@ namespace Quorate.Mvcc.Indexing;
 internal sealed class PackedRunBuilder(int length)
 {
     /// <summary>The maximum number of keys in a run, and the maximum total size of its keys in bytes.</summary>
-    public const int MaxKeys = 2048, MaxBytes = 1024 * 1024;
+    public const int MaxKeys = 2048;
+    public const int MaxBytes = 1024 * 1024;
 
     private readonly List<PackedRun> _runs = [];
     private readonly List<int> _ends = [];
@@ -15,7 +16,8 @@ internal sealed class PackedRunBuilder(int length)
     private readonly List<(int Index, KeyHistory History)> _histories = [];
     private byte[] _keys = new byte[length * 32];
     private int _length;
-    private long _lowest = long.MaxValue, _highest;
+    private long _lowest = long.MaxValue;
+    private long _highest;
 
     /// <summary>Whether the numbers are small enough to be packed. This is true in practice.</summary>
     public static bool CanPack(Revision revision, long created, long version) =>

@@ -8,7 +8,8 @@ namespace Quorate.Mvcc.Indexing;
 /// </summary>
 internal sealed class RecentHistories
 {
-    private const int MinSlots = 256, MaxSlots = 64 * 1024;
+    private const int MinSlots = 256;
+    private const int MaxSlots = 64 * 1024;
 
     private (KeyHistory? History, long Generation)[] _slots = new (KeyHistory?, long)[MinSlots];
     private long _generation;

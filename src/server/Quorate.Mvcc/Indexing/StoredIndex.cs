@@ -15,7 +15,8 @@ internal sealed unsafe class StoredIndex : IDisposable
 
     private byte* _content;
     private readonly long _length;
-    private long _position, _blockEnd;
+    private long _position;
+    private long _blockEnd;
     private byte[] _key = new byte[256];
     private int _keyLength;
     private long _previousMain;

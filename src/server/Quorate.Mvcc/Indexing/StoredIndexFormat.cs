@@ -18,7 +18,9 @@ internal static class StoredIndexFormat
 {
     public const ulong Magic = 0x7865_646e_692d_6b71;
     public const uint Version = 1;
-    public const int HeaderSize = 48, FrameSize = 8, EndSize = FrameSize + sizeof(long);
+    public const int HeaderSize = 48;
+    public const int FrameSize = 8;
+    public const int EndSize = FrameSize + sizeof(long);
 
     /// <summary>The offset of the header's checksum. These four bytes count as zeros in the checksum.</summary>
     public const int HeaderChecksum = 12;

@@ -10,7 +10,8 @@ namespace Quorate.Mvcc.Indexing;
 /// </summary>
 internal sealed class StoredIndexWriter : IDisposable
 {
-    private const int BlockSize = 512 * 1024, SyncedAtOnce = 1024 * 1024;
+    private const int BlockSize = 512 * 1024;
+    private const int SyncedAtOnce = 1024 * 1024;
 
     private readonly IFile _file;
     private readonly long _revision;
@@ -18,9 +19,13 @@ internal sealed class StoredIndexWriter : IDisposable
     private readonly IEnumerator<KeyEntry> _entries;
     private readonly List<Revision> _revisions = [];
     private byte[] _block = new byte[BlockSize + (BlockSize / 4)];
-    private byte[] _key = new byte[256], _previousKey = new byte[256];
-    private int _length, _previousLength;
-    private long _previousMain, _keys, _synced;
+    private byte[] _key = new byte[256];
+    private byte[] _previousKey = new byte[256];
+    private int _length;
+    private int _previousLength;
+    private long _previousMain;
+    private long _keys;
+    private long _synced;
     private uint _checksum;
 
     /// <param name="file">An empty file. The writer disposes it.</param>

@@ -14,7 +14,8 @@ public sealed class Lessor : IKeyLeases
     /// <summary>The maximum time to live in seconds.</summary>
     public const long MaxTtl = 9_000_000_000;
 
-    private const int ManyLeases = 1000, MaxExpiriesInSecond = 750;
+    private const int ManyLeases = 1000;
+    private const int MaxExpiriesInSecond = 750;
 
     private static readonly TimeSpan s_second = TimeSpan.FromSeconds(1);
 

@@ -9,13 +9,16 @@ namespace Quorate.Mvcc.Reading;
 /// <param name="memory">The total size of all copies in bytes; null for 1/16 of the memory available to the process.</param>
 public sealed class SlowReads(TimeProvider time, long? memory = null)
 {
-    private const long MinProgress = 1024 * 1024, MinMemory = 32 * 1024 * 1024, MaxMemory = 1024 * 1024 * 1024;
+    private const long MinProgress = 1024 * 1024;
+    private const long MinMemory = 32 * 1024 * 1024;
+    private const long MaxMemory = 1024 * 1024 * 1024;
 
     /// <summary>In bytes per second.</summary>
     private const double FastClient = 20_000_000;
 
-    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1), s_copyAfter = TimeSpan.FromSeconds(2),
-        s_maxStandstill = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_copyAfter = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_maxStandstill = TimeSpan.FromSeconds(10);
 
     private readonly long _memory =
         memory ?? Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16, MinMemory, MaxMemory);

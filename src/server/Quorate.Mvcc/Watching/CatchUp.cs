@@ -11,7 +11,8 @@ namespace Quorate.Mvcc.Watching;
 /// </summary>
 internal sealed class CatchUp(WatchHub hub, Keyspace keyspace)
 {
-    private const int MaxRevisions = 1000, MaxWatchers = 512;
+    private const int MaxRevisions = 1000;
+    private const int MaxWatchers = 512;
 
     /// <summary>Every fourth step serves the watchers that lag most. Otherwise they might never be served.</summary>
     private const int StepsPerLast = 4;
@@ -20,8 +21,8 @@ internal sealed class CatchUp(WatchHub hub, Keyspace keyspace)
     /// <c>s_maxWork</c>: after this much work, catching up pauses. <c>s_maxSending</c>: the longest wait for clients after a
     /// step.
     /// </summary>
-    private static readonly TimeSpan s_maxWork = TimeSpan.FromMilliseconds(2),
-        s_maxSending = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan s_maxWork = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan s_maxSending = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// The length of a pause as a multiple of the work before it. It limits catching up to a quarter of the machine's processor

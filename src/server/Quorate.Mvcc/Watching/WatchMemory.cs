@@ -7,9 +7,11 @@ namespace Quorate.Mvcc.Watching;
 /// <param name="budget">The intended maximum for all streams together, in bytes.</param>
 internal sealed class WatchMemory(long budget)
 {
-    private const long MinAllowance = 16 * 1024, MaxAllowance = 1024 * 1024;
+    private const long MinAllowance = 16 * 1024;
+    private const long MaxAllowance = 1024 * 1024;
 
-    private const long MinBudget = 16 * 1024 * 1024, MaxBudget = 256 * 1024 * 1024;
+    private const long MinBudget = 16 * 1024 * 1024;
+    private const long MaxBudget = 256 * 1024 * 1024;
 
     /// <summary>1/32 of the memory available to the process, in bytes, within fixed limits.</summary>
     public static long DefaultBudget => Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 32, MinBudget, MaxBudget);

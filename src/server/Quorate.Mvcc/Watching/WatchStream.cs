@@ -14,7 +14,8 @@ public sealed class WatchStream : IDisposable
     /// Limits of the queue. The first is a number of revisions, not of responses, because a single change can concern thousands
     /// of watches of the stream.
     /// </summary>
-    private const int MaxRevisions = 128, MaxAnswers = 16 * 1024;
+    private const int MaxRevisions = 128;
+    private const int MaxAnswers = 16 * 1024;
 
     private readonly WatchHub _hub;
     private readonly Channel<bool> _signal =

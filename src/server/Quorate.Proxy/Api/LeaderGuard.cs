@@ -18,7 +18,8 @@ internal sealed class LeaderGuard(EtcdClient client)
     /// </summary>
     private const int Failures = 3;
 
-    private static readonly TimeSpan s_pause = TimeSpan.FromSeconds(1), s_timeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_pause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
     private CancellationTokenSource _lost = new();

@@ -13,7 +13,9 @@ internal sealed class RangeCache : IDisposable
     /// <summary>
     /// The maximum number of results (each write checks all of them), the maximum size of one, and that of all in bytes.
     /// </summary>
-    private const int MaxResults = 2048, MaxResultSize = 1024 * 1024, Capacity = 64 * 1024 * 1024;
+    private const int MaxResults = 2048;
+    private const int MaxResultSize = 1024 * 1024;
+    private const int Capacity = 64 * 1024 * 1024;
 
     private static readonly TimeSpan s_lifetime = TimeSpan.FromSeconds(10);
 
@@ -25,7 +27,8 @@ internal sealed class RangeCache : IDisposable
     private readonly ProxyMetrics _metrics;
     private readonly TimeProvider _time;
     private readonly ITimer _expiry;
-    private long _mark, _size;
+    private long _mark;
+    private long _size;
 
     public RangeCache(ProxyMetrics metrics, TimeProvider time)
     {

@@ -15,7 +15,8 @@ namespace Quorate.Proxy.Gateway;
 internal sealed class TcpGateway(Socket listener, IReadOnlyList<ServiceTarget> services, TimeSpan retryDelay, TimeProvider time,
     EtcdLog log)
 {
-    private static readonly TimeSpan s_connectTimeout = TimeSpan.FromSeconds(5), s_memberSilence = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan s_connectTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_memberSilence = TimeSpan.FromMinutes(1);
 
     private readonly GatewayTarget[] _targets = [.. services.Select(service => new GatewayTarget(service))];
     private int _turn = -1;

@@ -15,7 +15,8 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Action<Renew
 {
     private const int MaxWaits = 10;
 
-    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3), s_idleTime = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan s_idleTime = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
     private readonly SemaphoreSlim _writing = new(1, 1);

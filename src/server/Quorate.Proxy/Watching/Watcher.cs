@@ -14,7 +14,8 @@ internal sealed class Watcher
 {
     private const long Refused = -1;
 
-    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(20), s_maxPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan s_maxPause = TimeSpan.FromSeconds(5);
 
     private readonly ClientStream _stream;
     private readonly SharedWatches _shared;

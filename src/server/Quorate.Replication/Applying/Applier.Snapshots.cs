@@ -12,12 +12,14 @@ namespace Quorate.Replication.Applying;
 internal sealed partial class Applier
 {
     /// <summary>The size of rows at which a batch is committed, and the number of batches at which the applier waits.</summary>
-    private const int BatchBytes = 4 << 20, ManyBatches = 10;
+    private const int BatchBytes = 4 << 20;
+    private const int ManyBatches = 10;
 
     /// <summary>
     /// With this many times the usual number of bytes, the index is stored after this part of the usual interval.
     /// </summary>
-    private const int UrgentCheckpoint = 4, UrgentInterval = 30;
+    private const int UrgentCheckpoint = 4;
+    private const int UrgentInterval = 30;
 
     private readonly List<Action<CapturedState>> _captures = [];
     private ulong _snapshotIndex;

@@ -23,8 +23,8 @@ internal sealed class Committer : Worker
 
     private static readonly TimeSpan s_leastPause = TimeSpan.FromMilliseconds(2);
 
-    private static readonly TimeSpan s_purgeInterval = TimeSpan.FromSeconds(30),
-        s_shrinkInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan s_purgeInterval = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_shrinkInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
     /// Interval at which the backend checks that its file still exists, and forgets which pages it has verified.
@@ -33,7 +33,9 @@ internal sealed class Committer : Worker
 
     private readonly Backend _backend;
     private readonly Keyspace _keyspace;
-    private readonly BackgroundPace _steps, _compactionSteps, _defragmentationSteps;
+    private readonly BackgroundPace _steps;
+    private readonly BackgroundPace _compactionSteps;
+    private readonly BackgroundPace _defragmentationSteps;
     private readonly SnapshotFiles _snapshots;
     private readonly MemberOptions _options;
     private readonly MemberLog _log;

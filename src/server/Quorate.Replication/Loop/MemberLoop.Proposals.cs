@@ -10,7 +10,8 @@ namespace Quorate.Replication.Loop;
 /// </summary>
 internal sealed partial class MemberLoop
 {
-    private const int MaxHeld = 4096, MaxChangeAttempts = 4;
+    private const int MaxHeld = 4096;
+    private const int MaxChangeAttempts = 4;
 
     private readonly Queue<(Message Message, long Since)> _held = new();
     private PendingProposal? _configurationUnderWay;

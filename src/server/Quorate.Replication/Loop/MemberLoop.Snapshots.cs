@@ -14,12 +14,14 @@ internal sealed partial class MemberLoop
     /// Entries that all members have are dropped beyond this size in bytes, however few they are. The second applies after a
     /// while without new entries.
     /// </summary>
-    private const long SpareEntryBytes = 16 << 20, IdleEntryBytes = 2 << 20;
+    private const long SpareEntryBytes = 16 << 20;
+    private const long IdleEntryBytes = 2 << 20;
 
     private static readonly TimeSpan s_idleLog = TimeSpan.FromSeconds(5);
 
-    private static readonly TimeSpan s_holdAfterSnapshot = TimeSpan.FromSeconds(30), s_firstPause = TimeSpan.FromSeconds(1),
-        s_longestPause = TimeSpan.FromSeconds(16);
+    private static readonly TimeSpan s_holdAfterSnapshot = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_firstPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(16);
 
     private readonly HashSet<ulong> _snapshotsUnderWay = [];
     private readonly Dictionary<ulong, (long Since, TimeSpan Pause)> _failedSnapshots = [];

@@ -16,8 +16,11 @@ namespace Quorate.Replication.Loop;
 /// </summary>
 internal sealed partial class MemberLoop : Worker
 {
-    private const int MaxMessagesWaiting = 16 * 1024, MaxMessagesInStep = 1024, MaxEntriesInProposal = 4096,
-        MaxForwardedBytes = 512 * 1024, MaxProposedBytes = 16 * 1024 * 1024;
+    private const int MaxMessagesWaiting = 16 * 1024;
+    private const int MaxMessagesInStep = 1024;
+    private const int MaxEntriesInProposal = 4096;
+    private const int MaxForwardedBytes = 512 * 1024;
+    private const int MaxProposedBytes = 16 * 1024 * 1024;
 
     private readonly ConcurrentQueue<PendingProposal> _proposals = new();
     private readonly WorkQueue<PendingProposal> _configurationProposals = new();

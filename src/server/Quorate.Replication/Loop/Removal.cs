@@ -11,8 +11,9 @@ namespace Quorate.Replication.Loop;
 /// </summary>
 internal sealed class Removal(Member member, IPeerTransport transport, TimeProvider time, MemberLog log)
 {
-    private static readonly TimeSpan s_askTimeout = TimeSpan.FromSeconds(1), s_retryInterval = TimeSpan.FromMilliseconds(500),
-        s_logInterval = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_askTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// Members that are down for longer, for example for a repair, may never return, and the operator may be waiting for this

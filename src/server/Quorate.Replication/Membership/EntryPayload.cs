@@ -14,7 +14,9 @@ namespace Quorate.Replication.Membership;
 /// </summary>
 internal static class EntryPayload
 {
-    private const string MembersPath = "/0/members/", AttributesPath = "/attributes", VersionPath = "/0/version";
+    private const string MembersPath = "/0/members/";
+    private const string AttributesPath = "/attributes";
+    private const string VersionPath = "/0/version";
 
     /// <summary>
     /// Limit on nested messages; each nested transaction counts twice. The applier's stack has room for several times as many.

@@ -15,7 +15,11 @@ public sealed class GrpcMetrics
 
     private readonly ConcurrentDictionary<string,
         (Lazy<Counter> Unary, Lazy<Counter> Stream)> _byVersion = new(StringComparer.Ordinal);
-    private readonly LabeledFamily<Counter> _started, _handled, _received, _sent, _requests;
+    private readonly LabeledFamily<Counter> _started;
+    private readonly LabeledFamily<Counter> _handled;
+    private readonly LabeledFamily<Counter> _received;
+    private readonly LabeledFamily<Counter> _sent;
+    private readonly LabeledFamily<Counter> _requests;
     private readonly LabeledFamily<Histogram>? _times;
 
     internal GrpcMetrics(MetricRegistry registry, bool isExtensive)

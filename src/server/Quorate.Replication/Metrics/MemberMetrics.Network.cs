@@ -6,11 +6,24 @@ namespace Quorate.Server.Operations;
 /// <summary>Metrics of client traffic and of peers (spec 06 §15.4). Labels contain ids in hexadecimal.</summary>
 public sealed partial class MemberMetrics
 {
-    private LabeledFamily<Counter>? _peerSent, _peerReceived, _peerSendFailures, _peerReceiveFailures, _disconnects,
-        _streamFailures;
-    private LabeledFamily<Counter>? _snapshotsSent, _snapshotSendFailures, _snapshotsReceived, _snapshotReceiveFailures;
-    private LabeledFamily<Gauge>? _activePeers, _snapshotsInFlight, _snapshotsArriving, _transferred, _transferSizes;
-    private LabeledFamily<Histogram>? _roundTrips, _snapshotSendTimes, _snapshotReceiveTimes;
+    private LabeledFamily<Counter>? _peerSent;
+    private LabeledFamily<Counter>? _peerReceived;
+    private LabeledFamily<Counter>? _peerSendFailures;
+    private LabeledFamily<Counter>? _peerReceiveFailures;
+    private LabeledFamily<Counter>? _disconnects;
+    private LabeledFamily<Counter>? _streamFailures;
+    private LabeledFamily<Counter>? _snapshotsSent;
+    private LabeledFamily<Counter>? _snapshotSendFailures;
+    private LabeledFamily<Counter>? _snapshotsReceived;
+    private LabeledFamily<Counter>? _snapshotReceiveFailures;
+    private LabeledFamily<Gauge>? _activePeers;
+    private LabeledFamily<Gauge>? _snapshotsInFlight;
+    private LabeledFamily<Gauge>? _snapshotsArriving;
+    private LabeledFamily<Gauge>? _transferred;
+    private LabeledFamily<Gauge>? _transferSizes;
+    private LabeledFamily<Histogram>? _roundTrips;
+    private LabeledFamily<Histogram>? _snapshotSendTimes;
+    private LabeledFamily<Histogram>? _snapshotReceiveTimes;
 
     /// <summary>Size of the messages, without gRPC's framing.</summary>
     public Counter ClientReceivedBytes =>

@@ -5,7 +5,8 @@ namespace Quorate.Server.Operations;
 /// <summary>Metrics of consensus, requests and health (spec 06 §15.2).</summary>
 public sealed partial class MemberMetrics
 {
-    private const int RequestBuckets = 14, ApplyBuckets = 20;
+    private const int RequestBuckets = 14;
+    private const int ApplyBuckets = 20;
 
     private LabeledFamily<Histogram>? _applyTimes;
     private LabeledFamily<Histogram>? _rangeTimes;

@@ -9,7 +9,8 @@ namespace Quorate.Server.Operations;
 public sealed class RequestTimes(MemberMetrics metrics)
 {
     private readonly ConcurrentDictionary<(string Type, bool IsSuccess), Histogram> _others = new();
-    private readonly Histogram _puts = metrics.RequestTimes("Put", true), _txns = metrics.RequestTimes("Txn", true);
+    private readonly Histogram _puts = metrics.RequestTimes("Put", true);
+    private readonly Histogram _txns = metrics.RequestTimes("Txn", true);
 
     public Histogram Ranges { get; } = metrics.RequestTimes("Range", true);
 

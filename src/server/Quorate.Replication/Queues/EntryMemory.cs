@@ -8,7 +8,8 @@ namespace Quorate.Replication.Queues;
 internal static class EntryMemory
 {
     /// <summary>Small enough to stay out of the large object heap, which only a full collection frees.</summary>
-    private const int ChunkSize = 64 * 1024, MaxPiece = ChunkSize / 8;
+    private const int ChunkSize = 64 * 1024;
+    private const int MaxPiece = ChunkSize / 8;
 
     [ThreadStatic]
     private static byte[]? t_chunk;

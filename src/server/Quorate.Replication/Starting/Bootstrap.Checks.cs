@@ -9,7 +9,8 @@ internal sealed partial class Bootstrap
 {
     private readonly InitialCluster _initial = new(options.InitialCluster);
 
-    private static readonly TimeSpan s_queryTimeout = TimeSpan.FromSeconds(1), s_joinTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_queryTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_joinTimeout = TimeSpan.FromSeconds(10);
 
     private async Task<IReadOnlyList<ClusterMember>> CheckNewClusterAsync(CancellationToken cancellation)
     {

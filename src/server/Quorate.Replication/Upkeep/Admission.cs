@@ -17,7 +17,8 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
 {
     private const int MaxHeld = 64;
 
-    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2), s_logInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(10);
 
     private readonly bool _startedWithoutLeader = start.Entries.LastTerm <= 1;
     private readonly bool _foundedAlone = start.Cluster.View.ClusterId == MemberIds.OfCluster([start.Id]);

@@ -13,7 +13,8 @@ namespace Quorate.Server.Operations;
 /// </summary>
 public sealed class BackgroundTasks : IAsyncDisposable
 {
-    private static readonly TimeSpan s_spaceInterval = TimeSpan.FromSeconds(30), s_stallInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_spaceInterval = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_stallInterval = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _ending = new();
     private readonly IMember _member;

@@ -14,7 +14,8 @@ internal sealed class ClusterSurvey(Member member, LocalHistory history, MemberL
     private const string Renumbering = "after a change of one address, run `etcdctl member update`; after a change of all, see "
         + "\"Change addresses\" in docs/operating.md";
 
-    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2), s_interval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
 
     private readonly MemberOptions _options = member.Options;
 

@@ -10,7 +10,8 @@ namespace Quorate.Replication.Upkeep;
 /// </summary>
 internal sealed class PeerPatches(Member member, TimeProvider time, MemberLog log)
 {
-    private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1), s_warnInterval = TimeSpan.FromDays(1);
+    private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan s_warnInterval = TimeSpan.FromDays(1);
 
     private readonly Dictionary<ulong, (string Version, long Since)> _outdated = [];
     private ClusterView? _checked;

@@ -20,11 +20,14 @@ namespace Quorate.Replication.Upkeep;
 /// </summary>
 internal sealed class TickTasks(Member member, MemberOptions options, MemberLog log)
 {
-    private const int MaxExpiries = 500, MaxCheckpoints = 1000;
+    private const int MaxExpiries = 500;
+    private const int MaxCheckpoints = 1000;
 
-    private static readonly TimeSpan s_expireInterval = TimeSpan.FromMilliseconds(500), s_expireAgain = TimeSpan.FromSeconds(3),
-        s_versionInterval = TimeSpan.FromSeconds(4), s_checkpointInterval = TimeSpan.FromMinutes(5),
-            s_fastForwardLimit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_expireInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_expireAgain = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan s_versionInterval = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan s_checkpointInterval = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan s_fastForwardLimit = TimeSpan.FromSeconds(5);
 
     /// <summary>Up to this version, the database does not contain a storage version.</summary>
     private static readonly Version s_unversionedStorage = new(3, 5);

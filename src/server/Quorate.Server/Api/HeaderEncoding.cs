@@ -11,7 +11,9 @@ internal readonly struct HeaderEncoding(IMember member, long revision)
 
     private const byte Tag = 0x0a;
 
-    private readonly ulong _cluster = member.ClusterId, _member = member.Id, _term = member.Term;
+    private readonly ulong _cluster = member.ClusterId;
+    private readonly ulong _member = member.Id;
+    private readonly ulong _term = member.Term;
     private readonly ulong _revision = (ulong)revision;
 
     public int Size => 2 + Content;

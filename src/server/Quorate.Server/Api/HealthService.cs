@@ -10,7 +10,8 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
 {
     private readonly Lock _gate = new();
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private bool _isServing = true, _isClosed;
+    private bool _isServing = true;
+    private bool _isClosed;
 
     /// <param name="reason">Why the server does not serve, for the log.</param>
     public void SetServing(bool isServing, string reason = "")

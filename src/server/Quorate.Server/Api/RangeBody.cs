@@ -13,19 +13,30 @@ namespace Quorate.Server.Api;
 /// </summary>
 internal sealed class RangeBody : IBody
 {
-    private const byte PairTag = 0x12, MoreTag = 0x18, CountTag = 0x20;
+    private const byte PairTag = 0x12;
+    private const byte MoreTag = 0x18;
+    private const byte CountTag = 0x20;
 
     /// <summary>Tags of the fields in a key-value pair.</summary>
-    private const byte KeyTag = 0x0a, CreatedTag = 0x10, ModifiedTag = 0x18, VersionTag = 0x20, LeaseTag = 0x30;
+    private const byte KeyTag = 0x0a;
+    private const byte CreatedTag = 0x10;
+    private const byte ModifiedTag = 0x18;
+    private const byte VersionTag = 0x20;
+    private const byte LeaseTag = 0x30;
 
-    private const int Prefix = 5, MaxPairPrefix = WireNumbers.MaxField, MaxKeyless = 5 * WireNumbers.MaxField;
+    private const int Prefix = 5;
+    private const int MaxPairPrefix = WireNumbers.MaxField;
+    private const int MaxKeyless = 5 * WireNumbers.MaxField;
 
     private readonly RangeResult _result;
     private readonly HeaderEncoding _header;
 
     /// <summary>Holds a small part of the response while the output has room for only some of its bytes.</summary>
     private byte[] _part = new byte[Prefix + HeaderEncoding.MaxSize];
-    private int _partLength, _partSent, _next, _rowLeft;
+    private int _partLength;
+    private int _partSent;
+    private int _next;
+    private int _rowLeft;
 
     public RangeBody(RangeResult result, IMember member)
     {

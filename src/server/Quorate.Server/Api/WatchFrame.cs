@@ -22,8 +22,16 @@ internal sealed class WatchFrame(IMember member, WatchOutput output, ArraySegmen
     /// <summary>The maximum size of a message in bytes: the largest array, minus gRPC's prefix.</summary>
     private static readonly int s_maxSize = Array.MaxLength - 5;
 
-    private const byte IdTag = 0x10, CreatedTag = 0x18, CanceledTag = 0x20, CompactTag = 0x28, ReasonTag = 0x32,
-        FragmentTag = 0x38, EventTag = 0x5a, TypeTag = 0x08, PairTag = 0x12, PreviousTag = 0x1a;
+    private const byte IdTag = 0x10;
+    private const byte CreatedTag = 0x18;
+    private const byte CanceledTag = 0x20;
+    private const byte CompactTag = 0x28;
+    private const byte ReasonTag = 0x32;
+    private const byte FragmentTag = 0x38;
+    private const byte EventTag = 0x5a;
+    private const byte TypeTag = 0x08;
+    private const byte PairTag = 0x12;
+    private const byte PreviousTag = 0x1a;
 
     private readonly HeaderEncoding _header = new(member, output.Revision);
     private int _size = -1;

@@ -18,7 +18,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
 
     private readonly WatchPermissions _permissions = new(services.Member.Auth);
 
-    private static readonly WriteOptions s_more = new(WriteFlags.BufferHint), s_last = new();
+    private static readonly WriteOptions s_more = new(WriteFlags.BufferHint);
+    private static readonly WriteOptions s_last = new();
 
     public override Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
         IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context) =>

@@ -7,7 +7,8 @@ namespace Quorate.Server.Api;
 /// </summary>
 internal sealed class WorkCounter
 {
-    private int _working, _sending;
+    private int _working;
+    private int _sending;
     private long _progressAt;
 
     /// <param name="patience">How long a client may make no progress.</param>
@@ -21,7 +22,8 @@ internal sealed class WorkCounter
     internal sealed class Call : IDisposable
     {
         private readonly WorkCounter _counter;
-        private bool _isSending, _hasEnded;
+        private bool _isSending;
+        private bool _hasEnded;
 
         public Call(WorkCounter counter)
         {

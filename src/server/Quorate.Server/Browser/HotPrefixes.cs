@@ -12,7 +12,8 @@ internal sealed class HotPrefixes(TimeProvider time)
     /// <summary>Every sixteenth call is counted, with a weight of sixteen.</summary>
     private const int Every = 16;
 
-    private const int MaxPrefixes = 256, MaxLength = 128;
+    private const int MaxPrefixes = 256;
+    private const int MaxLength = 128;
 
     private static readonly TimeSpan s_half = TimeSpan.FromMinutes(30);
 
@@ -20,7 +21,8 @@ internal sealed class HotPrefixes(TimeProvider time)
     private static int t_calls;
 
     private readonly Lock _lock = new();
-    private Dictionary<string, Use> _current = new(StringComparer.Ordinal), _before = new(StringComparer.Ordinal);
+    private Dictionary<string, Use> _current = new(StringComparer.Ordinal);
+    private Dictionary<string, Use> _before = new(StringComparer.Ordinal);
     private long _began = time.GetTimestamp();
 
     /// <summary>Counts a range that begins with a key.</summary>
@@ -105,6 +107,8 @@ internal sealed class HotPrefixes(TimeProvider time)
 
     private sealed class Use
     {
-        public long Reads, Writes, Bytes;
+        public long Reads;
+        public long Writes;
+        public long Bytes;
     }
 }

@@ -16,7 +16,8 @@ namespace Quorate.Server.Browser;
 internal sealed class MemberHistory
 {
     /// <summary>An hour of samples; a day of times.</summary>
-    private const int MaxSamples = 361, MaxTimes = 17_280;
+    private const int MaxSamples = 361;
+    private const int MaxTimes = 17_280;
 
     private static readonly TimeSpan s_step = TimeSpan.FromSeconds(5);
 

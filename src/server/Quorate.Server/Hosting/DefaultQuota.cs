@@ -7,7 +7,8 @@ internal static class DefaultQuota
     /// In bytes: etcd's default, and the most that etcd recommends. Up to there an ordinary host has the memory for the index of
     /// the smallest keys, and the cluster can move back to etcd.
     /// </summary>
-    private const long Least = 2L << 30, Most = 8L << 30;
+    private const long Least = 2L << 30;
+    private const long Most = 8L << 30;
 
     /// <summary>
     /// A quarter of a file system of this size in bytes, within the limits above. The rest is for the log and a received

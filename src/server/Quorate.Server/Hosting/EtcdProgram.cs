@@ -12,7 +12,8 @@ namespace Quorate.Server.Hosting;
 /// <summary>The program etcd: takes the arguments and returns the exit code (spec 06 §1, §7, §11.5).</summary>
 public static partial class EtcdProgram
 {
-    private const int Failed = 1, Misused = 2;
+    private const int Failed = 1;
+    private const int Misused = 2;
 
     /// <summary>The start of the error when the leader knows more of this member's log than the log contains.</summary>
     private const string OldLog = "tocommit(";

@@ -21,13 +21,15 @@ namespace Quorate.Server.Hosting;
 /// </summary>
 public sealed partial class EtcdServer : IAsyncDisposable
 {
-    private static readonly TimeSpan s_peerDrainTime = TimeSpan.FromSeconds(1), s_drainStep = TimeSpan.FromMilliseconds(5),
-        s_lastResponses = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan s_peerDrainTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_drainStep = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan s_lastResponses = TimeSpan.FromMilliseconds(100);
 
     private readonly EtcdApi _api;
     private readonly ServiceContext _services;
     private readonly Tracing? _tracing;
-    private readonly List<WebApplication> _clientSide = [], _peerSide = [];
+    private readonly List<WebApplication> _clientSide = [];
+    private readonly List<WebApplication> _peerSide = [];
     private readonly EtcdLog _log;
     private readonly Member _member;
     private readonly EtcdOptions _options;

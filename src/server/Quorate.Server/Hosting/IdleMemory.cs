@@ -10,9 +10,11 @@ internal static class IdleMemory
     private const long MostManaged = 64 << 20;
 
     /// <summary>In bytes: the allocations per interval of an idle member, and the growth that is worth a collection.</summary>
-    private const long IdleAllocations = 2 << 20, Growth = 48 << 20;
+    private const long IdleAllocations = 2 << 20;
+    private const long Growth = 48 << 20;
 
-    private static readonly TimeSpan s_delay = TimeSpan.FromSeconds(2), s_interval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_delay = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
     private static int s_isRunning;
 
     /// <summary>Releases once after the start, then whenever the process has grown and is idle.</summary>

@@ -6,7 +6,8 @@ namespace Quorate.Server.Hosting;
 /// </summary>
 internal sealed record OldFlags
 {
-    private const string Experimental = "experimental-", NoV2 = "there is no API v2 any more";
+    private const string Experimental = "experimental-";
+    private const string NoV2 = "there is no API v2 any more";
 
     /// <summary>Maps flags that were replaced to their feature gates.</summary>
     private static readonly Dictionary<string, string> s_gates = new()

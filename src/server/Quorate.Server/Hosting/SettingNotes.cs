@@ -12,7 +12,8 @@ internal static class SettingNotes
     /// <summary>In bytes. Databases up to this size are measured with every operation (docs/benchmarks.md).</summary>
     private const long HighestQuota = 32L * 1024 * 1024 * 1024;
 
-    private static readonly TimeSpan s_leastTimeout = TimeSpan.FromSeconds(5), s_leastInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan s_leastTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_leastInterval = TimeSpan.FromMilliseconds(100);
 
     public static void Write(EtcdOptions options, EtcdLog log)
     {

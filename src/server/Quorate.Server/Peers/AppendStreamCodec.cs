@@ -10,7 +10,9 @@ namespace Quorate.Server.Peers;
 /// </summary>
 internal sealed class AppendStreamCodec
 {
-    private const byte LinkHeartbeat = 0, Entries = 1, WholeMessage = 2;
+    private const byte LinkHeartbeat = 0;
+    private const byte Entries = 1;
+    private const byte WholeMessage = 2;
     private const int MaxFrame = 512 * 1024 * 1024;
 
     private ulong _term;

@@ -15,10 +15,11 @@ internal sealed class OutgoingStream : IDisposable
     private const int MaxUnflushed = 256 * 1024;
 
     /// <summary>So many messages, with so many bytes of entries, are sent in about the time that waking a thread takes.</summary>
-    private const int FewMessages = 8, MaxOnCaller = 64 * 1024;
+    private const int FewMessages = 8;
+    private const int MaxOnCaller = 64 * 1024;
 
-    private static readonly TimeSpan s_heartbeatInterval = TimeSpan.FromSeconds(5.0 / 3),
-        s_writeTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_heartbeatInterval = TimeSpan.FromSeconds(5.0 / 3);
+    private static readonly TimeSpan s_writeTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Null stands for a heartbeat of the connection.</summary>
     private readonly Channel<Message?> _queue = Channel.CreateBounded<Message?>(

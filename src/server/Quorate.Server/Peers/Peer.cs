@@ -17,10 +17,12 @@ namespace Quorate.Server.Peers;
 /// </summary>
 internal sealed class Peer : IAsyncDisposable
 {
-    private const int PipelineQueue = 64, PipelineWorkers = 4;
+    private const int PipelineQueue = 64;
+    private const int PipelineWorkers = 4;
 
     private static readonly TimeSpan s_redialInterval = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan s_probeInterval = TimeSpan.FromSeconds(4), s_recordInterval = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_probeInterval = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan s_recordInterval = TimeSpan.FromSeconds(30);
 
     private readonly PeerTransport _transport;
     private readonly CancellationTokenSource _stopped = new();
@@ -32,7 +34,8 @@ internal sealed class Peer : IAsyncDisposable
     private int _url;
     private OutgoingStream? _appends;
     private OutgoingStream? _messages;
-    private long _activeSince, _lastDrop;
+    private long _activeSince;
+    private long _lastDrop;
     private volatile string _lastFailure = "i/o timeout";
 
     /// <param name="isRemote">Whether the server is not known as a member yet. It then only receives POST requests.</param>

@@ -15,12 +15,15 @@ public sealed partial class PeerEndpoints(IMember member, IPeerHandler handler, 
     /// Quorate's extensions to etcd's peer protocol. A member that has lost its database requests another member's at the second
     /// path, and receives it at the first. Otherwise, the first path does not exist.
     /// </summary>
-    internal const string DatabasePath = "/quorate/database", DatabaseRequestPath = "/quorate/database/request";
+    internal const string DatabasePath = "/quorate/database";
+    internal const string DatabaseRequestPath = "/quorate/database/request";
 
     /// <summary>Quorate's extensions for a <see cref="PreCopy"/>: some pages, and the snapshot with the last ones.</summary>
-    internal const string PagesPath = "/quorate/snapshot/pages", FinishPath = "/quorate/snapshot/finish";
+    internal const string PagesPath = "/quorate/snapshot/pages";
+    internal const string FinishPath = "/quorate/snapshot/finish";
 
-    private const int MaxMessage = 64 * 1024 * 1024, MaxLeaseBody = 64 * 1024;
+    private const int MaxMessage = 64 * 1024 * 1024;
+    private const int MaxLeaseBody = 64 * 1024;
 
     private static readonly TimeSpan s_applyWait = TimeSpan.FromSeconds(1);
 

@@ -16,10 +16,12 @@ namespace Quorate.Server.Peers;
 /// </summary>
 internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
 {
-    private static readonly TimeSpan s_versionLimit = TimeSpan.FromSeconds(2), s_downgradeLimit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_versionLimit = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_downgradeLimit = TimeSpan.FromSeconds(10);
 
     /// <summary>Time limits for requests to the leader that wait for a commit, and for the hash of a whole store.</summary>
-    private static readonly TimeSpan s_commitLimit = TimeSpan.FromSeconds(15), s_hashLimit = TimeSpan.FromMinutes(30);
+    private static readonly TimeSpan s_commitLimit = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan s_hashLimit = TimeSpan.FromMinutes(30);
 
     /// <summary>The reason for each URL at which the last request has failed.</summary>
     private readonly ConcurrentDictionary<string, string> _failures = new();

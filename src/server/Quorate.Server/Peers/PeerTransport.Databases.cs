@@ -20,7 +20,8 @@ public sealed partial class PeerTransport
     /// Time limits for a member to answer the request for its database, and to start sending it. They are short, because another
     /// member may be faster.
     /// </summary>
-    private static readonly TimeSpan s_answerTime = TimeSpan.FromSeconds(3), s_beginTime = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_answerTime = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan s_beginTime = TimeSpan.FromSeconds(10);
 
     private readonly DatabaseReceiver _receiver = new();
     private readonly ConcurrentDictionary<ulong, CancellationTokenSource> _copies = new();

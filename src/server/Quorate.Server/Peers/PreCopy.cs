@@ -24,15 +24,17 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(15);
 
     /// <summary>The bytes that are read in one transaction, and the bytes that the receiver syncs and confirms at once.</summary>
-    private const int PartSize = 512 << 10, RequestSize = 8 << 20;
+    private const int PartSize = 512 << 10;
+    private const int RequestSize = 8 << 20;
 
     /// <summary>A copy in one piece is given up after this many times the size of the database: writes outpace it.</summary>
     private const int MaxRounds = 10;
 
     private const string Replaced = "this member's database was replaced";
 
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30), s_recent = TimeSpan.FromSeconds(5),
-        s_retryPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_recent = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_retryPause = TimeSpan.FromSeconds(1);
 
     private readonly SemaphoreSlim _turn = new(1);
     private readonly TimeProvider _time = transport.Time;

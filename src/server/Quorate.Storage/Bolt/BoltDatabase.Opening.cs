@@ -6,7 +6,8 @@ namespace Quorate.Storage.Bolt;
 /// <summary>Opening a database file: locking it, reading its meta pages, and checking every page in use.</summary>
 public sealed unsafe partial class BoltDatabase
 {
-    private const int MinPageSize = 1024, MaxPageSize = 1024 << 14;
+    private const int MinPageSize = 1024;
+    private const int MaxPageSize = 1024 << 14;
 
     /// <summary>Opens a database. Creates an empty one if the file does not exist.</summary>
     public static BoltDatabase Open(IFileSystem files, string path, BoltOptions? options = null)

@@ -9,7 +9,8 @@ namespace Quorate.Storage.Bolt;
 /// </summary>
 public sealed class BoltFinder(BoltBucket bucket)
 {
-    private Page _leaf, _parent;
+    private Page _leaf;
+    private Page _parent;
     private int _child;
 
     public bool TryGet(scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)

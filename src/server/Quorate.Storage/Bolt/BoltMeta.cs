@@ -9,7 +9,8 @@ namespace Quorate.Storage.Bolt;
 internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeList, ulong HighWater, ulong Transaction)
 {
     public const ulong NoFreeList = ulong.MaxValue;
-    public const int Offset = 16, Size = 64;
+    public const int Offset = 16;
+    public const int Size = 64;
 
     /// <summary>
     /// The size in bytes including the fields that only Quorate has: a mark that every page has a checksum, the id of a
@@ -17,10 +18,14 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
     /// </summary>
     public const int SizeWithMarks = FreeOffset + sizeof(ulong);
 
-    private const int IdOffset = Size + sizeof(ulong), CheckOffset = IdOffset + 16, FreeOffset = CheckOffset + sizeof(ulong);
+    private const int IdOffset = Size + sizeof(ulong);
+    private const int CheckOffset = IdOffset + 16;
+    private const int FreeOffset = CheckOffset + sizeof(ulong);
 
-    private const uint Magic = 0xED0CDAED, Version = 2;
-    private const int MinPageSize = 1024, MaxPageSize = 1024 << 14;
+    private const uint Magic = 0xED0CDAED;
+    private const uint Version = 2;
+    private const int MinPageSize = 1024;
+    private const int MaxPageSize = 1024 << 14;
     private const ulong SealedMark = 0x6465_6c61_6573_6c61;
 
     /// <summary>Whether every page of this state ends with a checksum (<see cref="PageChecksums"/>).</summary>

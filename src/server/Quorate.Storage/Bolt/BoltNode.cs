@@ -85,7 +85,8 @@ internal sealed class BoltNode(bool isLeaf, ulong pageId, ulong pages)
         private readonly int _keyLength;
         private byte[]? _valueArray;
         private byte* _valuePointer;
-        private int _valueOffset, _valueLength;
+        private int _valueOffset;
+        private int _valueLength;
 
         public Item(byte[] key)
         {

@@ -20,7 +20,8 @@ public sealed unsafe partial class BoltReadTransaction
     /// <summary>The id of the first page that is not yet checked.</summary>
     private ulong _checked;
 
-    private BitArray? _starts, _used;
+    private BitArray? _starts;
+    private BitArray? _used;
 
     /// <summary>The page up to which <see cref="_used"/> is filled.</summary>
     private ulong _known = 2;

@@ -14,13 +14,15 @@ public sealed class BoltShrinker(BoltDatabase database)
     /// A plan covers this many pages at the end of the file, or one in <c>PlansPerFile</c> if that is more. Each plan reads all
     /// branches, so the number of plans must not grow with the file.
     /// </summary>
-    private const int PagesPerPlan = 16_384, PlansPerFile = 32;
+    private const int PagesPerPlan = 16_384;
+    private const int PlansPerFile = 32;
 
     /// <summary>
     /// <c>Slack</c>: further free pages that are needed before another attempt after one that failed. <c>Progress</c>: a plan
     /// that shortened the file by fewer pages than this counts as fruitless.
     /// </summary>
-    private const long Slack = 1024, Progress = 64;
+    private const long Slack = 1024;
+    private const long Progress = 64;
 
     /// <summary>
     /// The number of fruitless plans after which the shrinker gives up. One alone proves nothing: a page that was moved becomes

@@ -9,7 +9,8 @@ namespace Quorate.Storage.Bolt;
 /// </summary>
 internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fill)
 {
-    private const int MinItems = 2, MaxItems = 0xFFFE;
+    private const int MinItems = 2;
+    private const int MaxItems = 0xFFFE;
 
     /// <summary>Merges the nodes that have become too small. Returns the root of the result.</summary>
     public BoltNode Prepare(BoltNode root)

@@ -17,17 +17,20 @@ namespace Quorate.Storage.Bolt;
 /// </remarks>
 public sealed class IncrementalCopy : IDisposable
 {
-    private const int RecordHeader = 12, StoredAtOnce = 256 * 1024;
+    private const int RecordHeader = 12;
+    private const int StoredAtOnce = 256 * 1024;
 
     private readonly BoltDatabase _database;
     private readonly ConcurrentQueue<PageChanges> _commits = new();
 
     /// <summary>The first pages of the nodes that were not read yet, and of those that the target may still lack.</summary>
-    private BitArray _unread = new(0), _unconfirmed = new(0);
+    private BitArray _unread = new(0);
+    private BitArray _unconfirmed = new(0);
 
     /// <summary>The state to which the two sets apply; null before the first part.</summary>
     private ulong? _transaction;
-    private int _next, _nextAtConfirmation;
+    private int _next;
+    private int _nextAtConfirmation;
 
     /// <summary>Begins to track the commits of a database. No write transaction may be open.</summary>
     public IncrementalCopy(BoltDatabase database)

@@ -10,7 +10,8 @@ namespace Quorate.Storage.Bolt;
 /// </summary>
 internal readonly unsafe struct Page
 {
-    public const int HeaderSize = 16, ElementSize = 16;
+    public const int HeaderSize = 16;
+    public const int ElementSize = 16;
 
     private readonly byte* _start;
     private readonly long _length;

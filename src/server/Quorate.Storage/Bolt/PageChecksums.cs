@@ -22,7 +22,10 @@ internal sealed class PageChecksums
     public const int Size = 8;
 
     private const uint Mark = 0x5ea1_ed01;
-    private const byte Unknown = 0, FirstRound = 1, LastRound = 0x7f, Unsealed = 0x80;
+    private const byte Unknown = 0;
+    private const byte FirstRound = 1;
+    private const byte LastRound = 0x7f;
+    private const byte Unsealed = 0x80;
 
     /// <summary>
     /// Explains a frequent cause of mismatches: other tools change pages in place without updating the checksum. A copy made by

@@ -6,12 +6,27 @@ namespace Quorate.Storage.Files;
 /// <summary>POSIX system calls that .NET does not offer.</summary>
 internal static unsafe partial class Posix
 {
-    private const int NotPermitted = 1, NotFound = 2, Interrupted = 4, Again = 11, Access = 13, Invalid = 22, NoSpace = 28;
-    private const int ReadOnly = 0, ReadWrite = 2, Create = 0x40, Exclusive = 0x80, CloseOnExecute = 0x8_0000;
-    private const int LockExclusive = 2, LockNonBlocking = 4, LockRelease = 8;
+    private const int NotPermitted = 1;
+    private const int NotFound = 2;
+    private const int Interrupted = 4;
+    private const int Again = 11;
+    private const int Access = 13;
+    private const int Invalid = 22;
+    private const int NoSpace = 28;
+    private const int ReadOnly = 0;
+    private const int ReadWrite = 2;
+    private const int Create = 0x40;
+    private const int Exclusive = 0x80;
+    private const int CloseOnExecute = 0x8_0000;
+    private const int LockExclusive = 2;
+    private const int LockNonBlocking = 4;
+    private const int LockRelease = 8;
     private const int SetRecordLock = 37;
-    private const short WriteLock = 1, ReleaseLock = 2;
-    private const int ProtectRead = 1, MapShared = 1, MapNoReserve = 0x4000;
+    private const short WriteLock = 1;
+    private const short ReleaseLock = 2;
+    private const int ProtectRead = 1;
+    private const int MapShared = 1;
+    private const int MapNoReserve = 0x4000;
 
     /// <summary>The bytes that "ulimit -v" still allows; <see cref="long.MaxValue"/> if no limit is known.</summary>
     public static long AddressSpaceLeft()

@@ -8,7 +8,8 @@ namespace Quorate.Storage.Schema;
 /// </summary>
 public static class RevisionKey
 {
-    public const int Length = 17, TombstoneLength = 18;
+    public const int Length = 17;
+    public const int TombstoneLength = 18;
 
     public static byte[] Encode(long main, long sub, bool isTombstone)
     {

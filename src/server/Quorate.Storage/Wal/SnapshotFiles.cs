@@ -16,7 +16,8 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
     /// </summary>
     public const string StagedPrefix = "db.tmp.staged-";
 
-    private const string Suffix = ".snap", DatabaseSuffix = ".snap.db";
+    private const string Suffix = ".snap";
+    private const string DatabaseSuffix = ".snap.db";
 
     public string Directory => directory;
 

@@ -11,7 +11,8 @@ internal sealed class WalBuffer
     /// The maximum size of a record's header in bytes: the length of the frame, the type, the checksum and the length of the
     /// data.
     /// </summary>
-    private const int MaxNumber = 5, MaxHeader = 8 + 2 + (1 + MaxNumber) + (1 + MaxNumber);
+    private const int MaxNumber = 5;
+    private const int MaxHeader = 8 + 2 + (1 + MaxNumber) + (1 + MaxNumber);
 
     private byte[] _bytes = new byte[64 * 1024];
     private int _length;

@@ -7,7 +7,8 @@ namespace Quorate.Storage.Wal;
 /// <summary>Reads the records of one segment and verifies their running checksum (spec 05 §2.1 to §2.3, §2.7).</summary>
 internal sealed class WalReader(IFile file, bool isLast, uint checksum, long start = 0)
 {
-    private const int FrameHeader = 8, Sector = 512;
+    private const int FrameHeader = 8;
+    private const int Sector = 512;
 
     /// <summary>
     /// After the apparent end of the log, this many bytes are searched for later records, which would prove that the log is

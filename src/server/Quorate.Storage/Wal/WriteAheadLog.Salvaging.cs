@@ -35,7 +35,8 @@ public sealed partial class WriteAheadLog
 
     private sealed class Salvaging(ulong applied, ulong appliedTerm)
     {
-        private const int Alignment = 8, SearchedAtOnce = 64 * 1024;
+        private const int Alignment = 8;
+        private const int SearchedAtOnce = 64 * 1024;
 
         /// <summary>The bytes of a record up to the end of its checksum: the length, and two fields with their tags.</summary>
         private const int HeadLength = 16;

@@ -16,7 +16,8 @@ public sealed partial class WriteAheadLog : IDisposable
     /// Zeros are written ahead for this many batches, but not more than this many bytes. For larger batches than an eighth of
     /// that, writing every byte twice would cost more than it saves.
     /// </summary>
-    private const int BatchesAhead = 32, MaxAhead = 512 * 1024;
+    private const int BatchesAhead = 32;
+    private const int MaxAhead = 512 * 1024;
 
     private readonly IFileSystem _files;
     private readonly string _directory;

@@ -8,8 +8,10 @@ namespace Quorate.EndToEnd.Tests.Api;
 /// <summary>Every method and every path of the gateway, called by everybody, beside Go etcd where it is at hand.</summary>
 public sealed class RightsMatrixTests(ITestOutputHelper output)
 {
-    private const string Nobody = "etcdserver: user name is empty", Denied = "etcdserver: permission denied",
-        Invalid = "etcdserver: invalid auth token", Old = "etcdserver: revision of auth store is old";
+    private const string Nobody = "etcdserver: user name is empty";
+    private const string Denied = "etcdserver: permission denied";
+    private const string Invalid = "etcdserver: invalid auth token";
+    private const string Old = "etcdserver: revision of auth store is old";
 
     /// <summary>Those who may write come last: what they write would be in the way of the others.</summary>
     private static readonly string[] s_callers = ["nobody", "none", "deleted", "old", "keys", "root"];

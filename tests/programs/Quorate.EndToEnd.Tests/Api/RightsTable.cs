@@ -15,7 +15,8 @@ internal static class RightsTable
     /// <summary>Of all who lock and campaign: one is not to wait for another.</summary>
     public const long Lease = 0x1000;
 
-    private static readonly ByteString s_key = ByteString.CopyFromUtf8("k"), s_entry = ByteString.CopyFromUtf8("k/1000");
+    private static readonly ByteString s_key = ByteString.CopyFromUtf8("k");
+    private static readonly ByteString s_entry = ByteString.CopyFromUtf8("k/1000");
 
     private static readonly LeaderKey s_leader = new() { Name = s_key, Key = s_entry, Rev = 1 };
 

@@ -8,8 +8,10 @@ namespace Quorate.EndToEnd.Tests.Certificates;
 /// them.</summary>
 public sealed class CertificateKinds
 {
-    private const string ForServers = "1.3.6.1.5.5.7.3.1", ForClients = "1.3.6.1.5.5.7.3.2", ForAll = "2.5.29.37.0",
-        ForCode = "1.3.6.1.5.5.7.3.3";
+    private const string ForServers = "1.3.6.1.5.5.7.3.1";
+    private const string ForClients = "1.3.6.1.5.5.7.3.2";
+    private const string ForAll = "2.5.29.37.0";
+    private const string ForCode = "1.3.6.1.5.5.7.3.3";
 
     private readonly List<CertificateKind> _all = [];
 

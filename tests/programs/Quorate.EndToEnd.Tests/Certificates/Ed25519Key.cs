@@ -8,9 +8,9 @@ namespace Quorate.EndToEnd.Tests.Certificates;
 /// <summary>A key that .NET has no type for (RFC 8032, RFC 8410): it can be in certificates, and sign them.</summary>
 public sealed class Ed25519Key : X509SignatureGenerator
 {
-    private static readonly byte[] s_algorithm = Convert.FromHexString("300506032b6570"),
-        s_publicHeader = Convert.FromHexString("302a300506032b6570032100"),
-        s_privateHeader = Convert.FromHexString("302e020100300506032b657004220420");
+    private static readonly byte[] s_algorithm = Convert.FromHexString("300506032b6570");
+    private static readonly byte[] s_publicHeader = Convert.FromHexString("302a300506032b6570032100");
+    private static readonly byte[] s_privateHeader = Convert.FromHexString("302e020100300506032b657004220420");
 
     private readonly Ed25519PrivateKeyParameters _key = new(RandomNumberGenerator.GetBytes(Ed25519PrivateKeyParameters.KeySize));
 

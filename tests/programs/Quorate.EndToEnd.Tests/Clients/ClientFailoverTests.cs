@@ -9,7 +9,8 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// </summary>
 public sealed class ClientFailoverTests
 {
-    private const int Rounds = 3, Workers = 2;
+    private const int Rounds = 3;
+    private const int Workers = 2;
 
     [Theory]
     [InlineData("")]

@@ -14,9 +14,10 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// </summary>
 public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClassFixture<ClumsyClientTests.Running>
 {
-    private const string Range = "/etcdserverpb.KV/Range", Put = "/etcdserverpb.KV/Put",
-        Status = "/etcdserverpb.Maintenance/Status",
-        Grant = "/etcdserverpb.Lease/LeaseGrant";
+    private const string Range = "/etcdserverpb.KV/Range";
+    private const string Put = "/etcdserverpb.KV/Put";
+    private const string Status = "/etcdserverpb.Maintenance/Status";
+    private const string Grant = "/etcdserverpb.Lease/LeaseGrant";
 
     private static readonly TimeSpan s_time = TimeSpan.FromSeconds(2);
 

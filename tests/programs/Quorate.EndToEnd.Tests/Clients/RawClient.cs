@@ -12,7 +12,13 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// </summary>
 internal sealed class RawClient : IDisposable
 {
-    private const byte Data = 0, Headers = 1, Reset = 3, Settings = 4, WindowUpdate = 8, EndStream = 1, EndHeaders = 4;
+    private const byte Data = 0;
+    private const byte Headers = 1;
+    private const byte Reset = 3;
+    private const byte Settings = 4;
+    private const byte WindowUpdate = 8;
+    private const byte EndStream = 1;
+    private const byte EndHeaders = 4;
 
     private readonly Socket _socket = new(SocketType.Stream, ProtocolType.Tcp);
     private readonly MemoryStream _waiting = new();

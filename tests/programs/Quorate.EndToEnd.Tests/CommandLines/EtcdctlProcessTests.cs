@@ -6,7 +6,9 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 /// §9).</summary>
 public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMember>
 {
-    private const int Interrupt = 2, ByInterrupt = 130, ByBrokenPipe = 141;
+    private const int Interrupt = 2;
+    private const int ByInterrupt = 130;
+    private const int ByBrokenPipe = 141;
 
     [Fact]
     public async Task A_pipe_that_nobody_reads_any_more_ends_it()

@@ -12,7 +12,8 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 /// </summary>
 public sealed partial class OperatingPageTests : IDisposable
 {
-    private const string LostQuorum = "A lost quorum\n", ChangeAddresses = "Change addresses\n";
+    private const string LostQuorum = "A lost quorum\n";
+    private const string ChangeAddresses = "Change addresses\n";
 
     /// <summary>The hosts from 10.0.0.4 on, to which members move.</summary>
     private readonly Host[] _newHosts = Host.Loopbacks(4);

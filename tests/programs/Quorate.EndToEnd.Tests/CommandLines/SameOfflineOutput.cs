@@ -9,7 +9,8 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 /// </summary>
 public sealed partial class SameOfflineOutput
 {
-    private const string Restore = "snapshot restore s.db --data-dir r ", Url = "http://127.0.0.1:1";
+    private const string Restore = "snapshot restore s.db --data-dir r ";
+    private const string Url = "http://127.0.0.1:1";
 
     private static readonly string[] s_lines =
     [

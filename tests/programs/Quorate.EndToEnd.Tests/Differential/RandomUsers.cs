@@ -11,7 +11,9 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys)
 
     private const int MaxGrants = 12;
 
-    private static readonly string[] s_users = ["u1", "u2", "u3"], s_roles = ["r1", "r2", "r3"], s_passwords = ["one", "two", ""];
+    private static readonly string[] s_users = ["u1", "u2", "u3"];
+    private static readonly string[] s_roles = ["r1", "r2", "r3"];
+    private static readonly string[] s_passwords = ["one", "two", ""];
 
     private readonly Dictionary<string, int> _grants = [];
 

@@ -8,7 +8,8 @@ namespace Quorate.EndToEnd.Tests.Differential;
 internal sealed class Side : IDisposable
 {
     private readonly HttpClient _http;
-    private readonly Connection _grpc, _gateway;
+    private readonly Connection _grpc;
+    private readonly Connection _gateway;
     private readonly Dictionary<string, string> _tokens = [];
 
     /// <param name="through">Puts something between the clients and the gRPC connection.</param>

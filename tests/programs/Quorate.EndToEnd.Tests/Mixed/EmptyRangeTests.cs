@@ -10,7 +10,8 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 /// <summary>A Go member proposes transactions with a put and a deletion whose end is not above its key (spec 03 §6.6).</summary>
 public sealed class EmptyRangeTests
 {
-    private const int Users = 24, Transactions = 40;
+    private const int Users = 24;
+    private const int Transactions = 40;
 
     [Theory]
     [InlineData("3.4")]

@@ -10,7 +10,10 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 /// </summary>
 public sealed class MixedApplyTests(ITestOutputHelper output)
 {
-    private const int DefaultSeed = 736599958, DefaultRequests = 1000, RequestsAfterRestore = 200, RequestsOfRun = 2500;
+    private const int DefaultSeed = 736599958;
+    private const int DefaultRequests = 1000;
+    private const int RequestsAfterRestore = 200;
+    private const int RequestsOfRun = 2500;
 
     private static readonly string[] s_flags = ["--bcrypt-cost=4", "--strict-reconfig-check=false"];
 

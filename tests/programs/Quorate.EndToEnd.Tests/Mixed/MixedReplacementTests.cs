@@ -9,7 +9,9 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 /// </summary>
 public sealed class MixedReplacementTests
 {
-    private const int Writers = 8, Watchers = 4, Leases = 100;
+    private const int Writers = 8;
+    private const int Watchers = 4;
+    private const int Leases = 100;
 
     [Theory]
     [InlineData("3.4")]

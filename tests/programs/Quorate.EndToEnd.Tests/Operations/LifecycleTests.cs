@@ -9,7 +9,8 @@ namespace Quorate.EndToEnd.Tests.Operations;
 /// <summary>From the start to the end of the program, as who starts and stops it sees it (spec 06 §11).</summary>
 public sealed class LifecycleTests
 {
-    private const int Interrupt = 2, EndedByInterrupt = 130;
+    private const int Interrupt = 2;
+    private const int EndedByInterrupt = 130;
 
     [Fact]
     public async Task Systemd_is_told_once_and_after_clients_are_served()

@@ -5,7 +5,13 @@ namespace Quorate.EndToEnd.Tests.Operations;
 /// <summary>What operators, their manifests and their scripts do to a member, and what it makes of that.</summary>
 public sealed class OperatorHabitTests
 {
-    private const int User1 = 10, User2 = 12, Alarm = 14, CpuLimit = 24, FileLimit = 25, Io = 29, Power = 30;
+    private const int User1 = 10;
+    private const int User2 = 12;
+    private const int Alarm = 14;
+    private const int CpuLimit = 24;
+    private const int FileLimit = 25;
+    private const int Io = 29;
+    private const int Power = 30;
 
     [Fact]
     public async Task A_manifest_of_kubeadm_for_35_starts_and_signals_without_a_meaning_change_nothing()

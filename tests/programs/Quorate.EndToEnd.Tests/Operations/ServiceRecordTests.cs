@@ -8,7 +8,8 @@ namespace Quorate.EndToEnd.Tests.Operations;
 /// </summary>
 public sealed class ServiceRecordTests
 {
-    private const string Domain = "example.org", NameServer = "/usr/sbin/dnsmasq";
+    private const string Domain = "example.org";
+    private const string NameServer = "/usr/sbin/dnsmasq";
 
     [Theory]
     [InlineData("http", "")]

@@ -10,7 +10,9 @@ namespace Quorate.EndToEnd.Tests.Processes;
 /// </summary>
 internal static partial class NamespaceSockets
 {
-    private const int ReadOnly = 0, CloseOnExec = 0x80000, NewNetwork = 0x40000000;
+    private const int ReadOnly = 0;
+    private const int CloseOnExec = 0x80000;
+    private const int NewNetwork = 0x40000000;
 
     public static async ValueTask<Stream> ConnectAsync(string name, DnsEndPoint target, CancellationToken cancellation)
     {

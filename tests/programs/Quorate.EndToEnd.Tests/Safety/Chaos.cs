@@ -6,7 +6,8 @@ namespace Quorate.EndToEnd.Tests.Safety;
 /// <summary>Does one thing after another to the members of a cluster, and leaves them well.</summary>
 internal sealed class Chaos(TestCluster cluster, Random random) : IAsyncDisposable
 {
-    private const int Stop = 19, Continue = 18;
+    private const int Stop = 19;
+    private const int Continue = 18;
     private const long Megabyte = 1024 * 1024;
 
     private readonly SortedDictionary<string, int> _done = [];

@@ -14,9 +14,13 @@ namespace Quorate.EndToEnd.Tests.Safety;
 /// </summary>
 public sealed class ClusterStressTests(ITestOutputHelper output)
 {
-    private const int Stop = 19, Continue = 18;
+    private const int Stop = 19;
+    private const int Continue = 18;
 
-    private long _calls, _events, _locks, _snapshots;
+    private long _calls;
+    private long _events;
+    private long _locks;
+    private long _snapshots;
 
     [Fact]
     public async Task Watchers_and_readers_see_exactly_the_acknowledged_history()

@@ -9,7 +9,8 @@ namespace Quorate.Fuzzing.Engine;
 internal sealed class Fuzzer : IDisposable
 {
     private const long AllowedBytes = 64L << 20;
-    private const int MaxPool = 4000, MaxFindings = 20;
+    private const int MaxPool = 4000;
+    private const int MaxFindings = 20;
 
     private static readonly TimeSpan s_longest = TimeSpan.FromSeconds(60);
 

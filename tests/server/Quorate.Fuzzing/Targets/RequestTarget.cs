@@ -21,7 +21,8 @@ namespace Quorate.Fuzzing.Targets;
 /// </summary>
 internal sealed class RequestTarget : Target
 {
-    private const int InputsOfOneStore = 200, MaxOperations = 128;
+    private const int InputsOfOneStore = 200;
+    private const int MaxOperations = 128;
 
     private readonly MemoryFiles _files = new();
     private Keyspace? _keyspace;

@@ -10,7 +10,8 @@ namespace Quorate.Fuzzing.Targets;
 /// <summary>The last segment of a log.</summary>
 internal sealed class WalTarget : Target
 {
-    private const string Directory = "wal", Segment = $"{Directory}/0000000000000000-0000000000000000.wal";
+    private const string Directory = "wal";
+    private const string Segment = $"{Directory}/0000000000000000-0000000000000000.wal";
     private const int SegmentLimit = 1024;
 
     private readonly MemoryFiles _files = new();

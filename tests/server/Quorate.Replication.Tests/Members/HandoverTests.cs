@@ -6,7 +6,8 @@ namespace Quorate.Replication.Tests.Members;
 /// <summary>Proposals at moments when the core would drop them: their callers must not wait for a timeout.</summary>
 public sealed class HandoverTests
 {
-    private static readonly TimeSpan s_untilHealthy = TimeSpan.FromSeconds(6), s_soon = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_untilHealthy = TimeSpan.FromSeconds(6);
+    private static readonly TimeSpan s_soon = TimeSpan.FromMilliseconds(500);
 
     [Fact]
     public void Writes_through_any_member_go_on_while_leadership_moves()

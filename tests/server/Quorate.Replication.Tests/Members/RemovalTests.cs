@@ -10,7 +10,8 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class RemovalTests
 {
     private readonly VirtualCluster _cluster = VirtualCluster.Started("a", "b");
-    private readonly VirtualMember _removed, _remaining;
+    private readonly VirtualMember _removed;
+    private readonly VirtualMember _remaining;
 
     public RemovalTests()
     {

@@ -12,7 +12,8 @@ namespace Quorate.Replication.Tests.Members;
 /// <summary>What a crash leaves of the log's last write.</summary>
 public sealed class WalWriterTests
 {
-    private const int Sector = 512, Alignment = 8;
+    private const int Sector = 512;
+    private const int Alignment = 8;
 
     /// <summary>
     /// With a received snapshot come its commit index and what follows it. Without the commit index a restart takes the snapshot

@@ -20,7 +20,8 @@ public sealed class TestServer : IAsyncDisposable
     private readonly string _directory;
     private readonly WebApplication _application;
     private readonly RunningMember _member;
-    private readonly SocketsHttpHandler _http1, _http2;
+    private readonly SocketsHttpHandler _http1;
+    private readonly SocketsHttpHandler _http2;
 
     private TestServer(string directory, WebApplication application, RunningMember member)
     {

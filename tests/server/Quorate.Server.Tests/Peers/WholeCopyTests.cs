@@ -8,7 +8,8 @@ namespace Quorate.Server.Tests.Peers;
 /// <summary>A slow receiver gets the whole database without a pause, unless it costs the sender too much space.</summary>
 public sealed class WholeCopyTests : IDisposable
 {
-    private const int Values = 300, Capacity = 60 << 20;
+    private const int Values = 300;
+    private const int Capacity = 60 << 20;
 
     private static readonly byte[] s_bucket = [.. "bucket"u8];
 

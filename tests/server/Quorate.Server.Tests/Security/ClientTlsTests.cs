@@ -9,7 +9,9 @@ namespace Quorate.Server.Tests.Security;
 public sealed class ClientTlsTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-tls").FullName;
-    private readonly TestAuthority _authority, _stranger, _between;
+    private readonly TestAuthority _authority;
+    private readonly TestAuthority _stranger;
+    private readonly TestAuthority _between;
     private readonly Place _place = Place.Find();
 
     public ClientTlsTests()

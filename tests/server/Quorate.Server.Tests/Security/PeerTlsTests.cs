@@ -7,7 +7,8 @@ namespace Quorate.Server.Tests.Security;
 public sealed class PeerTlsTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-tls").FullName;
-    private readonly TestAuthority _authority, _stranger;
+    private readonly TestAuthority _authority;
+    private readonly TestAuthority _stranger;
     private readonly Place _place = Place.Find();
 
     public PeerTlsTests()

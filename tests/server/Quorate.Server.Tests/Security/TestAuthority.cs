@@ -7,7 +7,8 @@ namespace Quorate.Server.Tests.Security;
 /// <summary>An authority of a test's own, and the files of certificates that it signs.</summary>
 public sealed class TestAuthority : IDisposable
 {
-    private const string ServerUsage = "1.3.6.1.5.5.7.3.1", ClientUsage = "1.3.6.1.5.5.7.3.2";
+    private const string ServerUsage = "1.3.6.1.5.5.7.3.1";
+    private const string ClientUsage = "1.3.6.1.5.5.7.3.2";
 
     private readonly string _directory;
     private readonly CertificateRevocationListBuilder _revoked = new();

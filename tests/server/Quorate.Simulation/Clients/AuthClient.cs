@@ -12,7 +12,8 @@ namespace Quorate.Simulation.Clients;
 /// </summary>
 internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
 {
-    private const string Guest = "guest", Role = "writers";
+    private const string Guest = "guest";
+    private const string Role = "writers";
 
     private readonly Caller _caller = new(cluster, random);
 

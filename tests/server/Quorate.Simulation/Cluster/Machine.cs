@@ -12,7 +12,8 @@ namespace Quorate.Simulation.Cluster;
 /// <summary>A computer with a disk and a clock, and the member that runs on it from one incarnation to the next.</summary>
 public sealed partial class Machine
 {
-    private const string Data = "/data", Token = "simulation";
+    private const string Data = "/data";
+    private const string Token = "simulation";
 
     private readonly ClusterOfMachines _cluster;
     private readonly Random _random;

@@ -17,7 +17,8 @@ namespace Quorate.Simulation.Network;
 /// <summary>The peer protocol of one incarnation of a machine, without its sockets.</summary>
 public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machine) : IPeerTransport
 {
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60), s_readLimit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan s_readLimit = TimeSpan.FromSeconds(10);
 
     private readonly SimulatedNetwork _network = cluster.Network;
     private readonly Dictionary<ulong, int> _peers = [];

@@ -10,7 +10,10 @@ namespace Quorate.Simulation.Reporting;
 /// </summary>
 public sealed class TimelinePicture(Timeline timeline, int machines, TimeSpan end, string title, string? failure)
 {
-    private const int Width = 1200, Left = 60, Lane = 26, Row = 46;
+    private const int Width = 1200;
+    private const int Left = 60;
+    private const int Lane = 26;
+    private const int Row = 46;
 
     private static readonly Dictionary<string, string> s_colors = new()
     {

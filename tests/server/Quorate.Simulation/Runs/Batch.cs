@@ -9,12 +9,22 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
 {
     private const int MostFailures = 3;
 
-    private static readonly TimeSpan s_tellEvery = TimeSpan.FromSeconds(15), s_longestRun = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan s_tellEvery = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan s_longestRun = TimeSpan.FromMinutes(3);
 
     private readonly Stopwatch _watch = Stopwatch.StartNew();
     private readonly SortedDictionary<FaultKind, long> _faults = [];
-    private long _events, _answered, _unanswered, _revisions, _elections, _lost, _doubled, _late, _garbage;
-    private int _done, _failed;
+    private long _events;
+    private long _answered;
+    private long _unanswered;
+    private long _revisions;
+    private long _elections;
+    private long _lost;
+    private long _doubled;
+    private long _late;
+    private long _garbage;
+    private int _done;
+    private int _failed;
     private double _virtualSeconds;
 
     /// <summary>Runs until the seeds or the time are at their end; returns the number of failures.</summary>

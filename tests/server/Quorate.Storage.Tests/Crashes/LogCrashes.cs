@@ -9,7 +9,8 @@ namespace Quorate.Storage.Tests.Crashes;
 /// </summary>
 public sealed class LogCrashes
 {
-    private const string Log = "/data/wal", Snapshots = "/data/snap";
+    private const string Log = "/data/wal";
+    private const string Snapshots = "/data/snap";
     private const long Segment = 16 * 1024;
 
     [Fact]

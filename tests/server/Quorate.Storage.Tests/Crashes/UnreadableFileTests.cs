@@ -16,7 +16,8 @@ namespace Quorate.Storage.Tests.Crashes;
 public sealed partial class UnreadableFileTests
 {
     private const string Path = "/data/db";
-    private const int Keys = 400, PageSize = 4096;
+    private const int Keys = 400;
+    private const int PageSize = 4096;
 
     private static readonly BoltOptions s_options = new() { InitialMapSize = 1 << 22, GrowthStep = 1 << 16 };
 

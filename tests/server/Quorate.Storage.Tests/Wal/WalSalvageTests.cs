@@ -10,7 +10,8 @@ namespace Quorate.Storage.Tests.Wal;
 public sealed class WalSalvageTests
 {
     private const string Directory = "/wal";
-    private const ulong Applied = 20, Last = 30;
+    private const ulong Applied = 20;
+    private const ulong Last = 30;
 
     private readonly IFileSystem _files = new SimulatedDisk(1).Mount();
 

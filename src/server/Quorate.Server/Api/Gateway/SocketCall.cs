@@ -19,7 +19,8 @@ internal sealed class SocketCall(WebSocket socket)
     /// </summary>
     private static readonly TimeSpan s_closeLimit = TimeSpan.FromSeconds(5);
 
-    private readonly Pipe _requests = new(), _responses = new();
+    private readonly Pipe _requests = new();
+    private readonly Pipe _responses = new();
 
     /// <param name="takesOne">Whether the method takes a single request, so that it does not have to wait for more.</param>
     /// <param name="answer">Handles the POST request.</param>

@@ -6,7 +6,10 @@ namespace Quorate.Server.Hosting.Diagnostics;
 /// <summary>Implements --memory-mlock: pages of the process and the database that are in memory are never swapped out.</summary>
 internal static partial class MemoryLock
 {
-    private const int Current = 1, Future = 2, OnFault = 4, LockedMemory = 8;
+    private const int Current = 1;
+    private const int Future = 2;
+    private const int OnFault = 4;
+    private const int LockedMemory = 8;
 
     public static void Apply(EtcdLog log)
     {

@@ -26,8 +26,8 @@ internal sealed class DiscoveryService(EtcdOptions options, EtcdLog log) : IDisp
     /// Lower limits for keepalive pings. Servers close a connection that sends them more often, and etcd's own client has the
     /// same limits (spec 03 §9).
     /// </summary>
-    private static readonly TimeSpan s_leastKeepAlive = TimeSpan.FromSeconds(10),
-        s_leastKeepAliveTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_leastKeepAlive = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_leastKeepAliveTimeout = TimeSpan.FromSeconds(1);
 
     private readonly List<GrpcChannel> _channels =
         [.. options.List("discovery-endpoints").Select(endpoint => Connect(endpoint, options, log))];

@@ -12,9 +12,13 @@ namespace Quorate.Server.Tests.Api.Errors;
 /// </summary>
 public sealed class ClusterErrorTests
 {
-    private const string Put = "/v3/kv/put", Range = "/v3/kv/range", KeepAlive = "/v3/lease/keepalive",
-        LookUp = "/v3/lease/timetolive",
-        Add = "/v3/cluster/member/add", Promote = "/v3/cluster/member/promote", Move = "/v3/maintenance/transfer-leadership";
+    private const string Put = "/v3/kv/put";
+    private const string Range = "/v3/kv/range";
+    private const string KeepAlive = "/v3/lease/keepalive";
+    private const string LookUp = "/v3/lease/timetolive";
+    private const string Add = "/v3/cluster/member/add";
+    private const string Promote = "/v3/cluster/member/promote";
+    private const string Move = "/v3/maintenance/transfer-leadership";
 
     /// <summary>After so long connections count as steady, and changes of the membership are allowed.</summary>
     private static readonly TimeSpan s_untilHealthy = TimeSpan.FromSeconds(6);

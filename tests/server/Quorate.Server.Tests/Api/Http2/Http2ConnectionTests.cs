@@ -8,8 +8,10 @@ namespace Quorate.Server.Tests.Api.Http2;
 /// <summary>What a client may do that clients' libraries do not (RFC 9113).</summary>
 public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) : IClassFixture<Http2ConnectionTests.Running>
 {
-    private const ushort HeaderTable = 1, InitialWindow = 4;
-    private const string Put = "/etcdserverpb.KV/Put", Range = "/etcdserverpb.KV/Range";
+    private const ushort HeaderTable = 1;
+    private const ushort InitialWindow = 4;
+    private const string Put = "/etcdserverpb.KV/Put";
+    private const string Range = "/etcdserverpb.KV/Range";
 
     [Fact]
     public void Not_a_byte_more_is_sent_than_the_client_takes()
