@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text;
 using Grpc.Core;
 using Quorate.Storage.Bolt;
@@ -5,6 +6,7 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Auth;
 
 /// <summary>Limits the length of user and role names, which are keys in the database.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class AuthNames
 {
     /// <summary>The maximum length, in bytes of UTF-8.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Google.Protobuf;
 using Quorate.Auth.Tokens;
 using Quorate.Mvcc.Backing;
@@ -11,6 +12,7 @@ namespace Quorate.Auth;
 /// The replicated users and roles, and whether auth is enabled (spec 03 §6). Only the applier thread changes them. Any thread may
 /// read <see cref="View"/>, which is immutable: each change publishes a new one.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class AuthStore
 {
     private static readonly byte[] s_enabledKey = [.. "authEnabled"u8];

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using System.Text;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
@@ -10,6 +11,7 @@ namespace Quorate.Auth;
 /// a member that skipped such an entry would differ from the others for good. So in memory, each invalid byte is two of the
 /// noncharacters U+FDD0 to U+FDDF, which Unicode reserves for internal use. The database gets the original bytes.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class ForeignText
 {
     private const char First = '\ufdd0';

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.InteropServices;
 
 namespace Quorate.Auth;
@@ -6,6 +7,7 @@ namespace Quorate.Auth;
 /// Computes password hashes, which are slow on purpose, without disturbing the member: on fewer threads than there are cores, and
 /// with a low priority. Otherwise a few dozen logins would stop writes and elections for seconds.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static partial class PasswordWork
 {
     /// <summary>With this nice value, a thread gets a third of a normal thread's share of a busy core.</summary>

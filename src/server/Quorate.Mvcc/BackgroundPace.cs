@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Quorate.Mvcc;
 
 /// <summary>
@@ -5,6 +7,7 @@ namespace Quorate.Mvcc;
 /// step took. So it uses at most a third of the time of the disk and of a processor, however slow they are. Otherwise it runs at
 /// full speed. One thread at a time may use it.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
 {
     public const int BytesPerStep = 1 << 20;

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Quorate.Mvcc;
 
 /// <summary>A change of one key, as the keyspace passes it to watchers.</summary>
@@ -5,6 +7,7 @@ namespace Quorate.Mvcc;
 /// <param name="Created">
 /// The key's create revision. If it equals the revision of this change, the key did not exist before.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Change(byte[] Key, byte[]? Row, long Created)
 {
     public bool IsDelete => Row is null;

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Mvcc;
 
 /// <summary>The functions of leases that the keyspace needs.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IKeyLeases
 {
     bool Exists(long lease);

@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace Quorate.Mvcc;
 
 /// <summary>
 /// A range of keys, in etcd's convention (spec 02 §1): an empty end means the single key <see cref="Start"/>; an end of one zero
 /// byte means all keys from <see cref="Start"/> on; any other end is exclusive.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct KeyRange(byte[] Start, byte[] End)
 {
     public bool IsSingleKey => End.Length == 0;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 using Quorate.Mvcc.Reading;
@@ -9,6 +10,7 @@ namespace Quorate.Mvcc;
 /// A member's key-value store with all its revisions (spec 02). Only the applier thread changes it. Readers use immutable views,
 /// so they never block.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class Keyspace
 {
     private readonly Backend _backend;

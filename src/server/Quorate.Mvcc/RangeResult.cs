@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.InteropServices;
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
@@ -11,6 +12,7 @@ namespace Quorate.Mvcc;
 /// The result of a range request. Its rows are not copied: they refer to a view of the database, which stays open until the
 /// result is disposed. If the client receives slowly, the remaining rows are copied and the view is closed earlier.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed unsafe class RangeResult : IDisposable, ISlowRead
 {
     private BackendView? _view;

@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace Quorate.Raft;
 
 /// <summary>
 /// A batch to write to the log on disk. The host writes all batches in order. A batch without entries, hard state or snapshot
 /// writes nothing; its messages only wait until the batches before it are durable.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Append
 {
     public required ulong Id { get; init; }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Raft.Quorum;
 using static Quorate.Raft.Invariant;
 
@@ -9,6 +10,7 @@ namespace Quorate.Raft;
 /// (<see cref="DequeueReady"/>). The code that runs the core and does this work is called the host. The core does no I/O, reads
 /// no clock and starts no threads. It is not thread-safe.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class RaftNode
 {
     private readonly RaftOptions _options;

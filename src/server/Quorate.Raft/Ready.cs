@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Quorate.Raft;
 
 /// <summary>
@@ -5,6 +7,7 @@ namespace Quorate.Raft;
 /// acknowledges it through <see cref="RaftNode.Appended"/>. It applies the committed entries and acknowledges them through
 /// <see cref="RaftNode.Applied"/>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Ready
 {
     /// <summary>The role or the leader changed.</summary>

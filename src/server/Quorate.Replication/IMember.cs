@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Auth;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
@@ -9,6 +10,7 @@ using Quorate.Server.Membership;
 namespace Quorate.Server.Replication;
 
 /// <summary>One member of a cluster, as the gRPC and HTTP services use it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IMember
 {
     MemberOptions Options { get; }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Raft;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
@@ -5,6 +6,7 @@ using Quorate.Server.Membership;
 namespace Quorate.Server.Replication;
 
 /// <summary>The calls that the transport makes to the member, from any thread. None of them blocks.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IPeerHandler
 {
     /// <summary>Queues a message from a peer. The message is dropped if the queue is full.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Raft;
 using Quorate.Server.Membership;
 using Quorate.Storage.Bolt;
@@ -8,6 +9,7 @@ namespace Quorate.Server.Replication;
 /// Connects a member with its peers. The methods for messages never wait for a socket: a message that cannot be queued is
 /// dropped, and its receiver is reported as unreachable. The member calls them from its own threads.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IPeerTransport
 {
     /// <summary>A sentence with the progress of each long copy of a database from or to this member.</summary>

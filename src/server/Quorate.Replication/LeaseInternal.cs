@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Google.Protobuf;
 using Quorate.Protocol;
 
@@ -7,6 +8,7 @@ namespace Quorate.Server.Replication;
 /// Encodes the bodies of /leases/internal (spec 04 §4.6): the client API's request or response, wrapped as field 1 of another
 /// message.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class LeaseInternal
 {
     private const uint FieldOne = 10;

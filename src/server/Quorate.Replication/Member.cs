@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Auth;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
@@ -20,6 +21,7 @@ namespace Quorate.Server.Replication;
 /// One member of a cluster: the loops that replicate, write, apply and commit entries, and the resulting state. <see
 /// cref="StartAsync"/> starts it. It ends after <see cref="StopAsync"/>, or by itself (<see cref="Stopped"/>).
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class Member : IMember, IPeerHandler, IAsyncDisposable
 {
     private readonly IPeerTransport _transport;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Storage.Files;
@@ -5,6 +6,7 @@ using Quorate.Storage.Files;
 namespace Quorate.Server.Replication;
 
 /// <summary>The settings of one member. Defaults are etcd's (spec 06).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record MemberOptions
 {
     public required string Name { get; init; }

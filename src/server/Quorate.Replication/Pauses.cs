@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Server.Replication;
 
 /// <summary>Delays for code that also runs under the simulator's virtual time.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Pauses
 {
     /// <summary>

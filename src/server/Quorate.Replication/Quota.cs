@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using Google.Protobuf.Collections;
 using Quorate.Protocol;
 
 namespace Quorate.Server.Replication;
 
 /// <summary>Estimates, as etcd does, how many bytes a request adds to the database (spec 03 §5.2).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Quota
 {
     private const long PutOverhead = 256;

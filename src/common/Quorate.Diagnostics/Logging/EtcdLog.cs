@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Collections;
+using System.ComponentModel;
 using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
@@ -11,6 +12,7 @@ using Quorate.Server.Operations;
 namespace Quorate.Server.Logging;
 
 /// <summary>Writes log lines in etcd's formats, JSON or console. Thread-safe.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EtcdLog : IDisposable
 {
     private const string Caller = "quorate/server";

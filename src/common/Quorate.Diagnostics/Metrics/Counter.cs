@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Server.Operations.Metrics;
 
 /// <summary>A number that only grows. Thread-safe.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Counter : IMetric
 {
     private long _value;

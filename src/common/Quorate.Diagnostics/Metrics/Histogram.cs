@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics;
 using Quorate.Diagnostics.Metrics;
 
@@ -6,6 +7,7 @@ namespace Quorate.Server.Operations.Metrics;
 /// <summary>
 /// Counts values by ranges. Thread-safe: each count is updated atomically, without a lock. Updates allocate nothing.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Histogram(double[] bounds) : IMetric
 {
     private readonly long[] _counts = new long[bounds.Length + 1];

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Server.Operations.Metrics;
 
 /// <summary>One time series of a metric: its value for one combination of labels.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IMetric
 {
     /// <summary>Writes its lines in Prometheus' text format.</summary>

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.ComponentModel;
 using Quorate.Diagnostics.Metrics;
 
 namespace Quorate.Server.Operations.Metrics;
@@ -7,6 +8,7 @@ namespace Quorate.Server.Operations.Metrics;
 /// The time series of one metric, which differ in their labels. A series exists from its first use on. Label names are sorted,
 /// and values have the same order.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class LabeledFamily<TMetric>(string name, string help, MetricKind kind, string[] labelNames, Func<TMetric> create)
     : MetricFamily(name, help, kind)
     where TMetric : class, IMetric

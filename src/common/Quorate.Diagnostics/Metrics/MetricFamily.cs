@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Server.Operations.Metrics;
 
 /// <summary>A metric with all its time series, whatever their type.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class MetricFamily(string name, string help, MetricKind kind)
 {
     public string Name => name;

@@ -1,9 +1,11 @@
 using System.Buffers;
+using System.ComponentModel;
 using Quorate.Diagnostics.Metrics;
 
 namespace Quorate.Server.Operations.Metrics;
 
 /// <summary>All metrics of a member, written sorted by name (spec 06 §15.1). Thread-safe.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MetricRegistry
 {
     private readonly Lock _lock = new();

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Server.Logging;
@@ -9,6 +10,7 @@ namespace Quorate.Server.Hosting;
 /// total for all names: the names of containers are often published only while their processes start (spec 06 §7.3, rule 20).
 /// </summary>
 /// <param name="lookup">Returns the addresses of a name.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class HostNames(EtcdLog log, TimeProvider time, Func<string, CancellationToken, Task<IPAddress[]>> lookup)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);

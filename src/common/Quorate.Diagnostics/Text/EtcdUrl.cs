@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 
 namespace Quorate.Server.Hosting;
@@ -6,6 +7,7 @@ namespace Quorate.Server.Hosting;
 /// A URL in the form that etcd accepts: a scheme with a host and port, or with the path of a socket (spec 06 §9.1).
 /// </summary>
 /// <param name="Host">The host without brackets, or the path of a socket.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record EtcdUrl(string Scheme, string Host, int Port, string Text)
 {
     public bool IsTls => Scheme is "https" or "unixs";

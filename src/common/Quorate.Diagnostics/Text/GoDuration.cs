@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using System.Globalization;
 
 namespace Quorate.Server.Operations;
 
 /// <summary>Formats durations like Go: 1h2m3.5s, 12.5ms, 181.2µs, 0s.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class GoDuration
 {
     private const double NanosecondsPerTick = 100;

@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace Quorate.Server.Hosting;
 
 /// <summary>
 /// Removes passwords from settings before they appear in logs and on diagnostic pages, which more people can read than the
 /// command line.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Secrets
 {
     private const string Hidden = "***";

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Http.Tls;
@@ -9,6 +10,7 @@ namespace Quorate.Server.Security;
 /// The TLS configuration for either clients or peers (spec 06 §10). Certificates and the revocation list are read again at every
 /// handshake. The trusted authorities are read only once.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class TlsFiles
 {
     public required string CertFile { get; init; }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Storage.Bolt;
@@ -15,6 +16,7 @@ namespace Quorate.Mvcc.Backing;
 /// use the current <see cref="BackendView"/>. It is replaced under <c>_viewLock</c> and read without a lock: a reader that
 /// acquires a view which was just replaced tries again.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class Backend : IDisposable
 {
     private readonly IFileSystem _files;

@@ -1,8 +1,11 @@
+using System.ComponentModel;
+
 namespace Quorate.Mvcc.Backing;
 
 /// <summary>
 /// The order of keys: unsigned bytes from left to right. A key comes before all longer keys that begin with it.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ByteOrder : IComparer<byte[]>, IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>,
     byte[]>
 {

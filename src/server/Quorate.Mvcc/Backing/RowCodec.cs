@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Numerics;
 
 namespace Quorate.Mvcc.Backing;
@@ -6,6 +7,7 @@ namespace Quorate.Mvcc.Backing;
 /// Encodes and decodes mvccpb.KeyValue without the protobuf library. This saves time on every put, and guarantees the same bytes
 /// on every member, which the members' hashes depend on.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class RowCodec
 {
     public static byte[] Encode(ReadOnlySpan<byte> key, long created, long modified, long version, ReadOnlySpan<byte> value,

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Mvcc.Backing;
 
 /// <summary>The decoded fields of a row (mvccpb.KeyValue).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public ref struct RowParts
 {
     public ReadOnlySpan<byte> Key;

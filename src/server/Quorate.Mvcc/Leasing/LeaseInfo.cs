@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Quorate.Mvcc.Leasing;
 
 /// <summary>The state of a lease at a moment.</summary>
@@ -5,4 +7,5 @@ namespace Quorate.Mvcc.Leasing;
 /// <param name="RemainingTtl">
 /// The remaining time in whole seconds. It is 0 or less if the lease has expired but is not yet revoked.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record LeaseInfo(long Id, long GrantedTtl, long RemainingTtl, IReadOnlyList<byte[]> Keys);

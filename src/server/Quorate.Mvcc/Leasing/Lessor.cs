@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
@@ -9,6 +10,7 @@ namespace Quorate.Mvcc.Leasing;
 /// Manages leases (spec 02 §11). The set of leases is replicated. Their expiry times are not: only the leader measures them, with
 /// its own clock, and a new leader starts all of them again. It is thread-safe.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Lessor : IKeyLeases
 {
     /// <summary>The maximum time to live in seconds.</summary>

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>A response that is read from the database while its client receives it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface ISlowRead
 {
     /// <summary>The number of bytes that the client's connection has accepted so far.</summary>

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>
@@ -7,6 +9,7 @@ namespace Quorate.Mvcc.Reading;
 /// response is ended.
 /// </summary>
 /// <param name="memory">The total size of all copies in bytes; null for 1/16 of the memory available to the process.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SlowReads(TimeProvider time, long? memory = null)
 {
     private const long MinProgress = 1024 * 1024;

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.ComponentModel;
 using System.Threading.Channels;
 
 namespace Quorate.Mvcc.Watching;
@@ -11,6 +12,7 @@ namespace Quorate.Mvcc.Watching;
 /// The applier thread adds to the queue, which is thread-safe. Everything else is guarded by the lock, including the watchers and
 /// the queues of all streams. The number of watchers is also read without the lock, to skip work when there are none.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class WatchHub
 {
     private const int LongQueue = 4096;

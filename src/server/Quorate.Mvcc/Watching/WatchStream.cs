@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.ExceptionServices;
 using System.Threading.Channels;
 using Quorate.Protocol;
@@ -8,6 +9,7 @@ namespace Quorate.Mvcc.Watching;
 /// The watches of one client stream, and the queue of responses to it. Any thread may create and cancel watches. Only one thread
 /// at a time may call <see cref="ReadAsync"/>. The hub's lock guards all state.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class WatchStream : IDisposable
 {
     /// <summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using static Quorate.Raft.Invariant;
 
 namespace Quorate.Raft;
@@ -7,6 +8,7 @@ namespace Quorate.Raft;
 /// are durable, committed and applied. The disk acknowledges whole appends, not single entries: an acknowledgement of entries
 /// that were overwritten in the meantime must not make their replacements look durable (spec 08 §8.9).
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class RaftLog
 {
     private readonly List<Entry> _entries = [];

@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace Quorate.Raft;
 
 /// <summary>
 /// The change of one member: the payload of an <see cref="EntryType.ConfChange"/> entry. The context is the host's description of
 /// the member; the core does not read it.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ConfChange(ulong Id, ConfChangeType Type, ulong NodeId, ReadOnlyMemory<byte> Context)
 {
     /// <summary>Converts to the general form, which can change several members.</summary>

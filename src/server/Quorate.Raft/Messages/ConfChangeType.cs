@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Raft;
 
 /// <summary>The kinds of configuration changes.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum ConfChangeType
 {
     AddNode = 0,

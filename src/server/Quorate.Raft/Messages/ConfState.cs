@@ -1,8 +1,11 @@
+using System.ComponentModel;
+
 namespace Quorate.Raft;
 
 /// <summary>
 /// A cluster configuration: the voters, the learners and, in a joint configuration, the outgoing voters (spec 08 §12.1).
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ConfState
 {
     public static readonly ConfState Empty = new();

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Raft;
 
 /// <summary>The type of an <see cref="Entry"/>'s data.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum EntryType
 {
     /// <summary>A request of the host. An entry of this type without data is the first entry of a new leader.</summary>

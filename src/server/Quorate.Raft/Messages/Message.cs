@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Raft;
 
 /// <summary>A message between members (raftpb.Message). Spec 08 §3 lists which type uses which fields.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Message
 {
     public required MessageType Type { get; init; }

@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace Quorate.Raft;
 
 /// <summary>
 /// The types of <see cref="Message"/> (spec 08 §3.3). Members send some of them only to themselves; such a message is discarded
 /// if it arrives from the network.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum MessageType
 {
     Hup = 0,

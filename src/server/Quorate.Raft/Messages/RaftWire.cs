@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Numerics;
 
 namespace Quorate.Raft;
@@ -7,6 +8,7 @@ namespace Quorate.Raft;
 /// versions from 3.4 to 3.7 read this form (spec 01 §4.1, 08 §3.1). Decoding treats an absent field as zero and skips unknown
 /// fields. Malformed input causes a <see cref="FormatException"/>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static partial class RaftWire
 {
     public static byte[] Encode(Message message)

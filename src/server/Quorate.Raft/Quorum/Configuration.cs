@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using static Quorate.Raft.Invariant;
 
 namespace Quorate.Raft.Quorum;
 
 /// <summary>The applied configuration and the rules for changing it (Ongaro's thesis §4; spec 08 §12.1).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Configuration(
     JointConfig Voters, IReadOnlySet<ulong> Learners, IReadOnlySet<ulong> LearnersNext, bool AutoLeave)
 {

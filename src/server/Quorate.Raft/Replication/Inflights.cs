@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace Quorate.Raft;
 
 /// <summary>
 /// The append messages that a member has not yet acknowledged. Their number is limited. So is the size of their payload, which
 /// one message may exceed.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Inflights(int maxMessages, ulong maxBytes)
 {
     private readonly Queue<(ulong LastIndex, ulong Bytes)> _messages = [];

@@ -1,8 +1,11 @@
+using System.ComponentModel;
+
 namespace Quorate.Raft;
 
 /// <summary>
 /// What the leader knows about a member's log (spec 08 §7). <see cref="Match"/> is always below <see cref="Next"/>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Progress(Inflights inflights, ulong next)
 {
     private ulong _matchAtTick;

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Raft;
 
 /// <summary>How the leader sends entries to a member (spec 08 §7).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum ProgressState
 {
     /// <summary>One append at a time, until the leader has found the last entry that both logs share.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
@@ -11,6 +12,7 @@ namespace Quorate.Server.Operations;
 /// <summary>
 /// Counts and times applied requests, and logs slow and failed ones (spec 06 §12.6, §15). Only the applier thread uses it.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ApplyObserver(MemberMetrics metrics, MemberOptions options)
 {
     private readonly Dictionary<(string Operation, bool IsSuccess), Histogram> _times = [];

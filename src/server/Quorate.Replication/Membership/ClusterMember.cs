@@ -1,10 +1,12 @@
 using System.Buffers;
+using System.ComponentModel;
 using System.Text.Json;
 using Quorate.Replication.Membership;
 
 namespace Quorate.Server.Membership;
 
 /// <summary>A member, as the cluster stores it (spec 04 §4.3, §8.4). Its name is empty until it has started once.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ClusterMember(ulong Id, IReadOnlyList<string> PeerUrls, string Name, IReadOnlyList<string> ClientUrls,
     bool IsLearner)
 {

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
@@ -13,6 +14,7 @@ namespace Quorate.Server.Membership;
 /// The replicated membership in the database's buckets (spec 05 §5): members, removed ids, the cluster version and a pending
 /// downgrade. Only the applier thread changes it; any thread may read <see cref="View"/>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ClusterStore
 {
     private readonly int _maxLearners;

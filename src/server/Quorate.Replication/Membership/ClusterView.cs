@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Raft;
 using Quorate.Replication.Membership;
 
@@ -6,6 +7,7 @@ namespace Quorate.Server.Membership;
 /// <summary>The membership at one point in time. Immutable.</summary>
 /// <param name="Version">The cluster version, such as 3.5; null until it is decided.</param>
 /// <param name="DowngradeTarget">The target version of a pending downgrade; null if there is none.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ClusterView(
     ulong ClusterId,
     IReadOnlyDictionary<ulong, ClusterMember> Members,

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Server.Membership;
 
 /// <summary>The etcd versions that Quorate is compatible with.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdVersion
 {
     /// <summary>The etcd version whose behaviour Quorate has, unless --compat-version selects an older one.</summary>

@@ -1,10 +1,12 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Security.Cryptography;
 using System.Text;
 
 namespace Quorate.Server.Membership;
 
 /// <summary>Computes the ids of members and clusters (spec 04 §8.1).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class MemberIds
 {
     /// <summary>Returns the id of an initial member of a new cluster.</summary>

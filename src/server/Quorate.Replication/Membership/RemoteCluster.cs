@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Replication.Membership;
 
 namespace Quorate.Server.Membership;
@@ -6,6 +7,7 @@ namespace Quorate.Server.Membership;
 /// <param name="AppliedIndex">
 /// The last index that the reporting member has applied; null from etcd's members, which omit it.
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember> Members, ulong? AppliedIndex = null)
 {
     /// <summary>The history of the reporting member; null if it has none.</summary>

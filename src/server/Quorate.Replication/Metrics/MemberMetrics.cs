@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using System.Text;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Server.Operations.Metrics;
@@ -10,6 +11,7 @@ namespace Quorate.Server.Operations;
 /// The metrics of a member, with etcd's names and labels (spec 06 §15). The code that does the work updates the counters, which
 /// neither allocates nor locks. Values that the member has anyway are read when the metrics are requested.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class MemberMetrics
 {
     private readonly MetricRegistry _registry = new();

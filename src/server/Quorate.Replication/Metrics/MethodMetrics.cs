@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using Grpc.Core;
 using Quorate.Server.Operations.Metrics;
 
 namespace Quorate.Server.Operations;
 
 /// <summary>The metrics of one gRPC method.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MethodMetrics(bool isUnary, Counter started, Counter[] handled, Counter received, Counter sent,
     Histogram? times)
 {

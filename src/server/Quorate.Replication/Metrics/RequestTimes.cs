@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.ComponentModel;
 using Quorate.Protocol;
 using Quorate.Replication.Metrics;
 using Quorate.Server.Operations.Metrics;
@@ -6,6 +7,7 @@ using Quorate.Server.Operations.Metrics;
 namespace Quorate.Server.Operations;
 
 /// <summary>Durations of whole requests, including consensus, by request type (spec 06 §15.2; since 3.7).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class RequestTimes(MemberMetrics metrics)
 {
     private readonly ConcurrentDictionary<(string Type, bool IsSuccess), Histogram> _others = new();

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Server.Replication;
 
 /// <summary>Receives the outcome of a proposal without a task: a call of the API saves one allocation this way.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IProposalCallback
 {
     /// <summary>

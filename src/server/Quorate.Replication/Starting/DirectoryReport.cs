@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text.Json;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
@@ -14,6 +15,7 @@ using Quorate.Storage.Wal;
 namespace Quorate.Server.Replication;
 
 /// <summary>The state of a member according to the log and the database in its data directory.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record DirectoryReport
 {
     public required string Path { get; init; }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Server.Hosting;
 using Quorate.Server.Membership;
 
@@ -8,6 +9,7 @@ namespace Quorate.Server.Replication;
 /// with etcd's message (spec 06 §7.3, rules 19 to 22).
 /// </summary>
 /// <param name="Members">The names of the members with their peer URLs.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> Members)
 {
     /// <summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
@@ -9,6 +10,7 @@ namespace Quorate.Server.Replication;
 /// <summary>
 /// Turns a copy of a member's data directory into a cluster of one member, after its cluster has lost the quorum (spec 04 §8.9).
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class RecoveredMember
 {
     private const string DefaultPeerUrl = "http://localhost:2380";

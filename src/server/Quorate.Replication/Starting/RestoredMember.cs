@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text;
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
@@ -14,6 +15,7 @@ using Quorate.Storage.Wal;
 namespace Quorate.Server.Replication;
 
 /// <summary>Creates the files of a member whose new cluster starts from a snapshot of another cluster (spec 05 §13.3).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class RestoredMember
 {
     /// <summary>The directory beside "member" in which "etcdutl snapshot restore" works until all files are complete.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Protocol;
 using Quorate.Server.Logging;
@@ -11,6 +12,7 @@ namespace Quorate.Server.Operations;
 /// The member's tasks with timers of their own: automatic compaction, corruption checks, and warnings about the size of the
 /// database and the number of open files.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BackgroundTasks : IAsyncDisposable
 {
     private static readonly TimeSpan s_spaceInterval = TimeSpan.FromSeconds(30);

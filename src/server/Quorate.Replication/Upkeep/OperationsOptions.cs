@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using Quorate.Server.Operations.Compaction;
 
 namespace Quorate.Server.Operations;
 
 /// <summary>Settings of a member's background tasks.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record OperationsOptions
 {
     public CompactionRetention Retention { get; init; }

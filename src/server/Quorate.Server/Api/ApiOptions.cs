@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using Quorate.Http.Http2;
 using Quorate.Server.Browser;
 
 namespace Quorate.Server.Api;
 
 /// <summary>Settings of the services that clients call.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ApiOptions
 {
     /// <summary>The maximum number of operations in a transaction.</summary>

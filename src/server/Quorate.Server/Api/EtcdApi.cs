@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -17,6 +18,7 @@ namespace Quorate.Server.Api;
 /// Everything that a member serves to clients: gRPC, the JSON gateway, health and metrics (spec 01, 03 §8, §9). A listener
 /// registers the required services with <see cref="AddTo"/>, and passes its requests on with <see cref="Map"/>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EtcdApi
 {
     private static readonly TimeSpan s_readerTimeout = TimeSpan.FromMilliseconds(500);

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using System.IO.Compression;
 using System.Text;
 using Google.Protobuf;
@@ -12,6 +13,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Api;
 
 /// <summary>The HTTP endpoints for health, metrics and versions on client and metrics URLs (spec 03 §8).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
 {
     /// <summary>

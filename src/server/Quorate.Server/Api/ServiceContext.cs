@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics;
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
@@ -18,6 +19,7 @@ namespace Quorate.Server.Api;
 /// <summary>
 /// What all services need for a call: the caller's identity and permissions, the response header, and the translation of errors.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ServiceContext(IMember member, ApiOptions options)
 {
     private readonly RequestTimes _times = new(member.Options.Metrics);

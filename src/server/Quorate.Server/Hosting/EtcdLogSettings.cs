@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using Quorate.Diagnostics.Logging;
 using Quorate.Server.Hosting;
 
 namespace Quorate.Server.Logging;
 
 /// <summary>Opens the log that is configured in a server's settings.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdLogSettings
 {
     extension(EtcdLog)

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 using Quorate.Protocol;
 using Quorate.Server.Replication;
@@ -8,6 +9,7 @@ namespace Quorate.Server.Hosting;
 /// The settings of a server, by the names of their flags. They come from a command line and the environment (<see
 /// cref="FromCommandLine"/>), from a file, or from a program that embeds a member.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class EtcdOptions
 {
     private readonly Dictionary<string, string> _values;

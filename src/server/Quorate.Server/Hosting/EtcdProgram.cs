@@ -1,4 +1,5 @@
 using System.Collections;
+using System.ComponentModel;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Quorate.Auth;
@@ -10,6 +11,7 @@ using Quorate.Storage;
 namespace Quorate.Server.Hosting;
 
 /// <summary>The program etcd: takes the arguments and returns the exit code (spec 06 §1, §7, §11.5).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static partial class EtcdProgram
 {
     private const int Failed = 1;

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Server.Hosting;
 
 /// <summary>Feature gates: switches for single features (spec 06 §5).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class FeatureGates
 {
     private static readonly Dictionary<string, (bool Default, bool IsBeta)> s_known = new()

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 using System.Text;
 using Microsoft.AspNetCore.Http;
@@ -9,6 +10,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Peers;
 
 /// <summary>Handles the requests to a member's peer URLs (spec 04 §4).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class PeerEndpoints(IMember member, IPeerHandler handler, PeerTransport transport)
 {
     /// <summary>

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.ComponentModel;
 using System.Net;
 using Quorate.Mvcc;
 using Quorate.Raft;
@@ -14,6 +15,7 @@ namespace Quorate.Server.Peers;
 /// Connects to other members in etcd's protocol: HTTP/1.1 with long-lived streams, single POST requests, and snapshots (spec 04
 /// §2 to §6).
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class PeerTransport : IPeerTransport
 {
     private static readonly TimeSpan s_refusalInterval = TimeSpan.FromSeconds(30);

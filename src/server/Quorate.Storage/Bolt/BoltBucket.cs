@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Storage.Bolt;
 
 /// <summary>A bucket in the snapshot of one read transaction: a sorted map from byte strings to byte strings.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltBucket
 {
     /// <summary>

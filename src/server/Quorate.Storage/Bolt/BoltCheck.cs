@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
 /// Checks one state of the database: every page is well formed and used only once, and keys are in ascending order
 /// (spec 05 §4.11).
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class BoltCheck
 {
     private const int MaxFaults = 100;

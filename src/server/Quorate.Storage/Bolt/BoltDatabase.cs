@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Bolt;
@@ -12,6 +13,7 @@ namespace Quorate.Storage.Bolt;
 /// page, so a new reader always gets a mapping that covers its state. Only the writing thread uses the free pages. The sizes
 /// are published as volatile values for statistics.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed unsafe partial class BoltDatabase : IDisposable
 {
     /// <summary>Writes of this many bytes go to the disk while the commit is still being encoded.</summary>

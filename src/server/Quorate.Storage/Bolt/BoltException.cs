@@ -1,4 +1,7 @@
+using System.ComponentModel;
+
 namespace Quorate.Storage.Bolt;
 
 /// <summary>A database file is damaged, or a file is not a database.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltException(string message, Exception? inner = null) : StorageException(message, inner);

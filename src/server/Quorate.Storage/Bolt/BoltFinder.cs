@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 
 namespace Quorate.Storage.Bolt;
 
@@ -7,6 +8,7 @@ namespace Quorate.Storage.Bolt;
 /// from the last leaf and its branch. It touches a leaf as little as it can: its keys lie between the values, so each one misses
 /// the processor's cache. It is not thread-safe.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltFinder(BoltBucket bucket)
 {
     private Page _leaf;

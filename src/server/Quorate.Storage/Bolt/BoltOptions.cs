@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Storage.Bolt;
 
 /// <summary>Options for opening a database.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record BoltOptions
 {
     /// <summary>Opens the database for reading only. The file is not locked, and nothing is written to it.</summary>

@@ -1,9 +1,12 @@
+using System.ComponentModel;
+
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
 /// A read transaction: one committed state of the database, which does not change. Keys and values are spans over the
 /// memory-mapped file and are valid until the transaction is disposed. It is thread-safe.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed unsafe partial class BoltReadTransaction : IDisposable
 {
     private readonly BoltDatabase _database;

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
@@ -5,6 +7,7 @@ namespace Quorate.Storage.Bolt;
 /// pages from the end of the file into free pages before them, until the end is free and the file can be truncated. This needs no
 /// second file, and a crash leaves the state of the last commit. Only the thread that commits may use it.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltShrinker(BoltDatabase database)
 {
     /// <summary>One page in this many may stay free.</summary>

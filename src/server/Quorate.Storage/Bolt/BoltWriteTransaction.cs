@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics;
 namespace Quorate.Storage.Bolt;
 
@@ -5,6 +6,7 @@ namespace Quorate.Storage.Bolt;
 /// The write transaction. Its changes become visible and durable with <see cref="Commit"/>; disposing it without a commit
 /// discards them. It keeps references to the given keys and values, so they must not change until it ends.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltWriteTransaction : IDisposable
 {
     private readonly BoltDatabase _database;

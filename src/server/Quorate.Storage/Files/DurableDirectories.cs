@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Storage.Files;
 
 /// <summary>Creation of directories that survive a crash of the machine.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class DurableDirectories
 {
     /// <summary>

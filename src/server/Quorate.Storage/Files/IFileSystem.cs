@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Quorate.Storage.Files;
 
 /// <summary>
@@ -5,6 +7,7 @@ namespace Quorate.Storage.Files;
 /// writes. Paths are plain strings joined with '/'. Every method may throw <see cref="IOException"/> with a message that names
 /// the path. If permission is denied, its inner exception is an <see cref="UnauthorizedAccessException"/>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IFileSystem
 {
     /// <summary>Opens a file. If it creates the file, the file gets mode 0600.</summary>

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Storage.Files;
 
 /// <summary>The file system of the operating system.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class LocalFileSystem : IFileSystem
 {
     public static readonly LocalFileSystem Instance = new();

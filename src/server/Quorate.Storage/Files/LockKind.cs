@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace Quorate.Storage.Files;
 
 /// <summary>The two kinds of file locks that etcd uses. They do not conflict with each other (spec 05 §1.2).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum LockKind
 {
     /// <summary>A lock by flock. etcd uses it for the database file.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 
 namespace Quorate.Storage.Schema;
 
@@ -6,6 +7,7 @@ namespace Quorate.Storage.Schema;
 /// The keys in the bucket "key": main revision, '_', sub-revision, and a final 't' if the revision is a deletion (spec 05 §5).
 /// The byte order of the keys is the order of the revisions.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class RevisionKey
 {
     public const int Length = 17;

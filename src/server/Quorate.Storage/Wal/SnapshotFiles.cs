@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 using Quorate.Raft;
@@ -9,6 +10,7 @@ namespace Quorate.Storage.Wal;
 /// A member's snapshot files, which are next to its database (spec 05 §1, §3). "TERM-INDEX.snap" has the metadata of a raft
 /// snapshot. "INDEX.snap.db" is a database that was received from a leader.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SnapshotFiles(IFileSystem files, string directory)
 {
     /// <summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Raft;
 
 namespace Quorate.Storage.Wal;
@@ -9,4 +10,5 @@ namespace Quorate.Storage.Wal;
 /// <param name="WasRepaired">
 /// Whether an incomplete last record was removed. A copy of the damaged segment remains, with the suffix ".broken".
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record WalContents(byte[] Metadata, HardState HardState, List<Entry> Entries, bool WasRepaired);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Raft;
 using Quorate.Storage.Files;
 
@@ -7,6 +8,7 @@ namespace Quorate.Storage.Wal;
 /// The write-ahead log in etcd's format (spec 05 §2): segment files of records with one running checksum. Only one thread may use
 /// it. Every segment that a restart needs is locked.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class WriteAheadLog : IDisposable
 {
     /// <summary>The default size of a segment in bytes.</summary>

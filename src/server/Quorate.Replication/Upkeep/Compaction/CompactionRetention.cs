@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 using Quorate.Protocol;
 
@@ -6,6 +7,7 @@ namespace Quorate.Server.Operations.Compaction;
 /// <summary>How much history automatic compaction keeps: a period or a number of revisions (spec 03 §5.1).</summary>
 /// <param name="Period">The period to keep; zero if a number of revisions is configured.</param>
 /// <param name="Revisions">The number of revisions to keep; 0 if a period is configured.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct CompactionRetention(TimeSpan Period, long Revisions)
 {
     private const long NanosecondsPerTick = 100;

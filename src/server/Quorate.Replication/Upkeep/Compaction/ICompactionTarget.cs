@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using Quorate.Server.Logging;
 
 namespace Quorate.Server.Operations.Compaction;
 
 /// <summary>The store that automatic compaction works on.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface ICompactionTarget
 {
     long Revision { get; }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Protocol;
 using Quorate.Server.Logging;
 using Quorate.Server.Replication;
@@ -5,6 +6,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Operations.Compaction;
 
 /// <summary>Proposes automatic compactions on a member, without a user.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MemberCompaction(IMember member) : ICompactionTarget
 {
     public long Revision => member.Keyspace.Revision;

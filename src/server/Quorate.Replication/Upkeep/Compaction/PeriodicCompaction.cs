@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Protocol;
 using Quorate.Server.Logging;
 
@@ -7,6 +8,7 @@ namespace Quorate.Server.Operations.Compaction;
 /// Keeps the history of a period. It samples the revision ten times per period, or ten times an hour for longer periods, and
 /// compacts at the oldest sample within the period (spec 03 §5.1).
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period, TimeProvider time)
 {
     private const int SamplesPerInterval = 10;

@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using Quorate.Protocol;
 using Quorate.Server.Logging;
 
 namespace Quorate.Server.Operations.Compaction;
 
 /// <summary>Keeps a number of revisions, and compacts older ones every five minutes (spec 03 §5.1).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class RevisionCompaction(ICompactionTarget target, long retention, TimeProvider time)
 {
     private long _lastCompacted;

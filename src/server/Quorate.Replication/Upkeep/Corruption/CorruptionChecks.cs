@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Server.Logging;
@@ -10,6 +11,7 @@ namespace Quorate.Server.Operations.Corruption;
 /// Compares the members' key histories by their hashes, and raises an alarm for a member that differs (spec 03 §5.3). Each method
 /// makes one check; the caller schedules them.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
 {
     private static readonly Version s_storesHashes = new(3, 6);

@@ -1,0 +1,25 @@
+using System.ComponentModel;
+using System.Reflection;
+
+namespace Quorate.Server.Tests.Hosting;
+
+public sealed class PublicTypeTests
+{
+    /// <summary>The other public types are public only because they were released, or because two assemblies share them.</summary>
+    [Fact]
+    public void IntelliSense_offers_only_the_types_for_embedding_a_server()
+    {
+        string[] projects = ["Server", "Replication", "Auth", "Mvcc", "Storage", "Raft", "Http", "Diagnostics"];
+
+        IEnumerable<string> offered = projects.SelectMany(project => Assembly.Load($"Quorate.{project}").ExportedTypes)
+            .Where(type => !type.IsNested && type.GetCustomAttribute<EditorBrowsableAttribute>(inherit: false) is null)
+            .Select(type => type.Name);
+
+        Assert.Equal(
+            [
+                "BootstrapException", "EmbeddedEtcd", "EtcdServer", "EtcdServerOptions", "EtcdServerServices", "FileUrlException",
+                "FlagException", "MemberFailedException", "OptionsException", "StartException",
+            ],
+            offered.Order(StringComparer.Ordinal));
+    }
+}
