@@ -6,7 +6,6 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.ServiceDiscovery;
 using OpenTelemetry.Trace;
 using Quorate.Client;
-using Quorate.Client.Connections;
 using Quorate.Client.DependencyInjection;
 using Quorate.Client.OpenTelemetry;
 using Quorate.DistributedLock;

@@ -1,5 +1,4 @@
 using Quorate.CommandLine;
-using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 

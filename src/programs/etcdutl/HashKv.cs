@@ -2,7 +2,6 @@ using Quorate.CommandLine;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
-using Quorate.Protocol;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Etcdutl;

@@ -1,6 +1,5 @@
 using Quorate.CommandLine;
 using Quorate.Etcdutl.Backup;
-using Quorate.Protocol;
 using Quorate.Storage;
 
 namespace Quorate.Etcdutl;

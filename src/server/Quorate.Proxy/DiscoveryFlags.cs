@@ -1,7 +1,6 @@
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
-using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Transport.Tls;

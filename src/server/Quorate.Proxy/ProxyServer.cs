@@ -12,9 +12,7 @@ using Quorate.Protocol.Health;
 using Quorate.Proxy.Api;
 using Quorate.Proxy.Leases;
 using Quorate.Proxy.Watching;
-using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
-using Quorate.Server.Security;
 
 namespace Quorate.Proxy;
 

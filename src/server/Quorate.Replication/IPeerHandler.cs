@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using Quorate.Raft;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
 
 namespace Quorate.Server.Replication;
 

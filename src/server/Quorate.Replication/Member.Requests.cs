@@ -5,7 +5,6 @@ using Quorate.Diagnostics.Text;
 using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Queues;
-using Quorate.Server.Operations;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Server.Replication;

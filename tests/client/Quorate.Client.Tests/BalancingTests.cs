@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Protocol;

@@ -1,5 +1,3 @@
-using Quorate.Client.Connections;
-
 namespace Quorate.Client.Tests;
 
 public sealed class CacheTests : MemberTests

@@ -1,8 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using Grpc.AspNetCore.Server;
 using Grpc.Core;
-using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
-using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Quorate.Client.Connections;
 
 namespace Quorate.Client.Tests;
 

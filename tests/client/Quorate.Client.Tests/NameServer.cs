@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using DnsClient;
-using Quorate.Client.Connections;
 
 namespace Quorate.Client.Tests;
 

@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
-using Microsoft.Extensions.Logging;
-using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;

@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using Quorate.Client.Connections;
 
 namespace Quorate.Client.Tests;
 

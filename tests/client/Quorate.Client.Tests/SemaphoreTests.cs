@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Quorate.Client.Connections;
 using Quorate.DistributedLock;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;

@@ -4,7 +4,6 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Logging;
-using Quorate.Client.Connections;
 using Quorate.Client.DependencyInjection;
 
 namespace Quorate.Client.Tests;

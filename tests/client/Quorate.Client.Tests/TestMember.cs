@@ -3,9 +3,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Quorate.Client.Connections;
 using Quorate.Server.Api;
-using Quorate.Server.Operations;
 using Quorate.Server.Peers;
 using Quorate.Server.Replication;
 

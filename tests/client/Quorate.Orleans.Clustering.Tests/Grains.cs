@@ -1,6 +1,3 @@
-using Orleans;
-using Orleans.Runtime;
-
 namespace Quorate.Orleans.Clustering.Tests;
 
 public interface ICounterGrain : IGrainWithStringKey

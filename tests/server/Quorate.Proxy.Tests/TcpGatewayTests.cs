@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
-using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.Proxy.Gateway;
 using Quorate.Server.Logging;

@@ -15,7 +15,7 @@ internal sealed class JournalOutput : ILogOutput
     private readonly string _address;
     private Socket _socket;
 
-    /// <summary>Throws an <see cref="Hosting.OptionsException"/> if there is no journal.</summary>
+    /// <summary>Throws an <see cref="OptionsException"/> if there is no journal.</summary>
     public JournalOutput(string address = Address)
     {
         _address = address;

@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Quorate.CommandLine;
 using Quorate.Etcdutl.Backup.Records;
 using Quorate.Protocol;

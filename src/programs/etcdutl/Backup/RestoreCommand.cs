@@ -1,6 +1,5 @@
 using Quorate.CommandLine;
 using Quorate.Etcdutl.Backup.Records;
-using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;

@@ -1,4 +1,3 @@
-using Quorate.Etcdutl.Backup.Records;
 using Quorate.Storage.Files;
 
 namespace Quorate.Etcdutl.Backup;

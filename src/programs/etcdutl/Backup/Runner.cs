@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Quorate.CommandLine;
 using Quorate.Etcdutl.Backup.Records;
 using Quorate.Protocol;
 

@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Etcdutl.Backup.Records;
 using Quorate.Protocol;

@@ -3,7 +3,6 @@ using System.Text;
 using Microsoft.AspNetCore.Http;
 using Quorate.Diagnostics.Text;
 using Quorate.Server.Hosting;
-using Quorate.Server.Operations;
 
 namespace Quorate.Http.Hosting;
 

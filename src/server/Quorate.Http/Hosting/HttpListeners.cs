@@ -12,7 +12,6 @@ using Microsoft.Extensions.Options;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Server.Hosting;
-using Quorate.Server.Security;
 
 namespace Quorate.Http.Hosting;
 

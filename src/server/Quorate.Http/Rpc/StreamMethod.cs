@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Http.Http2;
 

@@ -1,10 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
-using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Http.Listening;
-using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
 
 namespace Quorate.Proxy.Gateway;

@@ -1,4 +1,3 @@
-using Quorate.Client;
 using Quorate.Client.Connections;
 
 namespace Quorate.Proxy.Gateway;

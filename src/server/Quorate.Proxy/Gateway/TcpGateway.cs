@@ -1,8 +1,6 @@
 using System.Net.Sockets;
-using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.Http.Listening;
-using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
 
 namespace Quorate.Proxy.Gateway;

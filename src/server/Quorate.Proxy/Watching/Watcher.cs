@@ -1,4 +1,3 @@
-using Quorate.Client;
 using Quorate.Client.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;

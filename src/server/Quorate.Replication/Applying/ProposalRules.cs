@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Quorate.Auth;
-using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Server.Replication;
 

@@ -1,6 +1,5 @@
 using Quorate.Raft;
 using Quorate.Replication.Applying;
-using Quorate.Storage.Bolt;
 
 namespace Quorate.Replication.Loop;
 

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Grpc.Core;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Raft;

@@ -1,6 +1,5 @@
 using System.Text;
 using Quorate.Raft;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Membership;
 

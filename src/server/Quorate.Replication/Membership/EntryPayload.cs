@@ -4,7 +4,6 @@ using Google.Protobuf;
 using Quorate.Auth;
 using Quorate.Protocol;
 using Quorate.Protocol.Membership;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Membership;
 

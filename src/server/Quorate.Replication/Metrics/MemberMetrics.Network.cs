@@ -1,4 +1,3 @@
-using Quorate.Diagnostics.Metrics;
 using Quorate.Server.Operations.Metrics;
 
 namespace Quorate.Server.Operations;

@@ -1,12 +1,10 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft;
-using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Storage.Files;
-using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Starting;

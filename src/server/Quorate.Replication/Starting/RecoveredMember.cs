@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 

@@ -1,5 +1,4 @@
 using Quorate.Raft;
-using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;

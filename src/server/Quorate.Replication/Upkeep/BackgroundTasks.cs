@@ -1,6 +1,5 @@
 using System.ComponentModel;
 using Quorate.Diagnostics.Metrics;
-using Quorate.Protocol;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations.Compaction;
 using Quorate.Server.Operations.Corruption;

@@ -1,4 +1,3 @@
-using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;

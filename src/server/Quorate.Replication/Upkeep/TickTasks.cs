@@ -3,7 +3,6 @@ using Quorate.Auth;
 using Quorate.Diagnostics.Text;
 using Quorate.Protocol;
 using Quorate.Protocol.Membership;
-using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;

@@ -1,6 +1,5 @@
 using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
-using Quorate.Protocol;
 using Quorate.Server.Browser;
 
 namespace Quorate.Server.Api;

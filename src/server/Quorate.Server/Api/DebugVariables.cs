@@ -3,7 +3,6 @@ using System.Text.Json;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Raft;
 using Quorate.Server.Hosting;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api;
 

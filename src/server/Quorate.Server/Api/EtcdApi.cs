@@ -8,7 +8,6 @@ using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
 using Quorate.Server.Api.Gateway;
 using Quorate.Server.Api.Rpc;
-using Quorate.Server.Browser;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 

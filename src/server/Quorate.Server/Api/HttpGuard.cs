@@ -2,7 +2,6 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Quorate.Http.Tls;
 using Quorate.Server.Logging;
-using Quorate.Server.Security;
 
 namespace Quorate.Server.Api;
 

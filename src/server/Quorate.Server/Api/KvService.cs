@@ -3,10 +3,8 @@ using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Http.Http2;
 using Quorate.Mvcc;
-using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
-using Quorate.Server.Operations;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Api;

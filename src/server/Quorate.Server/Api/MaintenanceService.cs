@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
-using System.Text;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Diagnostics.Text;
@@ -9,7 +8,6 @@ using Quorate.Protocol;
 using Quorate.Replication.Membership;
 using Quorate.Server.Logging;
 using Quorate.Server.Membership;
-using Quorate.Server.Operations;
 using Quorate.Server.Replication;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;

@@ -4,7 +4,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
-using Quorate.Server.Api.Rpc;
 
 namespace Quorate.Server.Api;
 

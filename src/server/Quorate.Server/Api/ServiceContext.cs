@@ -8,11 +8,9 @@ using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
-using Quorate.Server.Browser;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
-using Quorate.Server.Security;
 
 namespace Quorate.Server.Api;
 

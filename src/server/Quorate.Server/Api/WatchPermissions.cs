@@ -3,7 +3,6 @@ using Google.Protobuf;
 using Quorate.Auth;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Watching;
-using Quorate.Protocol;
 
 namespace Quorate.Server.Api;
 

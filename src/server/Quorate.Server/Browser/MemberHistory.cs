@@ -3,7 +3,6 @@ using System.Text.Json;
 using Google.Protobuf;
 using Quorate.Auth;
 using Quorate.Mvcc;
-using Quorate.Protocol;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
 

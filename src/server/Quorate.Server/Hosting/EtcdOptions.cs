@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using System.Net;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 
 namespace Quorate.Server.Hosting;
 

@@ -5,7 +5,6 @@ using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Server.Api;
-using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Logging;
 using Quorate.Server.Peers;
 using Quorate.Server.Security;

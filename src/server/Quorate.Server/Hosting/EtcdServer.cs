@@ -1,5 +1,4 @@
 using Microsoft.AspNetCore.Builder;
-using Microsoft.Extensions.Hosting;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Server.Api;

@@ -1,6 +1,5 @@
 using Quorate.Diagnostics.Text;
 using Quorate.Server.Logging;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Hosting;
 

@@ -2,7 +2,6 @@ using System.IO.Pipelines;
 using System.Threading.Channels;
 using Quorate.Diagnostics.Threads;
 using Quorate.Raft;
-using Quorate.Server.Replication;
 
 namespace Quorate.Server.Peers;
 

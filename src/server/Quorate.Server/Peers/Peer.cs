@@ -5,7 +5,6 @@ using System.Threading.Channels;
 using Quorate.Diagnostics.Threads;
 using Quorate.Raft;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Peers;

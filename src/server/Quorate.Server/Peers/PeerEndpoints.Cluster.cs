@@ -4,7 +4,6 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Quorate.Mvcc;
-using Quorate.Protocol;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 

@@ -1,9 +1,7 @@
 using System.Globalization;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Quorate.Raft;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Peers;
 

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Net;
 using Quorate.Diagnostics.Text;
 using Quorate.Raft;
-using Quorate.Server.Operations;
 using Quorate.Server.Replication;
 using Quorate.Storage.Bolt;
 

@@ -1,5 +1,4 @@
 using Quorate.Diagnostics.Text;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Peers;
 

@@ -1,7 +1,5 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
-using Quorate.Client;
-using Quorate.Testing;
 
 namespace Quorate.Extensions.Tests.Documents;
 

@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 

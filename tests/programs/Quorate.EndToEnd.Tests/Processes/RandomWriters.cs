@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Protocol;
-using Quorate.Protocol.KeyValues;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 

@@ -7,7 +7,6 @@ using Quorate.Fuzzing.Engine;
 using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
-using Quorate.Server.Api.Rpc;
 
 namespace Quorate.Fuzzing.Targets;
 

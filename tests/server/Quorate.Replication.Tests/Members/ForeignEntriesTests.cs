@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Quorate.Auth;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 

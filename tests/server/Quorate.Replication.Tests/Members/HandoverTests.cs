@@ -1,4 +1,3 @@
-using Quorate.Protocol;
 using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Tests.Members;

@@ -1,6 +1,5 @@
 using Quorate.Raft;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;

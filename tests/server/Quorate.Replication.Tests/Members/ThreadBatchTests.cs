@@ -1,5 +1,4 @@
 using Quorate.Diagnostics.Threads;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 

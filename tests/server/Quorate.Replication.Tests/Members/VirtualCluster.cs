@@ -3,7 +3,6 @@ using Google.Protobuf;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Protocol;
 using Quorate.Raft;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 

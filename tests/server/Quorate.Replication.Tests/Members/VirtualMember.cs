@@ -1,10 +1,8 @@
 using Quorate.Raft;
-using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;
-using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Tests.Members;

@@ -2,9 +2,7 @@ using Quorate.Raft;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Queues;
 using Quorate.Server.Operations;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
-using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Tests.Members;

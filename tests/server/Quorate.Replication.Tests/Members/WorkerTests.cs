@@ -1,5 +1,4 @@
 using Quorate.Replication.Queues;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;

@@ -2,7 +2,6 @@ using Quorate.Client;
 using Quorate.Client.Tests;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Discovery;
-using Quorate.Server.Tests.Api;
 using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;

@@ -1,7 +1,6 @@
 using System.Text;
 using Quorate.Replication;
 using Quorate.Server.Peers;
-using Quorate.Server.Replication;
 
 namespace Quorate.Server.Tests.Peers;
 

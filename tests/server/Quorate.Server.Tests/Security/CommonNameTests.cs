@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Http.Tls;
-using Quorate.Server.Security;
 
 namespace Quorate.Server.Tests.Security;
 

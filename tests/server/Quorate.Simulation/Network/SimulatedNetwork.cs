@@ -1,6 +1,4 @@
-using Quorate.Raft;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
 using Quorate.Simulation.Reporting;
 using Quorate.Simulation.Time;
 

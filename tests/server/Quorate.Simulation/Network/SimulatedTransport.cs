@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Protocol.Leases;
-using Quorate.Raft;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
 
 namespace Quorate.Simulation.Runs;

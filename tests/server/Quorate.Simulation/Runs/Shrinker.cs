@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Quorate.Simulation.Cluster;
 
 namespace Quorate.Simulation.Runs;
 

@@ -1,7 +1,6 @@
 using Quorate.Server.Replication;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
-using Quorate.Simulation.Histories;
 
 namespace Quorate.Simulation.Runs;
 

@@ -1,5 +1,4 @@
 using System.ComponentModel;
-using Quorate.Protocol;
 using Quorate.Server.Logging;
 
 namespace Quorate.Server.Operations.Compaction;

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Net.Sockets;
 using Google.Protobuf;
 using Quorate.Http.Http2;
 
