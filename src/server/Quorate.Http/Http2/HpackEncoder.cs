@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Text;
-using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Wire;
 
 namespace Quorate.Http.Http2;
 
@@ -119,7 +119,7 @@ internal sealed class HpackEncoder
         else
         {
             block.Write((ReadOnlySpan<byte>)[PrefixLimit]);
-            block.Advance(WireNumbers.Varint(block.GetSpan(WireNumbers.MaxField), (ulong)(length - PrefixLimit)));
+            block.Advance(Varint.Write(block.GetSpan(WireNumbers.MaxField), (ulong)(length - PrefixLimit)));
         }
 
         Encoding.Latin1.GetBytes(text, block);

@@ -1,4 +1,4 @@
-using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Wire;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Api;

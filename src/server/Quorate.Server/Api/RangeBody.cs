@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
-using Quorate.Diagnostics.Text;
 using Quorate.Http.Http2;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
+using Quorate.Protocol.Wire;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Api;

@@ -1,8 +1,8 @@
 using System.Text;
 using Grpc.Core;
-using Quorate.Diagnostics.Text;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
+using Quorate.Protocol.Wire;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Api;
