@@ -1,0 +1,31 @@
+namespace Quorate.Repository.Tests;
+
+/// <summary>The files of the repository in which the tests run.</summary>
+internal static class Checkout
+{
+    public static string Root { get; } = FindRoot();
+
+    /// <summary>The C# files of the product.</summary>
+    public static IReadOnlyList<SourceFile> Sources { get; } =
+        [.. Find("src", "*.cs").Select(path => new SourceFile(path, Read(path)))];
+
+    public static string Read(string path) => File.ReadAllText(Path.Combine(Root, path));
+
+    /// <summary>Returns the files below a folder, relative to the root, without those that a build has made.</summary>
+    public static IEnumerable<string> Find(string folder, string pattern) => Directory
+        .EnumerateFiles(Path.Combine(Root, folder), pattern, SearchOption.AllDirectories)
+        .Select(path => Path.GetRelativePath(Root, path).Replace('\\', '/'))
+        .Where(path => !path.Split('/').Any(name => name is "bin" or "obj" or "node_modules"))
+        .Order(StringComparer.Ordinal);
+
+    private static string FindRoot()
+    {
+        string? directory = AppContext.BaseDirectory;
+        while (directory is not null && !File.Exists(Path.Combine(directory, "Quorate.slnx")))
+        {
+            directory = Path.GetDirectoryName(directory);
+        }
+
+        return directory ?? throw new InvalidOperationException("the tests run outside of the repository");
+    }
+}

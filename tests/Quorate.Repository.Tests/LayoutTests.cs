@@ -1,0 +1,76 @@
+namespace Quorate.Repository.Tests;
+
+/// <summary>The source follows the rules of CONTRIBUTING.md, and each check finds a violation that is planted.</summary>
+public sealed class LayoutTests
+{
+    private static readonly string s_longText = new('x', StyleRules.MaxLineLength);
+
+    [Fact]
+    public void Files_are_short() => AssertNone(Checkout.Sources.SelectMany(StyleRules.FindLongFile));
+
+    [Fact]
+    public void Lines_are_short() => AssertNone(Checkout.Sources.SelectMany(StyleRules.FindLongLines));
+
+    [Fact]
+    public void Conditional_expressions_are_not_nested() =>
+        AssertNone(Checkout.Sources.SelectMany(StyleRules.FindNestedConditionals));
+
+    [Fact]
+    public void Each_field_has_its_own_declaration() =>
+        AssertNone(Checkout.Sources.SelectMany(StyleRules.FindSharedFieldDeclarations));
+
+    [Fact]
+    public void Folders_of_a_project_form_no_cycle() =>
+        AssertNone(Checkout.Sources.GroupBy(file => file.Project).SelectMany(project => FolderCycles.Find([.. project])));
+
+    [Fact]
+    public void A_long_file_is_found() =>
+        Assert.Equal(["p/A.cs"], StyleRules.FindLongFile(new("p/A.cs", new string('\n', StyleRules.MaxFileLines + 1))));
+
+    [Fact]
+    public void A_long_line_is_found_unless_it_is_inside_a_raw_string()
+    {
+        var file = new SourceFile("p/A.cs", $""""
+            string a = "{s_longText}";
+            string b = """
+                {s_longText}
+                """;
+            // "{s_longText}"
+            """");
+
+        Assert.Equal(["p/A.cs:1", "p/A.cs:5"], StyleRules.FindLongLines(file));
+    }
+
+    [Theory]
+    [InlineData("x = a ? 1 : b ? 2 : 3;", 1)]
+    [InlineData("x = a ? (b ? 1 : 2) : 3;", 1)]
+    [InlineData("x = F(a ? 1 : 2, b ? 3 : 4);", 0)]
+    public void A_nested_conditional_expression_is_found(string code, int count) =>
+        Assert.Equal(count, StyleRules.FindNestedConditionals(new("p/A.cs", code)).Count());
+
+    [Fact]
+    public void A_declaration_of_two_fields_is_found() =>
+        Assert.Equal(["p/A.cs:2"], StyleRules.FindSharedFieldDeclarations(new("p/A.cs", "class A { int _a;\nint _b, _c; }")));
+
+    [Theory]
+    [InlineData("p", "p/Inner")]
+    [InlineData("p/Api", "p/Api/Rpc")]
+    public void A_cycle_through_the_root_or_a_nested_folder_is_found(string outer, string inner)
+    {
+        SourceFile[] project =
+        [
+            new($"{outer}/A.cs", "class A { B _b; C _c; }"),
+            new($"{inner}/B.cs", "class B { A _a; }"),
+            new("p/Other/C.cs", "class C { int A { get; } int F() => A; }"),
+        ];
+
+        Assert.Equal([$"{outer} uses {inner}: B", $"{inner} uses {outer}: A"], FolderCycles.Find(project));
+    }
+
+    /// <summary>Lists all violations; Assert.Empty would show only the first five.</summary>
+    private static void AssertNone(IEnumerable<string> violations)
+    {
+        string list = string.Join('\n', violations);
+        Assert.True(list.Length == 0, list);
+    }
+}

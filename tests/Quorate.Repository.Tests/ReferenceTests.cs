@@ -1,0 +1,78 @@
+using System.Text.RegularExpressions;
+
+namespace Quorate.Repository.Tests;
+
+/// <summary>Every citation, link and class name in comments and documents has a target.</summary>
+public sealed partial class ReferenceTests
+{
+    [Fact]
+    public void Every_section_that_is_cited_exists()
+    {
+        ILookup<string, string> sections = Directory.EnumerateFiles(Path.Combine(Checkout.Root, "spec"), "0*.md")
+            .SelectMany(path => Heading().Matches(File.ReadAllText(path))
+                .Select(heading => (Path.GetFileName(path)[..2], heading.Groups[1].Value)))
+            .ToLookup(section => section.Item1, section => section.Value);
+        (string File, string Chapter, string Section)[] cited = [.. Checkout.Sources
+            .SelectMany(file => Citation().Matches(file.Text)
+            .SelectMany(citation => citation.Groups[2].Captures.Select(section =>
+                (file.Path, citation.Groups[1].Value, section.Value.TrimEnd('.')))))];
+        Assert.NotEmpty(cited);
+        Assert.All(cited, citation => Assert.Contains(citation.Section, sections[citation.Chapter]));
+    }
+
+    [Fact]
+    public void Every_class_that_the_architecture_names_exists()
+    {
+        string page = File.ReadAllText(Path.Combine(Checkout.Root, "docs/architecture.md"));
+        string[] places = [.. Place().Matches(page).Select(place => place.Groups[1].Value).Distinct()];
+        Assert.NotEmpty(places);
+        Assert.All(places, place => Assert.Contains(Checkout.Sources, file => place.EndsWith(".cs", StringComparison.Ordinal)
+            ? file.Path.EndsWith("/" + place, StringComparison.Ordinal)
+            : file.Path.Contains($"/Quorate.{place}.", StringComparison.Ordinal)
+                || file.Path.Contains($"/Quorate.{place}/", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public void Every_link_between_documents_has_a_target()
+    {
+        string[] pages =
+        [
+            .. Directory.GetFiles(Checkout.Root, "*.md"), Path.Combine(Checkout.Root, "tests/server/Quorate.Simulation/planted-bugs.md"),
+            .. ((string[])["docs", "deploy", "spec"]).SelectMany(folder =>
+                Directory.GetFiles(Path.Combine(Checkout.Root, folder), "*.md")),
+        ];
+        string[] broken = [.. pages.SelectMany(page => Link().Matches(File.ReadAllText(page))
+            .Where(link => !HasTarget(page, link.Groups[1].Value, link.Groups[2].Value))
+            .Select(link => $"{Path.GetFileName(page)}: {link.Value}"))];
+        Assert.Empty(broken);
+    }
+
+    /// <param name="path">Relative to the page; empty for the page itself.</param>
+    /// <param name="anchor">A heading as GitHub names it; empty for none.</param>
+    private static bool HasTarget(string page, string path, string anchor)
+    {
+        string target = path.Length == 0 ? page : Path.GetFullPath(Path.Combine(Path.GetDirectoryName(page)!, path));
+        return anchor.Length == 0 ? Path.Exists(target) : File.Exists(target) && Title().Matches(File.ReadAllText(target))
+            .Any(title => NoAnchor().Replace(title.Groups[1].Value.ToLowerInvariant(), "").Replace(' ', '-') == anchor);
+    }
+
+    [GeneratedRegex(@"^#+ (\d+(?:\.\d+)*)\.? ", RegexOptions.Multiline)]
+    private static partial Regex Heading();
+
+    /// <summary>The path and anchor of a link within the repository, in the text or at the end of the page.</summary>
+    [GeneratedRegex(@"(?:\]\(|^\[\w+\]: )(?!\w+:)([^)\s#]*)#?([^)\s]*)", RegexOptions.Multiline)]
+    private static partial Regex Link();
+
+    [GeneratedRegex(@"^#+ (.+?)\s*$", RegexOptions.Multiline)]
+    private static partial Regex Title();
+
+    [GeneratedRegex(@"[^\w\- ]")]
+    private static partial Regex NoAnchor();
+
+    /// <summary>A class or folder, as in `Raft/RaftNode`, or a file, as in `MemberLoop.Time.cs`.</summary>
+    [GeneratedRegex(@"`([A-Z]\w+(?:/\w+)+|\w+(?:\.\w+)*\.cs)`")]
+    private static partial Regex Place();
+
+    [GeneratedRegex(@"spec (0\d)(?:[, ]*(?:and |to )?§([\d.]+))+")]
+    private static partial Regex Citation();
+}

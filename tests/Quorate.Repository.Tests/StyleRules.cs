@@ -1,0 +1,37 @@
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp;
+using Microsoft.CodeAnalysis.CSharp.Syntax;
+using Microsoft.CodeAnalysis.Text;
+
+namespace Quorate.Repository.Tests;
+
+/// <summary>The rules of style for which the SDK has no analyzer. Each method returns the places that break its rule.</summary>
+internal static class StyleRules
+{
+    public const int MaxLineLength = 130;
+    public const int MaxFileLines = 500;
+
+    public static IEnumerable<string> FindLongFile(SourceFile file) =>
+        file.Text.Count(character => character == '\n') > MaxFileLines ? [file.Path] : [];
+
+    /// <summary>Lines inside a raw string literal are exempt, because breaking them would change the text.</summary>
+    public static IEnumerable<string> FindLongLines(SourceFile file) => SourceText.From(file.Text).Lines
+        .Where(line => line.Span.Length > MaxLineLength && !IsInsideRawString(file.Syntax.FindToken(line.Start), line.Start))
+        .Select(line => $"{file.Path}:{line.LineNumber + 1}");
+
+    /// <summary>Finds conditional expressions that are the condition or a branch of another one.</summary>
+    public static IEnumerable<string> FindNestedConditionals(SourceFile file) => file.Syntax.DescendantNodes()
+        .OfType<ConditionalExpressionSyntax>()
+        .Where(node => node.Ancestors().First(parent => parent is not ParenthesizedExpressionSyntax) is ConditionalExpressionSyntax)
+        .Select(file.Locate);
+
+    public static IEnumerable<string> FindSharedFieldDeclarations(SourceFile file) => file.Syntax.DescendantNodes()
+        .OfType<BaseFieldDeclarationSyntax>()
+        .Where(field => field.Declaration.Variables.Count > 1)
+        .Select(file.Locate);
+
+    private static bool IsInsideRawString(SyntaxToken token, int position) =>
+        (token.IsKind(SyntaxKind.MultiLineRawStringLiteralToken) && token.SpanStart < position)
+        || token.Parent!.AncestorsAndSelf().OfType<InterpolatedStringExpressionSyntax>().Any(text =>
+            text.StringStartToken.IsKind(SyntaxKind.InterpolatedMultiLineRawStringStartToken) && text.SpanStart < position);
+}
