@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 using Quorate.Storage.Schema;
@@ -123,31 +124,39 @@ public sealed partial class Keyspace
     }
 
     /// <summary>
-    /// Begins to store the key index for the next start; <see cref="Backend.StepCheckpoint"/> continues it. The applier calls
-    /// this between two log entries.
+    /// Begins to store the key index for the next start; <see cref="Backend.ContinueStoringIndex"/> continues it. The applier
+    /// calls this between two log entries.
     /// </summary>
-    public void BeginCheckpoint() => _backend.BeginCheckpoint(_state.Revision, Index.Published, _leases);
+    public void BeginStoringIndex() => _backend.BeginStoringIndex(_state.Revision, Index.Published, _leases);
+
+    /// <summary>The former name of <see cref="BeginStoringIndex"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public void BeginCheckpoint() => BeginStoringIndex();
 
     /// <summary>
     /// Stores the key index when the member stops, unless the next start has little to read without it. No other thread may use
     /// the store.
     /// </summary>
-    /// <param name="least">As for <see cref="Backend.NeedsCheckpoint"/>.</param>
-    public void StoreCheckpoint(long least)
+    /// <param name="least">As for <see cref="Backend.NeedsStoredIndex"/>.</param>
+    public void StoreIndex(long least)
     {
-        FinishCheckpoint();
-        if (_backend.NeedsCheckpoint(least, isLast: true))
+        FinishStoringIndex();
+        if (_backend.NeedsStoredIndex(least, isLast: true))
         {
-            BeginCheckpoint();
-            FinishCheckpoint();
+            BeginStoringIndex();
+            FinishStoringIndex();
         }
     }
 
-    private void FinishCheckpoint()
+    /// <summary>The former name of <see cref="StoreIndex"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public void StoreCheckpoint(long least) => StoreIndex(least);
+
+    private void FinishStoringIndex()
     {
         try
         {
-            while (_backend.StepCheckpoint())
+            while (_backend.ContinueStoringIndex())
             {
             }
         }

@@ -36,7 +36,7 @@ public sealed class CrashReplayTests
                 try
                 {
                     var store = new Store(disk);
-                    quickStarts += store.HadCheckpoint ? 1 : 0;
+                    quickStarts += store.HadStoredIndex ? 1 : 0;
                     store.CompareWithAllRows($"seed {seed}");
                     Assert.True(store.Applied >= durable, $"seed {seed}: index {store.Applied} after {durable} was committed");
                     disk.CrashAfter(random.Next(5, 150));
@@ -59,7 +59,7 @@ public sealed class CrashReplayTests
         }
 
         Assert.True(crashes > 100, $"only {crashes} crashes");
-        Assert.True(quickStarts > crashes / 4, $"only {quickStarts} starts from a checkpoint");
+        Assert.True(quickStarts > crashes / 4, $"only {quickStarts} starts from a stored index");
     }
 
     private static void Prepare(SimulatedDisk disk)
@@ -116,7 +116,7 @@ public sealed class CrashReplayTests
             SimulatedFileSystem files = disk.Mount();
             files.CreateDirectory("/data");
             Backend = Backend.Open(files, "/data/db", new BoltOptions { GrowthStep = 1 << 16 }, "/data/index");
-            HadCheckpoint = Backend.HasUncheckedPages;
+            HadStoredIndex = Backend.HasUncheckedPages;
             _leases = new Lessor(Backend, new FakeTimeProvider(), 1);
             _keyspace = new Keyspace(Backend, _leases);
             _keyspace.Changed += (revision, changes) => _changes.Add($"{revision}:" + string.Join(',', changes.Select(change =>
@@ -127,7 +127,7 @@ public sealed class CrashReplayTests
         public Backend Backend { get; }
 
         /// <summary>The start used the stored index of keys.</summary>
-        public bool HadCheckpoint { get; }
+        public bool HadStoredIndex { get; }
 
         public long Applied { get; private set; }
 
@@ -182,14 +182,14 @@ public sealed class CrashReplayTests
             switch (random.Next(11))
             {
                 case 8:
-                    if (Backend.NeedsCheckpoint(least: 200))
+                    if (Backend.NeedsStoredIndex(least: 200))
                     {
-                        _keyspace.BeginCheckpoint();
+                        _keyspace.BeginStoringIndex();
                     }
 
                     return null;
                 case 9:
-                    Backend.StepCheckpoint();
+                    Backend.ContinueStoringIndex();
                     return null;
                 case 10:
                     Backend.CheckPages(random.Next(1, 10));

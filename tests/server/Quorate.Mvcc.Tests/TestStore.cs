@@ -14,11 +14,11 @@ internal sealed class TestStore : IDisposable
 {
     private readonly IFileSystem _files;
 
-    /// <param name="checkpoint">As for <see cref="Backend.Open"/>.</param>
-    public TestStore(IFileSystem files, string path, string? checkpoint = null)
+    /// <param name="storedIndex">As for <see cref="Backend.Open"/>.</param>
+    public TestStore(IFileSystem files, string path, string? storedIndex = null)
     {
         _files = files;
-        Backend = Backend.Open(files, path, new BoltOptions { GrowthStep = 1 << 16 }, checkpoint);
+        Backend = Backend.Open(files, path, new BoltOptions { GrowthStep = 1 << 16 }, storedIndex);
         Leases = new Lessor(Backend, new FakeTimeProvider(), 1);
         Keyspace = new Keyspace(Backend, Leases);
         Watches = new WatchHub(Keyspace);

@@ -10,8 +10,8 @@ public sealed partial class Backend
     /// <summary>The number of pages that a step of a defragmentation moves. This takes a few milliseconds.</summary>
     public const int PagesInStep = 512;
 
-    /// <summary>Whether a checkpoint is being written, so that <see cref="StepCheckpoint"/> has work to do.</summary>
-    public bool IsWritingCheckpoint => _checkpoint is { IsWriting: true };
+    /// <summary>Whether a stored index is being written, so that <see cref="ContinueStoringIndex"/> has work to do.</summary>
+    public bool IsStoringIndex => _indexFiles is { IsWriting: true };
 
     /// <summary>
     /// Starts a new round of checks, in which each page is compared with its checksum again. If the file was deleted, writes a
@@ -119,28 +119,28 @@ public sealed partial class Backend
     }
 
     /// <summary>
-    /// Whether the next start would have to read so much that a new checkpoint is worth writing. Only the applier may call it.
+    /// Whether the next start would have to read so much that a new stored index is worth writing. Only the applier may call it.
     /// </summary>
     /// <param name="least">The number of bytes that a start may always read.</param>
     /// <param name="isLast">True when the member stops: then an eighth of the usual amount is enough.</param>
-    public bool NeedsCheckpoint(long least, bool isLast = false) =>
-        _checkpoint?.IsWorthwhile(Size, least, isLast ? 8 : 1) ?? false;
+    public bool NeedsStoredIndex(long least, bool isLast = false) =>
+        _indexFiles?.IsWorthwhile(Size, least, isLast ? 8 : 1) ?? false;
 
-    /// <summary>Whether a compaction at a revision may make the checkpoint useless. Only the applier may call it.</summary>
-    public bool IsCheckpointOlderThan(long revision) => _checkpoint?.IsOlderThan(revision) ?? false;
+    /// <summary>Whether a compaction at a revision may make the stored index useless. Only the applier may call it.</summary>
+    public bool IsStoredIndexOlderThan(long revision) => _indexFiles?.IsOlderThan(revision) ?? false;
 
     /// <summary>
-    /// Writes the next part of a checkpoint. Returns false if there is nothing left to do. The committer calls it.
+    /// Writes the next part of a stored index. Returns false if there is nothing left to do. The committer calls it.
     /// </summary>
-    /// <exception cref="IOException">Writing failed and was given up. The previous checkpoint is still valid.</exception>
-    public bool StepCheckpoint() => _checkpoint?.Step() ?? false;
+    /// <exception cref="IOException">Writing failed and was given up. The previous stored index is still valid.</exception>
+    public bool ContinueStoringIndex() => _indexFiles?.Step() ?? false;
 
     /// <summary>
-    /// Deletes the checkpoint of a database, so that the next start checks every page before it uses any: for use after damage
+    /// Deletes the stored index of a database, so that the next start checks every page before it uses any: for use after damage
     /// was found. Returns false if there was none.
     /// </summary>
-    /// <param name="checkpoint">The same path as for <see cref="Open"/>.</param>
-    public static bool ForgetCheckpoint(IFileSystem files, string checkpoint) => Checkpoint.Forget(files, checkpoint);
+    /// <param name="path">The path of the stored index, as for <see cref="Open"/>.</param>
+    public static bool DeleteStoredIndex(IFileSystem files, string path) => StoredIndexFiles.Forget(files, path);
 
     /// <summary>Begins a copy that follows the commits. Its parts are read from states of <see cref="BeginRead"/>.</summary>
     public IncrementalCopy BeginIncrementalCopy()
@@ -162,12 +162,12 @@ public sealed partial class Backend
         }
     }
 
-    internal void BeginCheckpoint(long revision, KeyIndexView view, IKeyLeases leases) =>
-        _checkpoint?.Begin(revision, view, leases);
+    internal void BeginStoringIndex(long revision, KeyIndexView view, IKeyLeases leases) =>
+        _indexFiles?.Begin(revision, view, leases);
 
-    /// <summary>Returns the key index from the checkpoint, once. Null if the index must be built from all rows.</summary>
-    internal StoredIndex? DetachStoredIndex() => _checkpoint?.DetachStored();
+    /// <summary>Returns the stored index that was loaded, once. Null if the index must be built from all rows.</summary>
+    internal StoredIndex? DetachStoredIndex() => _indexFiles?.DetachStored();
 
-    /// <summary>Counts a row that the start had to read in addition to the checkpoint.</summary>
-    internal void CountReadRow(int length) => _checkpoint?.AddRow(length);
+    /// <summary>Counts a row that the start had to read in addition to the stored index.</summary>
+    internal void CountReadRow(int length) => _indexFiles?.AddRow(length);
 }

@@ -21,7 +21,7 @@ public sealed partial class Backend : IDisposable
 {
     private readonly IFileSystem _files;
     private readonly BoltOptions _options;
-    private readonly Checkpoint? _checkpoint;
+    private readonly StoredIndexFiles? _indexFiles;
     private readonly Lock _commitLock = new();
     private readonly Lock _viewLock = new();
     private BoltDatabase _database;
@@ -36,13 +36,13 @@ public sealed partial class Backend : IDisposable
     private BoltShrinker _shrinker;
     private long _lengthChecked;
 
-    private Backend(IFileSystem files, BoltDatabase database, BoltOptions options, Checkpoint? checkpoint)
+    private Backend(IFileSystem files, BoltDatabase database, BoltOptions options, StoredIndexFiles? indexFiles)
     {
         _files = files;
         _database = database;
         _shrinker = new BoltShrinker(database);
         _options = options;
-        _checkpoint = checkpoint;
+        _indexFiles = indexFiles;
         using (BoltWriteTransaction transaction = database.BeginWrite())
         {
             foreach (byte[] name in Buckets.All)
@@ -50,7 +50,7 @@ public sealed partial class Backend : IDisposable
                 transaction.Bucket(name);
             }
 
-            transaction.CheckpointId = checkpoint?.Id ?? 0;
+            transaction.StoredIndexId = indexFiles?.Id ?? 0;
             transaction.Commit();
         }
 
@@ -79,8 +79,8 @@ public sealed partial class Backend : IDisposable
 
     public ulong ConsistentTerm => Volatile.Read(ref _term);
 
-    /// <summary>The number of changes to commit. A finished checkpoint counts as one, because a commit must name it.</summary>
-    public int PendingOperations => _current.Operations + (_checkpoint is { IsReady: true } ? 1 : 0);
+    /// <summary>The number of changes to commit. A finished stored index counts as one, because a commit must name it.</summary>
+    public int PendingOperations => _current.Operations + (_indexFiles is { IsReady: true } ? 1 : 0);
 
     /// <summary>The size of the rows to commit, in bytes.</summary>
     public long PendingBytes => _current.RowBytes;
@@ -96,8 +96,9 @@ public sealed partial class Backend : IDisposable
 
     /// <summary>Opens a database. Creates an empty one if the file does not exist.</summary>
     /// <param name="checkpoint">
-    /// The path of the stored key index (<see cref="Checkpoint"/>), without the number at its end. With an index that belongs to
-    /// the database, opening is quick, because it neither reads all rows nor checks all pages. If null, none is read or written.
+    /// The path of the stored index (<see cref="StoredIndexFiles"/>), without the number at its end. With an index that belongs
+    /// to the database, opening is quick, because it neither reads all rows nor checks all pages. If null, none is read or
+    /// written. The parameter keeps the name that it was released with.
     /// </param>
     public static Backend Open(IFileSystem files, string path, BoltOptions? options = null, string? checkpoint = null)
     {
@@ -114,11 +115,11 @@ public sealed partial class Backend : IDisposable
                 }
             },
         };
-        Checkpoint? stored = checkpoint is null ? null : new Checkpoint(files, checkpoint);
+        StoredIndexFiles? stored = checkpoint is null ? null : new StoredIndexFiles(files, checkpoint);
         BoltDatabase? database = null;
         try
         {
-            database = BoltDatabase.Open(files, path, options with { HasCheckpoint = stored is null ? null : stored.TryOpen });
+            database = BoltDatabase.Open(files, path, options with { HasStoredIndex = stored is null ? null : stored.TryOpen });
             stored?.DeleteOthers();
             return backend = new Backend(files, database, options, stored);
         }
@@ -156,9 +157,9 @@ public sealed partial class Backend : IDisposable
 
     public void Delete(byte[] bucket, byte[] key)
     {
-        if (_checkpoint is not null && bucket.AsSpan().SequenceEqual(Buckets.Key))
+        if (_indexFiles is not null && bucket.AsSpan().SequenceEqual(Buckets.Key))
         {
-            _checkpoint.RemoveRow(RevisionKey.Decode(key).Main);
+            _indexFiles.RemoveRow(RevisionKey.Decode(key).Main);
         }
 
         _current.Changes.Add((bucket, key, null));
@@ -167,7 +168,7 @@ public sealed partial class Backend : IDisposable
     /// <summary>Adds a version of a key, or its deletion, to the bucket "key".</summary>
     public void PutRow(long main, long sub, bool isTombstone, byte[] value)
     {
-        _checkpoint?.AddRow(value.Length);
+        _indexFiles?.AddRow(value.Length);
         _current.AddRow(main, sub, isTombstone, value);
     }
 
@@ -244,8 +245,8 @@ public sealed partial class Backend : IDisposable
         }
 
         Batch batch = _current;
-        _checkpoint?.Adopt();
-        batch.CheckpointId = _checkpoint?.Id ?? 0;
+        _indexFiles?.Adopt();
+        batch.StoredIndexId = _indexFiles?.Id ?? 0;
         if (_consistentIndex > 0)
         {
             Put(Buckets.Meta, MetaKeys.ConsistentIndex, MetaKeys.Encode(_consistentIndex));
@@ -289,12 +290,12 @@ public sealed partial class Backend : IDisposable
             using (BoltWriteTransaction transaction = _database.BeginWrite())
             {
                 Write(batch, transaction);
-                transaction.CheckpointId = batch.CheckpointId;
+                transaction.StoredIndexId = batch.StoredIndexId;
                 transaction.Commit();
                 LastCommit = transaction.Times;
             }
 
-            _checkpoint?.HandleCommit(batch.CheckpointId);
+            _indexFiles?.HandleCommit(batch.StoredIndexId);
 
             lock (_viewLock)
             {
@@ -340,7 +341,7 @@ public sealed partial class Backend : IDisposable
         lock (_commitLock)
         {
             ReplaceFile(path);
-            _checkpoint?.Reset();
+            _indexFiles?.Reset();
             _frozen = null;
             _current = new Batch();
             Reopen();

@@ -36,8 +36,8 @@ internal sealed class Batch
 
     public int Operations => _rowCount + Changes.Count;
 
-    /// <summary>The id of the checkpoint to store with the commit; 0 for none.</summary>
-    public UInt128 CheckpointId { get; set; }
+    /// <summary>The id of the stored index to store with the commit; 0 for none.</summary>
+    public UInt128 StoredIndexId { get; set; }
 
     /// <summary>True once the batch is being committed. Nothing may be added to it then.</summary>
     public bool IsFrozen { get; set; }

@@ -6,7 +6,7 @@ namespace Quorate.Mvcc.Indexing;
 /// <summary>
 /// Writes the key index to a file, in steps, while keys change. The file has all revisions up to the one at which the writer was
 /// created. For a key that changes in the meantime, it may have the create revision, version and lease of a later revision, and
-/// revisions that a compaction has already removed. <see cref="Backing.Checkpoint"/> explains why this does no harm.
+/// revisions that a compaction has already removed. <see cref="Backing.StoredIndexFiles"/> explains why this does no harm.
 /// </summary>
 internal sealed class StoredIndexWriter : IDisposable
 {

@@ -24,7 +24,7 @@ public sealed unsafe partial class BoltDatabase
 
             var database = new BoltDatabase(file, options);
             database.RewriteMeta();
-            if (database.CheckpointId is var id && id != 0 && options.HasCheckpoint?.Invoke(id) == true)
+            if (database.StoredIndexId is var id && id != 0 && options.HasStoredIndex?.Invoke(id) == true)
             {
                 database._search = new FreePageSearch(database, database._meta.HighWater);
                 if (database._meta.FreeCount == 0)

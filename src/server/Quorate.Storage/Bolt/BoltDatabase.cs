@@ -90,8 +90,12 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// <summary>Whether a part of the surplus was cut off, so that the rest follows even if it is small.</summary>
     private bool _isTruncating;
 
-    /// <summary>The <see cref="BoltWriteTransaction.CheckpointId"/> of the newest state.</summary>
-    public UInt128 CheckpointId => _meta.CheckpointId;
+    /// <summary>The <see cref="BoltWriteTransaction.StoredIndexId"/> of the newest state.</summary>
+    public UInt128 StoredIndexId => _meta.StoredIndexId;
+
+    /// <summary>The former name of <see cref="StoredIndexId"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public UInt128 CheckpointId => StoredIndexId;
 
     /// <summary>
     /// Whether some pages have not been checked since the database was opened. Until <see cref="SearchStep"/> has checked them

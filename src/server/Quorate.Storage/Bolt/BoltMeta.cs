@@ -14,7 +14,7 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
 
     /// <summary>
     /// The size in bytes including the fields that only Quorate has: a mark that every page has a checksum, the id of a
-    /// checkpoint, a checksum that binds the id to this meta page, and the number of free pages. Other programs write zeros.
+    /// stored index, a checksum that binds the id to this meta page, and the number of free pages. Other programs write zeros.
     /// </summary>
     public const int SizeWithMarks = FreeOffset + sizeof(ulong);
 
@@ -35,7 +35,7 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
     /// The id of the file next to the database that describes an earlier state of it; 0 for none. Other programs do not write it,
     /// so each of their commits invalidates the file.
     /// </summary>
-    public UInt128 CheckpointId { get; init; }
+    public UInt128 StoredIndexId { get; init; }
 
     /// <summary>
     /// The number of pages that this state does not use; 0 if it is unknown, as every commit frees a page. It only serves the
@@ -87,7 +87,7 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
             IsSealed = bytes.Length >= SizeWithMarks
                 && BinaryPrimitives.ReadUInt64LittleEndian(bytes[Size..]) == (
                 SealedMark ^ BinaryPrimitives.ReadUInt64LittleEndian(bytes[56..])),
-            CheckpointId = bytes.Length >= SizeWithMarks
+            StoredIndexId = bytes.Length >= SizeWithMarks
                 && BinaryPrimitives.ReadUInt64LittleEndian(bytes[CheckOffset..]) == Checksum(bytes[56..CheckOffset])
                 ? BinaryPrimitives.ReadUInt128LittleEndian(bytes[IdOffset..]) : 0,
             FreeCount = bytes.Length >= SizeWithMarks
@@ -112,9 +112,9 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
         ulong checksum = Checksum(meta[..56]);
         BinaryPrimitives.WriteUInt64LittleEndian(meta[56..], checksum);
         BinaryPrimitives.WriteUInt64LittleEndian(meta[Size..], IsSealed ? SealedMark ^ checksum : 0);
-        if (CheckpointId != 0)
+        if (StoredIndexId != 0)
         {
-            BinaryPrimitives.WriteUInt128LittleEndian(meta[IdOffset..], CheckpointId);
+            BinaryPrimitives.WriteUInt128LittleEndian(meta[IdOffset..], StoredIndexId);
             BinaryPrimitives.WriteUInt64LittleEndian(meta[CheckOffset..], Checksum(meta[56..CheckOffset]));
             BinaryPrimitives.WriteUInt64LittleEndian(meta[FreeOffset..], FreeCount);
         }

@@ -25,11 +25,19 @@ public sealed record BoltOptions
     public bool UnsafeNoSync { get; init; }
 
     /// <summary>
-    /// Called while opening if the newest state has a <see cref="BoltWriteTransaction.CheckpointId"/>. Returns whether that
-    /// checkpoint exists and is intact. If so, opening does not check all pages: each page is checked when it is first read, and
-    /// <see cref="BoltDatabase.SearchStep"/> checks the rest. If null, opening checks all pages.
+    /// Called while opening if the newest state has a <see cref="BoltWriteTransaction.StoredIndexId"/>. Returns whether that
+    /// stored index exists and is intact. If so, opening does not check all pages: each page is checked when it is first read,
+    /// and <see cref="BoltDatabase.SearchStep"/> checks the rest. If null, opening checks all pages.
     /// </summary>
-    public Func<UInt128, bool>? HasCheckpoint { get; init; }
+    public Func<UInt128, bool>? HasStoredIndex { get; init; }
+
+    /// <summary>The former name of <see cref="HasStoredIndex"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public Func<UInt128, bool>? HasCheckpoint
+    {
+        get => HasStoredIndex;
+        init => HasStoredIndex = value;
+    }
 
     /// <summary>
     /// Called when a damaged page is found, before the exception is thrown. It runs on the thread that read the page.

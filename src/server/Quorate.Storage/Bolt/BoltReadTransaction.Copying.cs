@@ -209,7 +209,7 @@ public sealed unsafe partial class BoltReadTransaction
         var pages = new byte[2 * pageSize];
         for (int page = 0; page < 2; page++)
         {
-            (_meta with { Transaction = _meta.Transaction - (ulong)page, CheckpointId = 0 })
+            (_meta with { Transaction = _meta.Transaction - (ulong)page, StoredIndexId = 0 })
                 .WritePage(pages.AsSpan(page * pageSize, pageSize), (ulong)page);
         }
 

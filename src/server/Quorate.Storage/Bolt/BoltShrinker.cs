@@ -117,11 +117,11 @@ public sealed class BoltShrinker(BoltDatabase database)
         return true;
     }
 
-    /// <summary>Begins a transaction that keeps the checkpoint, because moving pages changes no content.</summary>
+    /// <summary>Begins a transaction that keeps the stored index, because moving pages changes no content.</summary>
     private BoltWriteTransaction BeginMoving()
     {
         BoltWriteTransaction transaction = database.BeginWrite();
-        transaction.CheckpointId = database.CheckpointId;
+        transaction.StoredIndexId = database.StoredIndexId;
         return transaction;
     }
 

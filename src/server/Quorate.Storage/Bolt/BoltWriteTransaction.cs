@@ -34,7 +34,15 @@ public sealed class BoltWriteTransaction : IDisposable
     /// The id of a file that describes an earlier state of the database, to be stored with this commit; 0, the default, for none.
     /// The caller guarantees that the file and the new state together contain everything that a reader of the file needs.
     /// </summary>
-    public UInt128 CheckpointId { get; set; }
+    public UInt128 StoredIndexId { get; set; }
+
+    /// <summary>The former name of <see cref="StoredIndexId"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public UInt128 CheckpointId
+    {
+        get => StoredIndexId;
+        set => StoredIndexId = value;
+    }
 
     internal int PageSize => _database.PageSize;
 
@@ -101,7 +109,7 @@ public sealed class BoltWriteTransaction : IDisposable
             var next = new BoltMeta(PageSize, root, BoltMeta.NoFreeList, _highWater, TransactionId)
             {
                 IsSealed = _meta.IsSealed,
-                CheckpointId = CheckpointId,
+                StoredIndexId = StoredIndexId,
                 FreeCount = _database.FreeCount + (ulong)(_database.FreePages.PendingCount + _freed.Count),
             };
             long filled = Stopwatch.GetTimestamp();

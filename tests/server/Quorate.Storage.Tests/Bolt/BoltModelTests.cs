@@ -54,7 +54,7 @@ public sealed class BoltModelTests
                 }
                 else
                 {
-                    transaction.CheckpointId = 7;
+                    transaction.StoredIndexId = 7;
                     transaction.Commit();
                 }
             }
@@ -80,7 +80,7 @@ public sealed class BoltModelTests
                 }
 
                 using BoltDatabase copy = BoltDatabase.Open(LocalFileSystem.Instance, directory["copy"],
-                    options with { HasCheckpoint = _ => throw new InvalidOperationException("a copy has no checkpoint") });
+                    options with { HasStoredIndex = _ => throw new InvalidOperationException("a copy has no stored index") });
                 using BoltReadTransaction copied = copy.BeginRead();
                 AssertEqual(model, copied);
             }
@@ -89,7 +89,7 @@ public sealed class BoltModelTests
             {
                 database.Dispose();
                 database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"],
-                    options with { HasCheckpoint = id => id == 7 && random.Next(4) > 0 });
+                    options with { HasStoredIndex = id => id == 7 && random.Next(4) > 0 });
                 searches += database.IsSearching ? 1 : 0;
             }
         }

@@ -137,7 +137,7 @@ public sealed class BoltShrinkerTests
             file.Write(4096 + BoltMeta.Offset + BoltMeta.SizeWithMarks - 8, new byte[8]);
         }
 
-        BoltOptions options = s_options with { HasCheckpoint = _ => true };
+        BoltOptions options = s_options with { HasStoredIndex = _ => true };
         for (int start = 1; start <= 3; start++)
         {
             using BoltDatabase opened = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], options);
@@ -166,7 +166,7 @@ public sealed class BoltShrinkerTests
         }
 
         using BoltDatabase opened = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"],
-            s_options with { HasCheckpoint = _ => true });
+            s_options with { HasStoredIndex = _ => true });
         for (int step = 1; opened.IsSearching; step++)
         {
             // Each round adds more pages than it checks.
@@ -196,7 +196,7 @@ public sealed class BoltShrinkerTests
             }
 
             using BoltDatabase opened = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"],
-                options with { HasCheckpoint = _ => true });
+                options with { HasStoredIndex = _ => true });
             while (opened.IsSearching)
             {
                 Write(opened, bucket => Change(bucket, random));
@@ -250,7 +250,7 @@ public sealed class BoltShrinkerTests
         }
 
         using BoltDatabase opened = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"],
-            s_options with { HasCheckpoint = _ => true });
+            s_options with { HasStoredIndex = _ => true });
         using BoltReadTransaction old = opened.BeginRead();
         Append(opened, 0, 100);
         Assert.True(opened.IsSearching);
@@ -266,7 +266,7 @@ public sealed class BoltShrinkerTests
     private static void Write(BoltDatabase database, Action<BoltWriteBucket> change)
     {
         using BoltWriteTransaction transaction = database.BeginWrite();
-        transaction.CheckpointId = 1;
+        transaction.StoredIndexId = 1;
         BoltWriteBucket bucket = transaction.Bucket("key"u8);
         bucket.FillPercent = 0.9;
         change(bucket);

@@ -8,7 +8,7 @@ using Quorate.Storage.Schema;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>Tests when a start uses the stored key index, and that the result is the same as from all rows.</summary>
-public sealed class CheckpointTests
+public sealed class StoredIndexFileTests
 {
     private const string Database = "/data/db";
     private const string Index = "/data/index";
@@ -48,9 +48,9 @@ public sealed class CheckpointTests
             for (int round = 0; round < 8; round++)
             {
                 Change(store, random);
-                store.Keyspace.BeginCheckpoint();
+                store.Keyspace.BeginStoringIndex();
                 Change(store, random);
-                while (store.Backend.StepCheckpoint())
+                while (store.Backend.ContinueStoringIndex())
                 {
                     Change(store, random);
                 }
@@ -79,7 +79,7 @@ public sealed class CheckpointTests
 
             store.Backend.Commit();
             disk.Capacity = disk.Used + ((256 + spareMebibytes) << 20);
-            store.Keyspace.StoreCheckpoint(1);
+            store.Keyspace.StoreIndex(1);
         }
 
         AssertStarts(disk, isQuick: isStored);
@@ -122,12 +122,12 @@ public sealed class CheckpointTests
         using (var store = new TestStore(disk.Mount(), Database, Index))
         {
             store.Put("other", "of another history");
-            store.Keyspace.BeginCheckpoint();
+            store.Keyspace.BeginStoringIndex();
             AssertKnowsAll(store, "later");
-            store.Keyspace.StoreCheckpoint(1);
+            store.Keyspace.StoreIndex(1);
         }
 
-        Assert.True(Backend.ForgetCheckpoint(earlier.Mount(), Index));
+        Assert.True(Backend.DeleteStoredIndex(earlier.Mount(), Index));
         Copy(disk, $"{Index}.0", earlier, $"{Index}.0");
         AssertStarts(earlier, isQuick: false);
 
@@ -198,9 +198,9 @@ public sealed class CheckpointTests
         using (var store = new TestStore(disk.Mount(), Database, Index))
         {
             store.Put("key", "value");
-            store.Keyspace.BeginCheckpoint();
+            store.Keyspace.BeginStoringIndex();
             Assert.True(store.Backend.Freeze());
-            while (store.Backend.StepCheckpoint())
+            while (store.Backend.ContinueStoringIndex())
             {
             }
 
@@ -235,7 +235,7 @@ public sealed class CheckpointTests
             }
 
             store.Backend.Commit();
-            store.Keyspace.StoreCheckpoint(1);
+            store.Keyspace.StoreIndex(1);
         }
 
         using IFile file = files.Open($"{Index}.1", OpenMode.Read);

@@ -27,7 +27,7 @@ namespace Quorate.Mvcc.Backing;
 /// The applier calls <see cref="Begin"/>, <see cref="Adopt"/> and the functions for rows; the committer calls <see cref="Step"/>
 /// and <see cref="HandleCommit"/>.
 /// </remarks>
-internal sealed class Checkpoint(IFileSystem files, string path)
+internal sealed class StoredIndexFiles(IFileSystem files, string path)
 {
     /// <summary>The disk space in bytes that must remain for the log and the database. Each step checks it.</summary>
     private const long Reserve = 256L << 20;
