@@ -22,7 +22,7 @@ internal static class PublicApi
         Assert.DoesNotContain("Quorate.Protocol", present);
     }
 
-    public static string Of(Type type) => type.Assembly.GeneratePublicApi(new ApiGeneratorOptions
+    private static string Of(Type type) => type.Assembly.GeneratePublicApi(new ApiGeneratorOptions
     {
         IncludeAssemblyAttributes = false,
 
