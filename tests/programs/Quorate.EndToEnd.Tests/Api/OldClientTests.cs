@@ -2,16 +2,17 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Api;
 
-/// <summary>What clients of older versions do in a way of their own.</summary>
+/// <summary>Behaviour that only older clients show.</summary>
 public sealed class OldClientTests
 {
     /// <summary>
-    /// Calls to one endpoint name it as their authority, as it was typed: with its scheme, which HTTP/2 does not allow.
+    /// Old clients send the endpoint as the :authority header exactly as it was typed, including the scheme, which HTTP/2
+    /// does not allow.
     /// </summary>
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task An_endpoint_may_be_given_with_its_scheme(string version)
+    public async Task The_server_accepts_an_endpoint_with_a_scheme_from_old_etcdctl_versions(string version)
     {
         string etcdctl = Programs.Go(version, "etcdctl");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);

@@ -9,13 +9,13 @@ using Quorate.Protocol.Locks;
 namespace Quorate.EndToEnd.Tests.Api;
 
 /// <summary>
-/// The services for locks and elections share their keys with Go's recipes, which etcdctl uses: each waits for the other (spec 03
-/// §7).
+/// The lock and election services use the same keys as the Go client's recipes, which etcdctl uses, so the two exclude each
+/// other (spec 03 §7).
 /// </summary>
 public sealed class RecipeInteropTests
 {
     [Fact]
-    public async Task A_lock_of_the_service_and_one_of_etcdctl_wait_for_each_other()
+    public async Task The_lock_service_and_etcdctl_lock_exclude_each_other()
     {
         string go = Programs.Go("3.5", "etcdctl");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
@@ -41,7 +41,7 @@ public sealed class RecipeInteropTests
     }
 
     [Fact]
-    public async Task An_election_has_one_leader_whoever_campaigns()
+    public async Task The_election_service_and_etcdctl_elect_share_one_leader()
     {
         string go = Programs.Go("3.5", "etcdctl");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
@@ -64,7 +64,7 @@ public sealed class RecipeInteropTests
     private static async Task<string> LeaderAsync(Election.ElectionClient elections, ByteString post) =>
         (await elections.LeaderAsync(new LeaderRequest { Name = post })).Kv.Value.ToStringUtf8();
 
-    /// <summary>Waits until so many stand in the queue, the owner included.</summary>
+    /// <summary>Waits until the prefix has the given number of keys: one for the owner and one for each waiter.</summary>
     private static Task WaitersAsync(Connection calls, string prefix, int count) => Eventually.HoldsAsync(async () =>
         {
             var range = new RangeRequest

@@ -1,17 +1,17 @@
 namespace Quorate.EndToEnd.Tests.Api;
 
-/// <summary>What a caller needs for a call while auth is on (spec 03 §6.7).</summary>
+/// <summary>The permission that a request needs while auth is enabled (spec 03 §6.7).</summary>
 internal enum Right
 {
-    /// <summary>Nothing, not even a login.</summary>
+    /// <summary>The request needs no token.</summary>
     None,
 
-    /// <summary>To be logged in.</summary>
+    /// <summary>The request needs the token of any user.</summary>
     Login,
 
-    /// <summary>The right to the keys that the call names.</summary>
+    /// <summary>The user needs permission for the keys in the request.</summary>
     Keys,
 
-    /// <summary>The role root.</summary>
+    /// <summary>The user needs the root role.</summary>
     Root,
 }

@@ -5,21 +5,23 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Api;
 
-/// <summary>Every method and every path of the gateway, called by everybody, beside Go etcd where it is at hand.</summary>
+/// <summary>
+/// Calls every gRPC method and gateway path as every kind of user, and compares with Go etcd if it is installed.
+/// </summary>
 public sealed class RightsMatrixTests(ITestOutputHelper output)
 {
-    private const string Nobody = "etcdserver: user name is empty";
+    private const string EmptyUser = "etcdserver: user name is empty";
     private const string Denied = "etcdserver: permission denied";
     private const string Invalid = "etcdserver: invalid auth token";
     private const string Old = "etcdserver: revision of auth store is old";
 
-    /// <summary>Those who may write come last: what they write would be in the way of the others.</summary>
+    /// <summary>Users with write permission come last, because their writes would change the responses to the others.</summary>
     private static readonly string[] s_callers = ["nobody", "none", "deleted", "old", "keys", "root"];
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Everybody_may_do_what_his_rights_say(bool hasWebTokens)
+    public async Task Each_request_is_allowed_or_rejected_according_to_the_permissions_of_its_user(bool hasWebTokens)
     {
         using var secret = new SecretFile();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], Flags(hasWebTokens, secret));
@@ -29,10 +31,10 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
         foreach ((string caller, (string method, IMessage request, Right right)) in Calls())
         {
             string answer = await side.AskAsync(caller, method, request),
-                refusal = Refusal(caller, method, right, hasWebTokens);
+                refusal = ExpectedError(caller, method, right, hasWebTokens);
             bool isRight = refusal.Length > 0
                 ? answer.EndsWith(refusal, StringComparison.Ordinal) && !answer.Contains(';', StringComparison.Ordinal)
-                : !((string[])[Nobody, Denied, Invalid, Old]).Any(text => answer.Contains(text, StringComparison.Ordinal));
+                : !((string[])[EmptyUser, Denied, Invalid, Old]).Any(text => answer.Contains(text, StringComparison.Ordinal));
             if (!isRight)
             {
                 wrong.Append($"\n{caller}: {method} {request}: {answer}, not {(refusal.Length > 0 ? refusal : "allowed")}");
@@ -45,7 +47,7 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Everybody_is_told_the_same_as_by_Go_etcd(bool hasWebTokens)
+    public async Task Each_user_gets_the_same_authorization_result_as_from_Go_etcd(bool hasWebTokens)
     {
         PatchRules rules = await PatchRules.OfAsync("next");
         using var secret = new SecretFile();
@@ -57,7 +59,7 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
         var differences = new StringBuilder();
         foreach ((string caller, (string method, IMessage request, Right right)) in Calls())
         {
-            // Go's etcd lets the old token of an administrator turn auth off.
+            // Skip one case: Go etcd lets an administrator disable auth with an outdated JWT.
             if (!hasWebTokens || (caller, method) != ("old", RightsTable.Last.Method))
             {
                 Task<string> ourAnswer = our.AskAsync(caller, method, request),
@@ -73,13 +75,16 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
         Assert.True(differences.Length == 0, differences.ToString());
     }
 
-    /// <summary>All rows for each caller; then each tries to turn auth off, and root, the last one, does.</summary>
+    /// <summary>
+    /// Every request for every user. Then each user tries to disable auth, and only the last one, root, succeeds.
+    /// </summary>
     private static IEnumerable<(string Caller, (string Method, IMessage Request, Right Right) Row)> Calls() =>
         s_callers.SelectMany(caller => RightsTable.Rows.Select(row => (caller, row)))
             .Concat(s_callers.Select(caller => (caller, RightsTable.Last)));
 
     /// <summary>
-    /// What docs/compatibility.md names, and what changed between the release that runs and 3.7 (spec 03 §1, §6.7).
+    /// Whether a difference is expected: it is listed in docs/compatibility.md, or etcd changed between the tested release
+    /// and 3.7 (spec 03 §1, §6.7).
     /// </summary>
     private static bool IsKnown(string caller, string method, Right right, PatchRules rules, bool hasWebTokens) =>
         method.Split('/')[1] switch
@@ -91,14 +96,17 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
             _ => hasWebTokens && caller == "old" && right == Right.Root,
         };
 
-    /// <summary>The refusal that somebody gets; empty for whoever may. A token is looked at also where none is needed.</summary>
-    private static string Refusal(string caller, string method, Right right, bool hasWebTokens) => (caller, right) switch
+    /// <summary>
+    /// The expected error, or an empty string if the request is allowed. The server validates a token even if the request
+    /// needs none.
+    /// </summary>
+    private static string ExpectedError(string caller, string method, Right right, bool hasWebTokens) => (caller, right) switch
     {
         _ when method.EndsWith("/Authenticate", StringComparison.Ordinal) => "",
         ("deleted" or "old", _) when !hasWebTokens => Invalid,
         ("deleted" or "old", Right.None) when method.EndsWith("/Txn", StringComparison.Ordinal) => Old,
         (_, Right.None) => "",
-        ("nobody", _) => Nobody,
+        ("nobody", _) => EmptyUser,
         ("root", _) or (_, Right.Login) => "",
         ("old", _) or ("deleted", Right.Keys) => Old,
         ("deleted", Right.Root) => "etcdserver: user name not found",

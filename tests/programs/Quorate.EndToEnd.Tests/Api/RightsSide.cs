@@ -9,7 +9,7 @@ using Quorate.Server.Api.Gateway;
 
 namespace Quorate.EndToEnd.Tests.Api;
 
-/// <summary>One server with auth on, and the tokens of everybody who calls it.</summary>
+/// <summary>A server with auth enabled, and the tokens of its test users.</summary>
 internal sealed class RightsSide : IDisposable
 {
     private static readonly JsonFormatter s_formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
@@ -36,8 +36,8 @@ internal sealed class RightsSide : IDisposable
     }
 
     /// <summary>
-    /// Makes the users: one of the keys from k to l, one without a role, one who is deleted and one whose password changes after
-    /// they log in.
+    /// Creates the users and enables auth. Besides root, there is a user with permission for the keys from k to l, one
+    /// without a role, one that is deleted after logging in, and one whose password changes after logging in.
     /// </summary>
     public async Task EnableAsync()
     {
@@ -73,7 +73,9 @@ internal sealed class RightsSide : IDisposable
         await LogInAsync("none");
     }
 
-    /// <summary>What a caller is told, over gRPC and at each path of the gateway: a code and a text, or "ok".</summary>
+    /// <summary>
+    /// Sends a request over gRPC and to each of its gateway paths. Returns "ok", or the error's code and message.
+    /// </summary>
     public async Task<string> AskAsync(string caller, string method, IMessage request)
     {
         string answer = await CallAsync(caller, method, request);

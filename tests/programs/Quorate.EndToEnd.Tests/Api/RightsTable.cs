@@ -7,12 +7,12 @@ using Quorate.Protocol.Locks;
 namespace Quorate.EndToEnd.Tests.Api;
 
 /// <summary>
-/// Every method with a request that changes nothing that the others depend on, and the right that it needs. Keys begin with k,
-/// leases and members are unknown ones.
+/// One request for every method, with the permission that it needs. No request changes state that another depends on: keys
+/// begin with k, and the lease and member IDs do not exist.
 /// </summary>
 internal static class RightsTable
 {
-    /// <summary>Of all who lock and campaign: one is not to wait for another.</summary>
+    /// <summary>All lock and campaign requests share this lease, so that none blocks on another.</summary>
     public const long Lease = 0x1000;
 
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("k");
@@ -20,7 +20,7 @@ internal static class RightsTable
 
     private static readonly LeaderKey s_leader = new() { Name = s_key, Key = s_entry, Rev = 1 };
 
-    /// <summary>Not in the table, since nothing is refused after it has succeeded.</summary>
+    /// <summary>AuthDisable is kept out of the table, because no request is rejected once it has succeeded.</summary>
     public static (string Method, IMessage Request, Right Right) Last { get; } =
         ("etcdserverpb.Auth/AuthDisable", new AuthDisableRequest(), Right.Root);
 

@@ -5,13 +5,13 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Api;
 
-/// <summary>With the same keys, either server takes the web tokens of the other (spec 03 §6.5).</summary>
+/// <summary>With the same signing keys, Quorate and Go etcd accept each other's JWTs (spec 03 §6.5).</summary>
 public sealed class WebTokenInteropTests
 {
     [Theory]
     [InlineData("ES256")]
     [InlineData("PS384")]
-    public async Task A_token_of_one_server_is_taken_by_the_other(string method)
+    public async Task Quorate_and_Go_etcd_accept_JWTs_issued_by_each_other(string method)
     {
         string go = Programs.Go("3.5", "etcd"), directory = Directory.CreateTempSubdirectory("quorate-jwt-").FullName;
         string priv = Path.Combine(directory, "priv.pem"), pub = Path.Combine(directory, "pub.pem");

@@ -6,13 +6,13 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Api;
 
-/// <summary>What a member says that has lost all others, and what a learner says (spec 02 §8, §12, 03 §3.5).</summary>
+/// <summary>The responses of a member that has lost its quorum, and of a learner (spec 02 §8, §12, 03 §3.5).</summary>
 public sealed class WithoutQuorumTests
 {
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("a");
 
     [Fact]
-    public async Task The_last_member_tells_each_caller_what_it_lacks()
+    public async Task A_member_without_a_quorum_serves_local_reads_and_fails_other_requests_with_the_errors_of_etcd()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember last = cluster.Members[0];
@@ -28,7 +28,7 @@ public sealed class WithoutQuorumTests
         StatusResponse status = await calls.Maintenance.StatusAsync(new StatusRequest());
         Assert.Equal(["etcdserver: no leader"], status.Errors);
 
-        // All at once, since most take the whole request timeout.
+        // Send the requests concurrently, because several of them block for the whole request timeout.
         var leader = new CallOptions(new Grpc.Core.Metadata { { "hasleader", "true" } });
         Task<(int, string)>[] outcomes =
         [
@@ -76,7 +76,7 @@ public sealed class WithoutQuorumTests
     }
 
     [Fact]
-    public async Task A_learner_serves_what_needs_no_vote_and_is_promoted_when_it_has_caught_up()
+    public async Task A_learner_serves_serializable_reads_rejects_writes_and_can_be_promoted_after_catching_up()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         using var calls = new Connection(cluster.Members[0]);

@@ -2,15 +2,15 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Certificates;
 
-/// <summary>Hosts without what a login shell has: containers that run as a number, and such without OpenSSL.</summary>
+/// <summary>Minimal hosts, such as containers that run under a numeric user ID or have no OpenSSL.</summary>
 public sealed class BareHostTests
 {
     private const string Nobody = "54321";
 
-    /// <summary>Neither a variable HOME nor an account in /etc/passwd.</summary>
+    /// <summary>The programs run without the HOME variable and without an entry in /etc/passwd.</summary>
     [Fact]
     [System.Runtime.Versioning.UnsupportedOSPlatform("windows")]
-    public async Task TLS_needs_no_home_directory_and_no_account()
+    public async Task TLS_works_without_a_home_directory_or_a_user_account()
     {
         string directory = Directory.CreateTempSubdirectory("quorate-bare-").FullName;
         File.SetUnixFileMode(directory, (UnixFileMode)0b111_111_111);
@@ -36,7 +36,7 @@ public sealed class BareHostTests
     [InlineData("etcd")]
     [InlineData("etcdctl")]
     [InlineData("etcdutl")]
-    public async Task Without_OpenSSL_a_program_says_so_in_one_line(string name)
+    public async Task A_program_exits_with_a_one_line_error_if_OpenSSL_is_missing(string name)
     {
         string program = name == "etcd" ? Programs.Etcd : name == "etcdctl" ? Programs.Etcdctl : Programs.Etcdutl;
         string[] libraries = [.. ((string[])["/usr/lib", "/lib", "/usr/lib64", "/lib64"]).Where(Directory.Exists)
@@ -45,7 +45,7 @@ public sealed class BareHostTests
             .Distinct()];
         Assert.NotEmpty(libraries);
 
-        // Hidden from this one process alone.
+        // A private mount namespace hides the libraries from this process only.
         string script = $"{string.Concat(libraries.Select(library => $"mount --bind /dev/null '{library}' && "))}exec \"$0\" version";
         Command run = await Command.RunAsync("unshare", ["--mount", "sh", "-c", script, program]);
         Assert.Equal((1, ""), (run.ExitCode, run.Output));

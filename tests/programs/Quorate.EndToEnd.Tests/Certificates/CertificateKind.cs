@@ -1,10 +1,10 @@
 namespace Quorate.EndToEnd.Tests.Certificates;
 
-/// <summary>A kind of certificate, and who must accept it.</summary>
-/// <param name="AsServer">A client accepts a server with it.</param>
-/// <param name="AsClient">A server accepts a client with it.</param>
-/// <param name="Chain">What its file holds, in PEM.</param>
-/// <param name="Key">Its key in PEM.</param>
+/// <summary>A test certificate, and the roles in which it must be accepted.</summary>
+/// <param name="AsServer">Whether clients accept it as a server certificate.</param>
+/// <param name="AsClient">Whether servers accept it as a client certificate.</param>
+/// <param name="Chain">The certificate chain in PEM format.</param>
+/// <param name="Key">The private key in PEM format.</param>
 public sealed record CertificateKind(string Name, bool AsServer, bool AsClient, string Chain, string Key)
 {
     public override string ToString() => Name;

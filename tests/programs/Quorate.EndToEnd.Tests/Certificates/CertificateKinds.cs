@@ -4,8 +4,10 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Quorate.EndToEnd.Tests.Certificates;
 
-/// <summary>One certificate of each kind that tells rules apart, all for one address, and the one file of authorities to check
-/// them.</summary>
+/// <summary>
+/// Valid and invalid certificates that cover each validation rule, all for one IP address, and the CA bundle to verify
+/// them.
+/// </summary>
 public sealed class CertificateKinds
 {
     private const string ForServers = "1.3.6.1.5.5.7.3.1";
@@ -15,7 +17,7 @@ public sealed class CertificateKinds
 
     private readonly List<CertificateKind> _all = [];
 
-    /// <param name="issuerUrl">Where the authority between is said to be had from; nobody may ask there.</param>
+    /// <param name="issuerUrl">The download URL of the intermediate CA. No program may fetch it.</param>
     public CertificateKinds(IPAddress address, string issuerUrl)
     {
         X509Extension here = Names(address), both = Usages(ForServers, ForClients), authority = Issuer.Authority();
@@ -23,7 +25,7 @@ public sealed class CertificateKinds
             unknown = Issuer.Root("unknown");
         Issuer between = root.Sign("between", authority), trusted = unknown.Sign("trusted", authority);
 
-        // As members make it with --auto-tls: an authority that may not sign certificates.
+        // Like the certificate that --auto-tls generates: marked as a CA, but without the key usage to sign certificates.
         Issuer alone = Issuer.Sign(null, "alone", null, (-1, 10), here, both, Issuer.Authority(), new X509KeyUsageExtension(
             X509KeyUsageFlags.DigitalSignature | X509KeyUsageFlags.KeyEncipherment | X509KeyUsageFlags.CrlSign, critical: true));
         Authorities = string.Join('\n', new[] { root, edwards, trusted, alone }.Select(each => each.Pem));
@@ -73,7 +75,7 @@ public sealed class CertificateKinds
 
     public IReadOnlyList<CertificateKind> All => _all;
 
-    /// <summary>The file of authorities, in PEM.</summary>
+    /// <summary>The bundle of trusted CAs in PEM format.</summary>
     public string Authorities { get; }
 
     private void Add(string name, Issuer leaf, bool asServer, bool asClient, params Issuer[] following) =>

@@ -10,8 +10,8 @@ using Quorate.Transport.Tls;
 namespace Quorate.EndToEnd.Tests.Certificates;
 
 /// <summary>
-/// Each kind of certificate, shown to each program that checks some. Go's programs are asked too, where they are at hand: what
-/// the table expects is what they do.
+/// Presents each kind of certificate to each program that verifies certificates. The tests also run against Go etcd if it
+/// is installed, which confirms that the expected results match its behaviour.
 /// </summary>
 public sealed class CertificateTableTests : IDisposable
 {
@@ -46,7 +46,7 @@ public sealed class CertificateTableTests : IDisposable
     [Theory]
     [InlineData("")]
     [InlineData("next")]
-    public Task Etcdctl_accepts_these_servers(string version)
+    public Task Etcdctl_accepts_only_valid_server_certificates(string version)
     {
         string program = version.Length == 0 ? Programs.Etcdctl : Programs.Go(version, "etcdctl");
         return CompareAsync(async probes =>
@@ -62,7 +62,7 @@ public sealed class CertificateTableTests : IDisposable
     }
 
     [Fact]
-    public Task The_client_library_accepts_these_servers() => CompareAsync(async probes =>
+    public Task The_client_library_accepts_only_valid_server_certificates() => CompareAsync(async probes =>
     {
         foreach (TlsProbe probe in probes)
         {
@@ -80,7 +80,7 @@ public sealed class CertificateTableTests : IDisposable
     });
 
     [Fact]
-    public Task The_proxy_accepts_these_members() => CompareAsync(async probes =>
+    public Task The_gRPC_proxy_accepts_only_valid_server_certificates() => CompareAsync(async probes =>
     {
         await using RunningProgram proxy = RunningProgram.Start(Programs.Etcd,
             ["grpc-proxy", "start", $"--listen-addr={_host.Address}:2379", $"--cacert={AuthorityFile}",
@@ -102,9 +102,11 @@ public sealed class CertificateTableTests : IDisposable
     [Theory]
     [InlineData("")]
     [InlineData("next")]
-    public Task A_member_accepts_these_members_that_it_calls(string version) => CompareAsync(async probes =>
+    public Task A_member_accepts_only_valid_certificates_from_the_peers_that_it_dials(
+        string version) => CompareAsync(async probes =>
     {
-        // The time for a connection depends on that for an election: a busy machine must not look like a refusal.
+        // The dial timeout derives from the election timeout. Raise it so that a slow handshake does not count as a
+        // rejection.
         await using RunningProgram member = StartMember(version,
             string.Join(',', probes.Select((probe, number) => $"m{number}={probe.Url}")
                 .Prepend($"one=https://{_host.Address}:2380")),
@@ -115,7 +117,7 @@ public sealed class CertificateTableTests : IDisposable
     [Theory]
     [InlineData("")]
     [InlineData("next")]
-    public async Task A_member_accepts_these_callers_at_both_ports(string version)
+    public async Task A_member_accepts_only_valid_client_certificates_on_its_client_and_peer_ports(string version)
     {
         await using RunningProgram member = StartMember(version, $"one=https://{_host.Address}:2380");
         await Eventually.HoldsAsync(() => Task.FromResult(member.Output.Contains("ready to serve client requests",
@@ -137,9 +139,11 @@ public sealed class CertificateTableTests : IDisposable
         Assert.False(_issuer.Pending(), "somebody asked for the certificate of an authority");
     }
 
-    /// <summary>A client learns of it behind the handshake only, where it looks like a lost connection.</summary>
+    /// <summary>
+    /// In TLS 1.3 the rejection reaches the client after the handshake, where it is easily mistaken for a lost connection.
+    /// </summary>
     [Fact]
-    public async Task A_member_says_that_its_own_certificate_is_refused()
+    public async Task A_member_logs_that_a_peer_rejected_its_certificate()
     {
         string cluster = $"one=https://{_host.Address}:2380", second = $"https://{_host.Address}:3380",
             client = $"https://{_host.Address}:3379";
@@ -159,7 +163,7 @@ public sealed class CertificateTableTests : IDisposable
             && member.Output.Contains("\"error\":\"remote error: tls: ", StringComparison.Ordinal)), () => member.Output);
     }
 
-    /// <summary>Shows all kinds to a program and compares what it does with the table.</summary>
+    /// <summary>Presents every kind of certificate to a program, and checks that it accepts exactly the valid ones.</summary>
     private async Task CompareAsync(Func<IReadOnlyList<TlsProbe>, Task> ask, int refusals = 1)
     {
         TlsProbe[] probes = [.. _kinds.All.Select(kind => new TlsProbe(Address, CertFile(kind), KeyFile(kind), refusals))];

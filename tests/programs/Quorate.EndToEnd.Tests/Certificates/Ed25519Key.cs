@@ -5,7 +5,7 @@ using Org.BouncyCastle.Crypto.Signers;
 
 namespace Quorate.EndToEnd.Tests.Certificates;
 
-/// <summary>A key that .NET has no type for (RFC 8032, RFC 8410): it can be in certificates, and sign them.</summary>
+/// <summary>An Ed25519 key for certificates and their signatures (RFC 8032, RFC 8410). .NET has no type for it.</summary>
 public sealed class Ed25519Key : X509SignatureGenerator
 {
     private static readonly byte[] s_algorithm = Convert.FromHexString("300506032b6570");

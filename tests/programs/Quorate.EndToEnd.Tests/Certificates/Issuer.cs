@@ -3,23 +3,23 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Quorate.EndToEnd.Tests.Certificates;
 
-/// <summary>Somebody who signs certificates: an authority, or one who only claims to be.</summary>
-/// <param name="Certificate">Without its key.</param>
-/// <param name="Signer">Signs with the key.</param>
-/// <param name="KeyPem">The key as its file has it.</param>
+/// <summary>A certificate with its key, which can sign other certificates whether or not it is a valid CA.</summary>
+/// <param name="Certificate">The certificate, without the private key.</param>
+/// <param name="Signer">Signs with the private key.</param>
+/// <param name="KeyPem">The private key in PEM format.</param>
 public sealed record Issuer(X509Certificate2 Certificate, X509SignatureGenerator Signer, string KeyPem)
 {
     public string Pem => Certificate.ExportCertificatePem();
 
-    /// <summary>An authority that nobody signed.</summary>
+    /// <summary>Creates a self-signed root CA.</summary>
     public static Issuer Root(string name, X509SignatureGenerator? key = null) =>
         Sign(null, name, key, days: (-30, 30), Authority());
 
     public Issuer Sign(string name, params X509Extension[] extensions) => Sign(this, name, null, (-10, 10), extensions);
 
-    /// <param name="issuer">Null to sign by itself.</param>
-    /// <param name="key">An ECDSA key of its own if null.</param>
-    /// <param name="days">From today, of the first and the last moment.</param>
+    /// <param name="issuer">The issuer, or null for a self-signed certificate.</param>
+    /// <param name="key">The subject's key, or null to generate an ECDSA key.</param>
+    /// <param name="days">The start and end of the validity period, in days from now.</param>
     public static Issuer Sign(Issuer? issuer, string name, X509SignatureGenerator? key, (int From, int To) days,
         params X509Extension[] extensions)
     {
@@ -30,7 +30,7 @@ public sealed record Issuer(X509Certificate2 Certificate, X509SignatureGenerator
         }
         else
         {
-            // Kept for as long as the generator is.
+            // The key is not disposed, because the signature generator keeps using it.
             ECDsa curve = ECDsa.Create(ECCurve.NamedCurves.nistP256);
             pem = curve.ExportPkcs8PrivateKeyPem();
             key ??= X509SignatureGenerator.CreateForECDsa(curve);
@@ -57,7 +57,7 @@ public sealed record Issuer(X509Certificate2 Certificate, X509SignatureGenerator
         return new Issuer(certificate, key, keyPem);
     }
 
-    /// <param name="length">Of the longest way below it; null for no limit.</param>
+    /// <param name="length">The path length constraint, or null for no limit.</param>
     public static X509Extension Authority(int? length = null) =>
         new X509BasicConstraintsExtension(certificateAuthority: true, length is not null, length ?? 0, critical: true);
 }

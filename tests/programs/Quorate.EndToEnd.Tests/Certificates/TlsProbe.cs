@@ -7,8 +7,8 @@ using Quorate.Transport.Tls;
 namespace Quorate.EndToEnd.Tests.Certificates;
 
 /// <summary>
-/// A port that shows one certificate and notes whether a caller continues behind the handshake. It understands nothing of what he
-/// says then.
+/// A TLS server that presents one certificate and records whether a client accepts it, that is, sends data after the
+/// handshake.
 /// </summary>
 public sealed class TlsProbe : IAsyncDisposable
 {
@@ -19,8 +19,7 @@ public sealed class TlsProbe : IAsyncDisposable
     private readonly TaskCompletionSource<bool> _outcome = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _refusals;
 
-    /// <param name="refusals">So many callers must go away before that counts as a refusal: one may have lost his
-    /// patience.</param>
+    /// <param name="refusals">How many clients must disconnect to count as a rejection. One may just have timed out.</param>
     public TlsProbe(IPAddress address, string certFile, string keyFile, int refusals = 1)
     {
         _refusals = refusals;
@@ -35,7 +34,7 @@ public sealed class TlsProbe : IAsyncDisposable
 
     public string Url => $"https://{Address}";
 
-    /// <summary>Whether callers accept the certificate.</summary>
+    /// <summary>Waits for a client, and returns whether it accepted the certificate.</summary>
     public Task<bool> IsAcceptedAsync() => _outcome.Task.WaitAsync(TimeSpan.FromSeconds(60));
 
     public async ValueTask DisposeAsync()
@@ -57,7 +56,7 @@ public sealed class TlsProbe : IAsyncDisposable
             }
             catch (Exception error) when (error is OperationCanceledException or SocketException or ObjectDisposedException)
             {
-                // The test is over, or the caller has gone.
+                // The test has ended, or the client has disconnected.
             }
         }
     }
@@ -80,7 +79,7 @@ public sealed class TlsProbe : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // The test is over.
+            // The test has ended.
         }
     }
 

@@ -2,10 +2,10 @@ using Grpc.Core;
 
 namespace Quorate.EndToEnd.Tests.Clients;
 
-/// <summary>Writes while members are killed.</summary>
+/// <summary>Retries writes while members are being killed.</summary>
 internal static class Acknowledged
 {
-    /// <summary>Makes a write until it is acknowledged: for one that made twice is as made once.</summary>
+    /// <summary>Retries a write until it is acknowledged. The write must be idempotent.</summary>
     public static async Task<T> UntilAsync<T>(Func<Task<T>> write)
     {
         while (true)

@@ -4,8 +4,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>
-/// The client library over a cluster whose members are killed and started again one after the other, ours and Go's: each watch
-/// tells every change once, the cache ends equal, no lease is lost, and a lock has one holder at a time.
+/// Uses the client library against Quorate or Go etcd while members are killed and restarted in turn. A watch must deliver
+/// every event once, the cache must match the store, no lease may expire, and a lock must have one holder at a time.
 /// </summary>
 public sealed class ClientFailoverTests
 {
@@ -16,7 +16,7 @@ public sealed class ClientFailoverTests
     [InlineData("")]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task Watches_caches_leases_and_locks_outlive_each_member(string version)
+    public async Task Watches_caches_leases_and_locks_survive_member_crashes(string version)
     {
         string program = version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd");
         await using TestCluster cluster = await TestCluster.StartAsync([program, program, program],
@@ -29,8 +29,8 @@ public sealed class ClientFailoverTests
         });
         using var ending = new CancellationTokenSource();
         long start = await client.PutAsync("w/start", "");
-        List<WatchEvent> told = [];
-        Task watching = WatchAsync(client, start + 1, told);
+        List<WatchEvent> received = [];
+        Task watching = WatchAsync(client, start + 1, received);
         await using EtcdCache cache = await client.OpenCacheAsync(KeyRange.Prefix("w/"));
         await using EtcdSession session = await client.OpenSessionAsync(TimeSpan.FromSeconds(15));
         await client.PutAsync("leased", "x", session.LeaseId);
@@ -50,7 +50,7 @@ public sealed class ClientFailoverTests
         await PutAsync(client, "w/end");
         await watching.WaitAsync(TimeSpan.FromSeconds(60));
 
-        // What the history has is what the watch has told, in its order.
+        // The watch must have delivered exactly the events in the store's history, in order.
         List<(string, long)> history = [];
         var whole = new WatchOptions { StartRevision = start + 1 };
         await foreach (WatchBatch batch in client.WatchAsync(KeyRange.Prefix("w/"), whole))
@@ -62,7 +62,7 @@ public sealed class ClientFailoverTests
             }
         }
 
-        Assert.Equal(history, told.Select(change => (change.Pair.KeyText, change.Pair.ModRevision)));
+        Assert.Equal(history, received.Select(change => (change.Pair.KeyText, change.Pair.ModRevision)));
         Assert.Equal((await client.GetPrefixAsync("w/")).Select(pair => (pair.KeyText, pair.ModRevision)),
             (await cache.LatestAsync()).Pairs.Select(pair => (pair.KeyText, pair.ModRevision)));
         Assert.False(session.Lost.IsCancellationRequested);
@@ -71,20 +71,22 @@ public sealed class ClientFailoverTests
         Assert.Equal($"{sections}", (await client.GetAsync("sections"))!.ValueText);
     }
 
-    private static async Task WatchAsync(EtcdClient client, long start, List<WatchEvent> told)
+    private static async Task WatchAsync(EtcdClient client, long start, List<WatchEvent> received)
     {
         await foreach (WatchBatch batch in client.WatchAsync(KeyRange.Prefix("w/"), new WatchOptions { StartRevision = start }))
         {
-            told.AddRange(batch.Events);
-            if (told.Any(change => change.Pair.KeyText == "w/end"))
+            received.AddRange(batch.Events);
+            if (received.Any(change => change.Pair.KeyText == "w/end"))
             {
                 return;
             }
         }
     }
 
-    /// <summary>Counts under a lock: two holders at once would lose a step. A write whose answer was lost is made again, and one
-    /// that comes late is held off by the condition.</summary>
+    /// <summary>
+    /// Increments a counter under a lock, so two simultaneous holders would lose an increment. A write is retried if its
+    /// response is lost, and the transaction's condition rejects a delayed write once the lock is released.
+    /// </summary>
     private static async Task<int> WorkAsync(EtcdClient client, int number, CancellationToken ending)
     {
         int sections = 0;

@@ -3,30 +3,29 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>
-/// Client libraries that nobody here wrote, in their own languages: a script of each uses what it can do, and prints the same at
-/// Quorate as at Go etcd.
+/// Runs a script for each third-party client library. It must print the same against Quorate as against Go etcd.
 /// </summary>
 public sealed class ClientProgramTests
 {
     private const string Python = "/usr/bin/python3";
 
     [Fact]
-    public async Task Python3_etcd3()
+    public async Task The_Python_etcd3_client_gets_the_same_results_as_from_Go_etcd()
     {
         await NeedAsync(Python, ["-c", "import etcd3"], "Debian's python3-etcd3");
         await CompareAsync(Python, "python3_etcd3.py");
     }
 
     [Fact]
-    public async Task Python3_etcd3gw()
+    public async Task The_Python_etcd3gw_client_gets_the_same_results_as_from_Go_etcd()
     {
         await NeedAsync(Python, ["-c", "import etcd3gw"], "Debian's python3-etcd3gw");
         await CompareAsync(Python, "python3_etcd3gw.py");
     }
 
-    /// <summary>NODE_PATH names the directory of modules that npm installed.</summary>
+    /// <summary>NODE_PATH must point to the modules that npm installed.</summary>
     [Fact]
-    public async Task Npm_etcd3()
+    public async Task The_npm_etcd3_client_gets_the_same_results_as_from_Go_etcd()
     {
         await NeedAsync("node", ["-e", "require('etcd3')"], "Node.js with etcd3 of npm");
         await CompareAsync("node", "npm_etcd3.js");

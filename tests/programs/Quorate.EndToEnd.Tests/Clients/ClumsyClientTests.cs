@@ -9,8 +9,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>
-/// Clients that stall, give up, or ask for too much at once, beside one that puts. The times are printed and not judged; but no
-/// put may fail, no election happen, and the members' memory stay within 1 GB.
+/// Runs misbehaving clients that stall, cancel or send too much, while a normal client writes. No put may fail, no election
+/// may occur, and each member must stay within 1 GB of memory. Latencies are printed but not asserted.
 /// </summary>
 public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClassFixture<ClumsyClientTests.Running>
 {
@@ -24,7 +24,8 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public Task A_reader_that_stalls(bool atLeader) => BesidePutsAsync($"stalled reader, {(atLeader ? "leader" : "follower")}",
+    public Task A_client_that_stops_reading_a_large_response_does_not_disrupt_puts(
+        bool atLeader) => RunDuringPutsAsync($"stalled reader, {(atLeader ? "leader" : "follower")}",
         async cancellation =>
     {
         using var client = new RawClient(running.Cluster.Members[atLeader ? running.Leader : (running.Leader + 1) % 3],
@@ -40,7 +41,8 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
     });
 
     [Fact]
-    public Task A_client_that_gives_up_all_its_calls() => BesidePutsAsync("canceller", async cancellation =>
+    public Task A_client_that_cancels_all_its_requests_does_not_disrupt_puts() =>
+        RunDuringPutsAsync("canceller", async cancellation =>
     {
         while (!cancellation.IsCancellationRequested)
         {
@@ -61,7 +63,8 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
     });
 
     [Fact]
-    public Task Twenty_thousand_calls_at_once() => BesidePutsAsync("20,000 calls at once", async cancellation =>
+    public Task Twenty_thousand_concurrent_requests_do_not_disrupt_puts() =>
+        RunDuringPutsAsync("20,000 calls at once", async cancellation =>
     {
         using var client = new RawClient(running.Cluster.Members[running.Leader]);
         for (uint stream = 1; stream < 40_000; stream += 2)
@@ -75,7 +78,8 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
     });
 
     [Fact]
-    public Task A_thousand_idle_connections() => BesidePutsAsync("1,000 idle connections, 600 files", async cancellation =>
+    public Task A_thousand_idle_connections_do_not_disrupt_puts() =>
+        RunDuringPutsAsync("1,000 idle connections, 600 files", async cancellation =>
     {
         Socket[] sockets = [.. Enumerable.Range(0, 1000).Select(_ => new Socket(SocketType.Stream, ProtocolType.Tcp))];
         foreach (Socket socket in sockets)
@@ -88,7 +92,7 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
     });
 
     [Fact]
-    public Task Uploads_that_stall() => BesidePutsAsync("340 stalled uploads", async cancellation =>
+    public Task Stalled_request_bodies_do_not_disrupt_puts() => RunDuringPutsAsync("340 stalled uploads", async cancellation =>
     {
         using var client = new RawClient(running.Cluster.Members[running.Leader]);
         for (uint stream = 1; stream < 680; stream += 2)
@@ -101,7 +105,8 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
     });
 
     [Fact]
-    public Task Five_thousand_slow_streams() => BesidePutsAsync("5,000 slow streams", async cancellation =>
+    public Task Five_thousand_slow_response_streams_do_not_disrupt_puts() =>
+        RunDuringPutsAsync("5,000 slow streams", async cancellation =>
     {
         using var client = new RawClient(running.Cluster.Members[running.Leader], window: 1);
         for (uint stream = 1; stream < 10_000; stream += 2)
@@ -109,7 +114,7 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
             client.Call(stream, Range, new RangeRequest { Key = Running.Large });
         }
 
-        // Many small calls on the same connection: each response must not wake the slow ones.
+        // Send many small requests on the same connection. Their responses must not wake up all the slow streams.
         await client.SendAsync(cancellation);
         Task draining = client.DrainAsync(cancellation);
         for (uint stream = 10_001; await client.SendAsync(cancellation); stream += 2)
@@ -121,7 +126,7 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
         await draining;
     });
 
-    private async Task BesidePutsAsync(string name, Func<CancellationToken, Task> behave)
+    private async Task RunDuringPutsAsync(string name, Func<CancellationToken, Task> behave)
     {
         ulong term = await running.TermAsync();
         using var ended = new CancellationTokenSource();
@@ -142,7 +147,7 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
         return one.WorkingSet64;
     }
 
-    /// <summary>Three members that may have 600 files open and 1 GB of managed memory.</summary>
+    /// <summary>A cluster of three members, each limited to 600 open files and 1 GB of managed memory.</summary>
     public sealed class Running : IAsyncLifetime
     {
         private readonly string _program = Path.GetTempFileName();
@@ -155,7 +160,7 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
 
         public int Leader { get; private set; }
 
-        /// <summary>Milliseconds in which 99 of 100 puts end while nothing else happens.</summary>
+        /// <summary>The 99th percentile of put latency without other load, in milliseconds.</summary>
         public double Quiet { get; private set; }
 
         [System.Runtime.Versioning.UnsupportedOSPlatform("windows")]
@@ -165,7 +170,7 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
                 $"#!/bin/sh\nulimit -n 600\nDOTNET_GCHeapHardLimit=0x40000000 exec {Programs.Etcd} \"$@\"\n");
             File.SetUnixFileMode(_program, UnixFileMode.UserRead | UnixFileMode.UserExecute);
 
-            // A busy machine alone must be no reason for an election.
+            // Long timeouts keep a busy machine from causing an election.
             Cluster = await TestCluster.StartAsync([_program, _program, _program], "--heartbeat-interval=500",
                 "--election-timeout=5000");
             _client = new Connection(Cluster.Members[0]);
@@ -186,7 +191,9 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
 
         public async Task<ulong> TermAsync() => (await _client.Maintenance.StatusAsync(new StatusRequest())).RaftTerm;
 
-        /// <summary>Puts one after the other; the time in which 99 of 100 ended.</summary>
+        /// <summary>
+        /// Sends sequential puts for the given time, and returns the 99th percentile of their latency in milliseconds.
+        /// </summary>
         public async Task<double> PutAsync(TimeSpan time)
         {
             List<double> times = [];

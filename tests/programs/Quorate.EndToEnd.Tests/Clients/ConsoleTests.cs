@@ -6,18 +6,18 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Clients;
 
-/// <summary>The console in a browser, at real clusters: <c>console.mjs</c> does what a person would, with Chromium.</summary>
+/// <summary>Tests the web console against real clusters. <c>console.mjs</c> drives it in Chromium.</summary>
 public sealed class ConsoleTests
 {
     [Fact]
-    public async Task Members_are_added_promoted_and_removed_with_the_mouse()
+    public async Task The_console_adds_promotes_and_removes_members()
     {
         await NeedBrowserAsync();
         const string NoOtherSite = "--cors=http://console.example:80";
         string[] programs = [Programs.Etcd, Programs.Etcd, Programs.Etcd];
         await using TestCluster cluster = await TestCluster.StartAsync(programs, NoOtherSite);
 
-        // The voter shares the address of the first member, which no other test has.
+        // The new voter reuses the first member's IP address, which no other test uses.
         await RunAsync(cluster, "otherSite", "startCommands",
             $"add m-voter http://{cluster.Members[0].Host.Address}:2381 voter {NoOtherSite}", "remove m-voter",
             $"add m-learner {Host.Loopback().PeerUrl} learner --quota-backend-bytes=104857600", "lowestQuota m-learner",
@@ -26,17 +26,17 @@ public sealed class ConsoleTests
     }
 
     [Fact]
-    public async Task Keys_watches_leases_and_load_are_shown_and_stored_data_stays_text()
+    public async Task The_console_shows_keys_watches_leases_and_load_and_never_renders_stored_data_as_HTML()
     {
         await NeedBrowserAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--max-request-bytes=12000000");
-        string told = await RunAsync(cluster, "edit", "history", "values", "text", "deletion", "links", "keyboard", "watch",
+        string printed = await RunAsync(cluster, "edit", "history", "values", "text", "deletion", "links", "keyboard", "watch",
             "recent", "leases", "load", "commands", "widths", "themes", "delivery", "openToAll", "firstView");
-        TestContext.Current.TestOutputHelper?.WriteLine(told);
+        TestContext.Current.TestOutputHelper?.WriteLine(printed);
     }
 
     [Fact]
-    public async Task A_user_has_the_same_rights_as_elsewhere()
+    public async Task The_console_is_subject_to_the_permissions_of_the_logged_in_user()
     {
         await NeedBrowserAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4");
@@ -55,8 +55,8 @@ public sealed class ConsoleTests
             await ctl.RunAsync(command.Split(' '));
         }
 
-        using (var stranger = new HttpClient())
-        using (HttpResponseMessage refusal = await stranger.GetAsync($"{cluster.Members[0].Host.ClientUrl}/quorate/load"))
+        using (var anonymous = new HttpClient())
+        using (HttpResponseMessage refusal = await anonymous.GetAsync($"{cluster.Members[0].Host.ClientUrl}/quorate/load"))
         {
             Assert.Equal(HttpStatusCode.Unauthorized, refusal.StatusCode);
         }
@@ -65,7 +65,7 @@ public sealed class ConsoleTests
     }
 
     [Fact]
-    public async Task A_million_keys_open_without_a_wait()
+    public async Task The_console_loads_a_million_keys_incrementally()
     {
         const int Count = 1_000_000, InTransaction = 100, AtOnce = 16;
         await NeedBrowserAsync();
@@ -113,7 +113,7 @@ public sealed class ConsoleTests
     }
 
     [Fact]
-    public async Task A_member_of_Go_is_shown_where_it_allows_that()
+    public async Task The_console_works_against_Go_etcd_if_CORS_allows_it()
     {
         await NeedBrowserAsync();
         string program = Programs.Go("3.5", "etcd"), address = Host.Loopback().Address;
@@ -121,7 +121,9 @@ public sealed class ConsoleTests
         await RunAsync(cluster, $"elsewhere {address} {Folder}");
     }
 
-    /// <summary>The pages are part of the executable, and of each first visit.</summary>
+    /// <summary>
+    /// The console's files are embedded in the executable and downloaded on every first visit, so they must stay small.
+    /// </summary>
     [Fact]
     public void The_whole_console_is_below_150_KB()
     {
@@ -137,7 +139,7 @@ public sealed class ConsoleTests
     private static async Task PutAsync(Connection connection, string key, byte[] value) => await connection.Kv.PutAsync(
         new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFrom(value) });
 
-    /// <summary>Runs scenarios one after the other; gives what they print.</summary>
+    /// <summary>Runs the given scenarios of console.mjs in order, and returns their output.</summary>
     private static async Task<string> RunAsync(TestCluster cluster, params string[] scenarios)
     {
         string script = Path.Combine(AppContext.BaseDirectory, "Clients", "console.mjs");

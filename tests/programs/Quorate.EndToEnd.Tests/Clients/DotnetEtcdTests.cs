@@ -8,7 +8,7 @@ using V3Electionpb;
 
 namespace Quorate.EndToEnd.Tests.Clients;
 
-/// <summary>dotnet-etcd of NuGet, as its users have it, against Quorate.</summary>
+/// <summary>Runs the NuGet package dotnet-etcd against Quorate.</summary>
 public sealed class DotnetEtcdTests : IAsyncLifetime
 {
     private TestCluster _cluster = null!;
@@ -27,7 +27,7 @@ public sealed class DotnetEtcdTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Keys_ranges_and_transactions()
+    public async Task The_dotnet_etcd_client_reads_and_writes_keys_and_runs_transactions()
     {
         await _client.PutAsync("dir/a", "1");
         _client.Put("dir/b", "2");
@@ -47,7 +47,7 @@ public sealed class DotnetEtcdTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Watches_and_their_end()
+    public async Task The_dotnet_etcd_client_receives_watch_events_and_cancels_the_watch()
     {
         var seen = Channel.CreateUnbounded<WatchResponse>();
         var request = new WatchRequest
@@ -71,7 +71,7 @@ public sealed class DotnetEtcdTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Leases_locks_and_elections()
+    public async Task The_dotnet_etcd_client_uses_leases_locks_and_elections()
     {
         LeaseGrantResponse lease = await _client.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 });
         Assert.Equal(60, (await _client.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID })).GrantedTTL);
@@ -79,7 +79,7 @@ public sealed class DotnetEtcdTests : IAsyncLifetime
         Assert.Equal($"lock/{lease.ID:x}", held.Key.ToStringUtf8());
         var second = new V3Lockpb.LockRequest { Name = ByteString.CopyFromUtf8("lock") };
 
-        // Either side may be the first to see that the time is over; its library lets both errors through.
+        // The client or the server may notice the deadline first, and the library throws a different exception for each.
         Exception waited = await Assert.ThrowsAnyAsync<Exception>(async () =>
             await _client.LockAsync(second, deadline: Connection.Within(1)));
         Assert.True(waited is RpcException { StatusCode: StatusCode.DeadlineExceeded } or OperationCanceledException,
@@ -96,7 +96,7 @@ public sealed class DotnetEtcdTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Users_and_the_upkeep_of_the_cluster()
+    public async Task The_dotnet_etcd_client_reads_the_cluster_status_and_authenticates()
     {
         Assert.Equal("m1", Assert.Single((await _client.MemberListAsync(new MemberListRequest())).Members).Name);
         Assert.Equal("3.7.1", (await _client.StatusAsync(new StatusRequest())).Version);

@@ -2,11 +2,11 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Clients;
 
-/// <summary>"etcd gateway": connections passed on to members, beside etcd's own (spec 06 §18).</summary>
+/// <summary>Tests "etcd gateway", the TCP proxy, and compares its argument errors with Go etcd (spec 06 §18).</summary>
 public sealed class GatewayTests
 {
     [Fact]
-    public async Task Commands_go_through_it_and_past_a_member_that_is_gone()
+    public async Task The_gateway_forwards_requests_and_skips_a_dead_member()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             "--heartbeat-interval=50", "--election-timeout=500");
@@ -24,15 +24,14 @@ public sealed class GatewayTests
             await ctl.UntilAsync(output => output == "OK\n", "put", "k", $"{call}");
         }
 
-        await SaysAsync(gateway, "deactivated endpoint");
+        await WaitForOutputAsync(gateway, "deactivated endpoint");
         cluster.Members[0].Restart();
-        await SaysAsync(gateway, "\"msg\":\"activated\"");
+        await WaitForOutputAsync(gateway, "\"msg\":\"activated\"");
         Assert.Equal("k\n2\n", await ctl.RunAsync("get", "k", "--command-timeout=60s"));
         Assert.Equal(RunningProgram.EndedByTerminate, await gateway.StopAsync());
     }
 
-    /// <summary>What is wrong with the arguments is told on the same output, in the same words, and with the same exit
-    /// code.</summary>
+    /// <summary>An argument error must have the same text, output stream and exit code as in Go etcd.</summary>
     [Theory]
     [InlineData("gateway start --endpoints foo")]
     [InlineData("gateway start --endpoints foo:bar")]
@@ -47,7 +46,7 @@ public sealed class GatewayTests
     [InlineData("grpc-proxy start --listen-addr foo")]
     [InlineData("grpc-proxy start --cert x --listen-addr 127.77.9.9:0")]
     [InlineData("grpc-proxy start --nosuch")]
-    public async Task Wrong_arguments_end_as_with_etcd(string line)
+    public async Task Invalid_arguments_fail_as_in_Go_etcd(string line)
     {
         string[] arguments = line.Split(' ');
         Command ours = await Command.RunAsync(Programs.Etcd, arguments, "");
@@ -56,10 +55,10 @@ public sealed class GatewayTests
         Assert.Equal(Messages(theirs.Error), Messages(ours.Error));
     }
 
-    private static Task SaysAsync(RunningProgram program, string text) => Eventually.HoldsAsync(
+    private static Task WaitForOutputAsync(RunningProgram program, string text) => Eventually.HoldsAsync(
         () => Task.FromResult(program.Output.Contains(text, StringComparison.Ordinal)), () => program.Output);
 
-    /// <summary>Without the log, and without the help, whose texts are our own.</summary>
+    /// <summary>The error lines, without log lines and without the help text, which is worded differently in Quorate.</summary>
     private static string[] Messages(string error) => [.. error.Split('\n').Where(line => line.Length > 0
         && line[0] is not ('{' or ' ') && !line.EndsWith(':') && !line.StartsWith("Use ", StringComparison.Ordinal))];
 }

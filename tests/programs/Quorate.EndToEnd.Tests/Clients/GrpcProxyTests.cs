@@ -8,11 +8,13 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Clients;
 
-/// <summary>"etcd grpc-proxy" with etcd's own tools and ours, and beside etcd's own proxy (spec 06 §19).</summary>
+/// <summary>
+/// Tests "etcd grpc-proxy" with both etcdctl implementations, and compares it with Go etcd's proxy (spec 06 §19).
+/// </summary>
 public sealed partial class GrpcProxyTests
 {
-    /// <summary>A busy machine must not make a command fail.</summary>
-    private const string Patience = "--command-timeout=60s";
+    /// <summary>A long timeout keeps commands from failing on a busy machine.</summary>
+    private const string LongTimeout = "--command-timeout=60s";
 
     private static readonly string[][] s_session =
     [
@@ -28,9 +30,9 @@ public sealed partial class GrpcProxyTests
         ["compact", "3"], ["compact", "3"], ["compact", "999"], ["watch", "a", "--rev=1"], ["member", "list"],
     ];
 
-    /// <summary>The same commands, each on a cluster of its own, through either proxy.</summary>
+    /// <summary>Runs the same commands through each proxy, each time against a new cluster.</summary>
     [Fact]
-    public async Task Etcds_tools_see_the_same_through_it_as_through_etcds_own()
+    public async Task Etcdctl_prints_the_same_through_the_Quorate_proxy_as_through_the_Go_proxy()
     {
         string go = Programs.Go("3.5", "etcd"), ctl = Programs.Go("3.5", "etcdctl");
         string[] theirs = await RunSessionAsync(go, go, ctl), ours = await RunSessionAsync(go, Programs.Etcd, ctl);
@@ -38,7 +40,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    public async Task Our_own_tools_and_members_work_with_it()
+    public async Task The_proxy_works_between_the_etcdctl_and_the_server_of_Quorate()
     {
         string[] session = await RunSessionAsync(Programs.Etcd, Programs.Etcd, Programs.Etcdctl);
         Assert.Equal("put a 1 -> 0 OK", session[0]);
@@ -46,7 +48,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    public async Task Many_watchers_of_a_range_are_one_to_the_members_and_outlive_them()
+    public async Task The_proxy_coalesces_watches_on_one_range_and_keeps_them_through_a_member_crash()
     {
         const int Watchers = 40, Changes = 30;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
@@ -55,12 +57,12 @@ public sealed partial class GrpcProxyTests
         await using EtcdClient direct = Connect(cluster), through = new($"http://{proxy.Address}");
         long start = await direct.PutAsync("w/start", "");
 
-        // Some from now on, some from before: all are told the same.
+        // The watches start at two different revisions, and all must receive the same events.
         Task<string>[] watching = [.. Enumerable.Range(0, Watchers).Select(number => ReadAsync(through, start + (number % 2)))];
         await Eventually.HoldsAsync(async () => await proxy.MetricAsync("etcd_grpc_proxy_watchers_coalescing_total") == Watchers,
             () => proxy.Program.Output);
 
-        // Those that catch up have one of their own until then.
+        // A watch that is still catching up has its own watch on a member until it can be coalesced.
         await Eventually.HoldsAsync(async () => await WatchersAsync() is >= 1 and <= 3, () => proxy.Program.Output);
         for (int change = 0; change < Changes; change++)
         {
@@ -73,9 +75,9 @@ public sealed partial class GrpcProxyTests
         }
 
         await Acknowledged.UntilAsync(() => direct.PutAsync("w/end", ""));
-        string[] told = await Task.WhenAll(watching).WaitAsync(TimeSpan.FromSeconds(60));
+        string[] received = await Task.WhenAll(watching).WaitAsync(TimeSpan.FromSeconds(60));
         string history = await ReadAsync(direct, start);
-        Assert.All(told, each => Assert.Equal(history, each));
+        Assert.All(received, each => Assert.Equal(history, each));
 
         static async Task<string> ReadAsync(EtcdClient client, long start)
         {
@@ -99,7 +101,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    public async Task It_registers_itself_and_serves_a_namespace()
+    public async Task The_proxy_registers_its_address_and_prefixes_keys_with_its_namespace()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         await using Proxy proxy = await Proxy.StartAsync(Programs.Etcd, cluster, "--namespace=ns/", "--resolver-prefix=proxies",
@@ -115,7 +117,7 @@ public sealed partial class GrpcProxyTests
         MemberInfo listed = Assert.Single(await through.ListMembersAsync());
         Assert.Equal((0ul, name, proxy.Address), (listed.Id, listed.Name, listed.ClientUrls[0]));
 
-        // Locks and sessions through it are inside too.
+        // Lock keys get the namespace prefix too.
         await using (EtcdSession session = await through.OpenSessionAsync())
         {
             await session.LockAsync("lock");
@@ -127,7 +129,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    public async Task It_serves_with_a_certificate_of_its_own_and_tells_metrics_and_health()
+    public async Task The_proxy_serves_with_auto_TLS_and_exposes_metrics_and_health()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string data = Directory.CreateTempSubdirectory("quorate-proxy-").FullName;
@@ -135,7 +137,7 @@ public sealed partial class GrpcProxyTests
         await using Proxy proxy = await Proxy.StartAsync(Programs.Etcd, cluster, "--auto-tls", $"--data-dir={data}",
             $"--metrics-addr={metrics}");
         var ctl = new Ctl(Programs.Etcdctl, $"https://{proxy.Address}");
-        Assert.Equal("OK\n", await ctl.RunAsync($"--cacert={data}/fixtures/proxy/cert.pem", Patience, "put", "k", "v"));
+        Assert.Equal("OK\n", await ctl.RunAsync($"--cacert={data}/fixtures/proxy/cert.pem", LongTimeout, "put", "k", "v"));
         Assert.Equal("""{"health":"true","reason":""}""", await Proxy.GetAsync($"{metrics}/health"));
         Assert.Equal("""{"health":"true","reason":""}""", await Proxy.GetAsync($"{metrics}/proxy/health"));
         Assert.Equal(1, await Proxy.ReadMetricAsync($"{metrics}/metrics", "etcd_server_has_leader"));
@@ -144,7 +146,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    public async Task It_tells_of_its_calls_and_its_process_when_asked_to()
+    public async Task The_proxy_logs_requests_and_serves_pprof_only_when_enabled()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         await using Proxy silent = await Proxy.StartAsync(Programs.Etcd, cluster);
@@ -152,14 +154,14 @@ public sealed partial class GrpcProxyTests
             "--experimental-enable-grpc-logging");
         foreach (Proxy each in (Proxy[])[silent, proxy])
         {
-            Assert.Equal("OK\n", await new Ctl(Programs.Etcdctl, each.Address).RunAsync(Patience, "put", "k", "v"));
+            Assert.Equal("OK\n", await new Ctl(Programs.Etcdctl, each.Address).RunAsync(LongTimeout, "put", "k", "v"));
         }
 
         const string Method = "\"grpc.method\":\"Put\",\"grpc.method_type\":\"unary\"", End = "\"grpc.code\":\"OK\"";
         await Eventually.HoldsAsync(() => Task.FromResult(proxy.Program.Output.Contains(End, StringComparison.Ordinal)),
             () => proxy.Program.Output);
-        string[] told = [.. proxy.Program.Output.Split('\n').Where(line => line.Contains(Method, StringComparison.Ordinal))];
-        Assert.Collection(told, line => Assert.Contains("\"msg\":\"started call\"", line),
+        string[] received = [.. proxy.Program.Output.Split('\n').Where(line => line.Contains(Method, StringComparison.Ordinal))];
+        Assert.Collection(received, line => Assert.Contains("\"msg\":\"started call\"", line),
             line => Assert.Contains("\"msg\":\"finished call\"", line));
         Assert.DoesNotContain("grpc.method", silent.Program.Output);
         const string Page = "/debug/pprof/";
@@ -167,7 +169,9 @@ public sealed partial class GrpcProxyTests
         await Assert.ThrowsAsync<HttpRequestException>(() => Proxy.GetAsync($"http://{silent.Address}{Page}"));
     }
 
-    /// <summary>One that asks for nothing may ping every two hours; one with a call as often as the flag says.</summary>
+    /// <summary>
+    /// With an open stream, a client may ping as often as --grpc-keepalive-min-time allows. Without one, every two hours.
+    /// </summary>
     [Fact]
     public async Task A_client_that_pings_too_often_is_disconnected()
     {
@@ -195,7 +199,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    public async Task A_watch_that_wants_a_leader_ends_when_there_is_none()
+    public async Task A_watch_that_requires_a_leader_fails_when_the_cluster_has_none()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
         await using Proxy proxy = await Proxy.StartAsync(Programs.Etcd, cluster);
@@ -236,7 +240,7 @@ public sealed partial class GrpcProxyTests
         List<string> session = [];
         foreach (string[] command in s_session)
         {
-            Command ended = await ctl.TryAsync([.. command, Patience]);
+            Command ended = await ctl.TryAsync([.. command, LongTimeout]);
             string error = string.Join('\n', ended.Error.Split('\n').Where(line => !line.StartsWith('{')));
             session.Add($"{string.Join(' ', command)} -> {ended.ExitCode} {(ended.Output + error).Trim()}"
                 .Replace(proxy.Address, "ADDRESS", StringComparison.Ordinal));
@@ -248,7 +252,7 @@ public sealed partial class GrpcProxyTests
     [GeneratedRegex("(?<=ID\" : )[0-9]+|[0-9a-f]{14,16}")]
     private static partial Regex Identifier();
 
-    /// <summary>A proxy before a cluster.</summary>
+    /// <summary>A running gRPC proxy in front of a cluster.</summary>
     private sealed record Proxy(string Address, RunningProgram Program) : IAsyncDisposable
     {
         private static readonly HttpClient s_http = new();

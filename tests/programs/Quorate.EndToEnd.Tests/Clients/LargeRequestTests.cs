@@ -5,13 +5,13 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Clients;
 
-/// <summary>Requests beyond HTTP/2's window of 1 MiB on the routes of gRPC. <see cref="ReverseProxyTests"/> sends JSON.</summary>
+/// <summary>Sends gRPC requests larger than the HTTP/2 window of 1 MiB. <see cref="ReverseProxyTests"/> covers JSON.</summary>
 public sealed class LargeRequestTests
 {
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task They_arrive_directly_and_through_the_proxy_with_and_without_compression(bool isTraced)
+    public async Task Large_requests_succeed_directly_and_through_the_proxy_with_and_without_compression(bool isTraced)
     {
         Host other = Host.Loopback();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], $"--enable-distributed-tracing={isTraced}",

@@ -6,12 +6,12 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>
-/// Debian's Patroni keeps a PostgreSQL by the JSON gateway: leases, transactions and watches of another project's making.
+/// Runs Debian's Patroni, which manages PostgreSQL with leases, transactions and watches over the JSON gateway.
 /// </summary>
 public sealed class PatroniTests
 {
     [Fact]
-    public async Task It_elects_its_primary_and_gives_it_up()
+    public async Task Patroni_acquires_the_leader_key_and_releases_it_on_shutdown()
     {
         string? postgres = Directory.Exists("/usr/lib/postgresql") ? Directory.GetDirectories("/usr/lib/postgresql").Max() : null;
         Assert.SkipWhen(postgres is null || !File.Exists("/usr/bin/patroni"),
@@ -40,7 +40,7 @@ public sealed class PatroniTests
             """);
         await Command.OutputAsync("chown", ["-R", "postgres", directory]);
 
-        // Becomes the program itself, which is to be given the time that it needs to end.
+        // setpriv execs Patroni, so the stop signal reaches Patroni itself and the test waits for its clean shutdown.
         await using (RunningProgram patroni = RunningProgram.Start("/usr/bin/setpriv",
             ["--reuid=postgres", "--regid=postgres", "--init-groups", "--reset-env", "/usr/bin/patroni",
                 Path.Combine(directory, "patroni.yml")]))

@@ -6,7 +6,7 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>
-/// Debian's Prometheus scrapes a cluster; what etcd's public alerts and dashboard ask for has values (spec 06 §15.6).
+/// Debian's Prometheus scrapes a cluster, and runs the queries of etcd's public alerts and dashboard (spec 06 §15.6).
 /// </summary>
 public sealed class PrometheusTests
 {
@@ -44,7 +44,7 @@ public sealed class PrometheusTests
     ];
 
     [Fact]
-    public async Task The_queries_of_etcds_alerts_and_dashboard_have_values()
+    public async Task The_queries_of_the_etcd_alerts_and_dashboard_return_values()
     {
         Assert.SkipUnless(File.Exists(Program), "Debian's prometheus is not installed");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
@@ -99,7 +99,7 @@ public sealed class PrometheusTests
         }
         catch (HttpRequestException)
         {
-            // It starts.
+            // Prometheus is still starting.
             return false;
         }
     }

@@ -8,7 +8,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>
-/// A client that writes frames of HTTP/2 itself and reads nothing unless it is told to, for what no library does.
+/// A client that writes raw HTTP/2 frames and reads only on demand, so that it can misbehave as no library would.
 /// </summary>
 internal sealed class RawClient : IDisposable
 {
@@ -23,7 +23,7 @@ internal sealed class RawClient : IDisposable
     private readonly Socket _socket = new(SocketType.Stream, ProtocolType.Tcp);
     private readonly MemoryStream _waiting = new();
 
-    /// <param name="window">Bytes that each response may send.</param>
+    /// <param name="window">The initial flow-control window of each stream, in bytes.</param>
     public RawClient(ClusterMember member, uint window = 65_535)
     {
         _socket.Connect(IPAddress.Parse(member.Host.Address), 2379);
@@ -32,7 +32,7 @@ internal sealed class RawClient : IDisposable
         Add(WindowUpdate, 0, 0, Number(int.MaxValue - 65_535));
     }
 
-    /// <summary>Adds a call; it goes out with <see cref="SendAsync"/>.</summary>
+    /// <summary>Queues a request, which <see cref="SendAsync"/> sends.</summary>
     public void Call(uint stream, string path, IMessage request)
     {
         AddHead(stream, path);
@@ -40,17 +40,17 @@ internal sealed class RawClient : IDisposable
         Add(Data, EndStream, stream, [0, .. Number((uint)message.Length), .. message]);
     }
 
-    /// <summary>Adds the begin of a call whose request will never be whole.</summary>
+    /// <summary>Queues the start of a request whose body is never completed.</summary>
     public void Begin(uint stream, string path, uint announced)
     {
         AddHead(stream, path);
         Add(Data, 0, stream, [0, .. Number(announced), .. new byte[11]]);
     }
 
-    /// <summary>Gives a call up.</summary>
+    /// <summary>Queues a RST_STREAM frame that cancels a request.</summary>
     public void Cancel(uint stream) => Add(Reset, 0, stream, Number(8));
 
-    /// <summary>Sends what was added; false if the server has ended the connection.</summary>
+    /// <summary>Sends the queued frames. Returns false if the connection was closed or the operation was canceled.</summary>
     public async Task<bool> SendAsync(CancellationToken cancellation)
     {
         try
@@ -70,7 +70,7 @@ internal sealed class RawClient : IDisposable
         }
     }
 
-    /// <summary>Reads and forgets until the end.</summary>
+    /// <summary>Reads and discards data until the connection closes or the operation is canceled.</summary>
     public async Task DrainAsync(CancellationToken cancellation)
     {
         byte[] buffer = new byte[64 * 1024];
@@ -82,7 +82,7 @@ internal sealed class RawClient : IDisposable
         }
         catch (Exception error) when (error is SocketException or OperationCanceledException)
         {
-            // The end.
+            // Both are normal ways for the test to end.
         }
     }
 

@@ -9,7 +9,7 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// </summary>
 public sealed class ReverseProxyTests : IDisposable
 {
-    /// <summary>In bytes: a request may have 1.5 MiB.</summary>
+    /// <summary>A value size in bytes just below the request limit of 1.5 MiB.</summary>
     private const int LargeValue = 1_500_000;
 
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
@@ -76,7 +76,7 @@ public sealed class ReverseProxyTests : IDisposable
                 """)]));
     }
 
-    /// <summary>Members serve JSON over HTTP/2 with TLS only; without it HTTP/2 is for gRPC, as at etcd's members.</summary>
+    /// <summary>As in Go etcd, the JSON gateway accepts HTTP/2 only over TLS. Cleartext HTTP/2 is reserved for gRPC.</summary>
     [Fact]
     public async Task Curl_and_nghttp_work_with_HTTP2()
     {

@@ -1,5 +1,5 @@
-// Uses the console as a person does: node console.mjs URL ETCD ETCDCTL "SCENARIO [ARGUMENT...]"...
-// A fault ends it with an error.
+// Runs console scenarios in a browser, and exits with an error at the first failure. Usage: node console.mjs URL ETCD
+// ETCDCTL "SCENARIO [ARGUMENT...]"...
 import * as access from './consoleAccess.mjs';
 import { finish } from './consoleBrowser.mjs';
 import * as keys from './consoleKeys.mjs';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { base, base64, button, call, logIn, open } from './consoleBrowser.mjs';
 
-/** Files are compressed and have tags, and the browser enforces their content security policy. */
+/** Files are compressed and have ETags, and the browser enforces their content security policy. */
 export async function delivery() {
   const tags = new Set();
   for (const file of ['', 'main.js', 'console.css']) {
@@ -28,7 +28,7 @@ export async function delivery() {
   assert.equal(await page.evaluate(() => window.ran), undefined);
 }
 
-/** Tries each way to write from another origin, in a second tab. It has the member's host, so it would share its cookies. */
+/** Tries to write by fetch and WebSocket from another origin. That tab has the member's host name, so it shares its cookies. */
 async function writeFromOtherOrigin(consolePage, key) {
   const { hostname } = new URL(base);
   const server = createServer((_, response) => response.setHeader('content-type', 'text/html').end('<title>Other</title>'));
@@ -37,7 +37,7 @@ async function writeFromOtherOrigin(consolePage, key) {
   await page.goto(`http://${hostname}:${server.address().port}/`);
   await page.evaluate(
     async ([url, body]) => {
-      // This request needs no preflight, so it must reach the member and get an answer.
+      // This request needs no CORS preflight, so it must reach the member and get a response.
       await fetch(url, { method: 'POST', body, mode: 'no-cors', credentials: 'include' });
       await fetch(url, { method: 'POST', body, headers: { 'content-type': 'application/json' } }).catch(() => {});
       const socket = new WebSocket(url.replace('http', 'ws'));
@@ -56,13 +56,13 @@ export async function otherSite() {
   assert.equal((await call('/v3/kv/range', { key: base64('/foreign') })).kvs, undefined);
 }
 
-/** Without --cors and without users it can, as with etcd. This also shows that the refused requests are valid ones. */
+/** Without --cors and auth, any origin can write, as with etcd. This also proves that the rejected requests are valid. */
 export async function openToAll() {
   await writeFromOtherOrigin(await open('members'), '/foreign');
   assert.equal((await call('/v3/kv/range', { key: base64('/foreign') })).count, '1');
 }
 
-/** The token is only in the memory of the page: another origin gains nothing from a login, and a reload ends it. */
+/** The token is kept only in the page's memory: another origin cannot use it, and a reload logs the user out. */
 export async function token(name, password) {
   const page = await open('keys?prefix=%2Fapp%2F');
   const place = page.url();
@@ -77,7 +77,7 @@ export async function token(name, password) {
   await page.getByLabel('Password').waitFor();
 }
 
-/** A user cannot write a key that they may only read, and keeps what they typed. Below their prefix they can. */
+/** Saving a read-only key is denied and the editor keeps the input. Saving under the user's own prefix succeeds. */
 export async function refusedWrite(name, password) {
   const page = await open('key?key=/log');
   const create = async () => {

@@ -1,9 +1,9 @@
-// What the scenarios share: a browser, and a client of the JSON gateway for what others do meanwhile.
+// Shared by the scenarios: a browser, and a JSON gateway client that acts as another user.
 import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 
-// Modules that npm installed elsewhere are found by NODE_PATH, which only require() knows.
+// Use require(), because import ignores NODE_PATH.
 const { chromium } = createRequire(import.meta.url)('playwright-core');
 export const base = process.argv[2];
 
@@ -20,7 +20,7 @@ const size = { width: 1400, height: 900 };
 let fault;
 const contexts = [];
 
-/** Runs a scenario; its pages are closed after it, and what failed on them ends the program. */
+/** Runs a scenario and closes its pages. Exits if the scenario failed or a page raised an error. */
 export async function finish(name, scenario) {
   try {
     await scenario();
@@ -40,7 +40,7 @@ export async function finish(name, scenario) {
   await Promise.all(contexts.splice(0).map((context) => context.close()));
 }
 
-/** Opens a page whose errors fail the scenario, and which may connect to nothing but the machine's own addresses. */
+/** Opens a page whose errors fail the scenario, as does any request to an address other than loopback. */
 export async function open(place, { from = `${base}/console/`, ...options } = {}) {
   const context = await browser.newContext({ viewport: size, locale: 'en-GB', ...options });
   contexts.push(context);
@@ -59,7 +59,7 @@ export async function open(place, { from = `${base}/console/`, ...options } = {}
   return page;
 }
 
-/** A picture for the manual, where QUORATE_PICTURES names a folder for them. ImageMagick makes it small. */
+/** Saves a screenshot for the manual if QUORATE_PICTURES names a folder, and compresses it with ImageMagick. */
 export async function picture(page, name, height = 480, width = 1200) {
   if (process.env.QUORATE_PICTURES) {
     const path = `${process.env.QUORATE_PICTURES}/${name}.png`;
@@ -80,7 +80,7 @@ export async function logIn(page, name, password) {
   await button(page.getByRole('dialog'), 'Log in').click();
 }
 
-/** A call of the API, as another client makes it. */
+/** Calls the JSON gateway directly, without the browser. */
 export async function call(path, request, signal) {
   const response = await fetch(base + path, { method: 'POST', body: JSON.stringify(request), signal });
   const answer = await response.json();

@@ -5,7 +5,7 @@ import { base, base64, button, call, env, open, picture, put } from './consoleBr
 
 const value = (page, text) => page.locator('.value', { hasText: text });
 
-/** Two people edit one key. */
+/** Two users edit the same key, and the second one to save sees the conflict. */
 export async function edit() {
   const [ann, ben] = [await open('key?key=%2Fshared'), await open('key?key=%2Fshared')];
   for (const [page, text] of [
@@ -27,7 +27,7 @@ export async function edit() {
   await value(ben, 'from ben').waitFor();
 }
 
-/** A key's revisions in order, with its deletion: two are compared, that has a link, and one is written again. */
+/** The history lists a key's revisions and deletion. A comparison survives a reload, and a revision can be restored. */
 export async function history() {
   const key = '/features/checkout';
   const first = await put(key, '{"enabled":true,"percent":5,"salt":12345678901234567890}');
@@ -59,14 +59,14 @@ export async function history() {
   await value(page, 'percent: 5').waitFor();
   await items.nth(4).waitFor();
 
-  // What is compacted is said to be; the value that was there then can still be read.
+  // The page reports the compaction, and still shows the value at the compacted revision.
   await call('/v3/kv/compaction', { revision: String(last), physical: true });
   await page.reload();
   await page.getByText(`before revision ${last} is compacted`).waitFor();
   assert.equal(await items.count(), 2);
 }
 
-/** Each value is shown by its type. */
+/** The page detects the format of each value and displays it accordingly. */
 export async function values() {
   const field = (number, bytes) => Buffer.concat([Buffer.from([(number << 3) | 2, bytes.length]), Buffer.from(bytes)]);
   const metadata = field(1, Buffer.concat([field(1, 'mail-0'), field(3, 'default')]));
@@ -93,13 +93,13 @@ export async function values() {
     await page.goBack();
   }
 
-  // Folding.
+  // Clicking a JSON object collapses it.
   await page.getByRole('link', { name: 'database' }).click();
   await page.getByText('pool: { 1 }').click();
   assert.equal(await page.getByText('max:').isVisible(), false);
 }
 
-/** Whatever is stored is text. */
+/** Keys and values are always displayed as text, never interpreted as HTML. */
 export async function text() {
   const large = 10_000_000;
   await put('/text/<img src=x onerror=alert(1)>', '<script>alert(2)</script> \u202egnp.exe');
@@ -158,7 +158,7 @@ export async function deletion() {
   await page.getByText('This key does not exist.').waitFor();
 }
 
-/** Keys as a tree with another separator and as a list; each state has a link, and the back button leads through them. */
+/** Keys as a tree with another separator and as a list; each view has its own URL, so the back button works. */
 export async function links() {
   for (const key of ['app:one:x', 'app:one:y', 'app:two']) {
     await put(key, '1');
@@ -193,7 +193,7 @@ export async function links() {
   await page.getByRole('link', { name: 'app:one:y' }).waitFor();
 }
 
-/** A key is made without a mouse. */
+/** A key can be created with the keyboard alone. */
 export async function keyboard() {
   const page = await open('members');
   await page.locator('tbody tr').first().waitFor();
@@ -277,7 +277,7 @@ export async function commands() {
   assert.match(String(output), /^PUT/);
 }
 
-/** Many keys open at once, as a list and as a tree, and are read as the user scrolls. */
+/** The list and tree views open without reading all keys, and load more as the user scrolls. */
 export async function many(count) {
   const total = `${Number(count).toLocaleString('en')} keys`;
   const scrolls = async (page) => {
@@ -290,7 +290,7 @@ export async function many(count) {
   };
   await scrolls(await open('keys?flat=1'));
 
-  // The tree jumps over the folder to the key behind it.
+  // The tree view must skip the large folder to find the next key, without reading all keys in it.
   await put('/next', '');
   const page = await open('members');
   let reads = 0;

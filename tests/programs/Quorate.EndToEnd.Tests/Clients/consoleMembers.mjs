@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { kill } from 'node:process';
 import { button, call, env, open, picture, row } from './consoleBrowser.mjs';
 
-/** Runs a command in an empty directory, at most until this program ends. */
+/** Starts a command in an empty directory, and kills it when this script exits. */
 function start(command) {
   const cwd = mkdtempSync(join(tmpdir(), 'quorate-console-'));
   const child = spawn('bash', ['-c', `exec ${command}`], { cwd, env, stdio: 'inherit' });
@@ -27,7 +27,7 @@ export async function add(name, url, kind, flag) {
   await page.getByLabel('As a learner').setChecked(kind === 'learner');
   const command = page.locator('dialog pre');
   for (let tries = 0; tries < 30 && !(await command.isVisible()); tries++) {
-    // Members that found each other less than five seconds ago do not count as healthy yet: the page says so.
+    // Retry, because the page shows "unhealthy cluster" until the members have been connected for five seconds.
     await button(page, 'Add').click();
     await command
       .or(page.locator('dialog .fault', { hasText: 'unhealthy cluster' }))
@@ -51,7 +51,7 @@ export async function lowestQuota(name) {
   assert.equal(await page.getByText('lowest quota').count(), 1);
 }
 
-/** Commands that are only read, because their members would look up names or listen beyond loopback. */
+/** Checks start commands without running them, because they would resolve host names or listen beyond loopback. */
 export async function startCommands() {
   const page = await open('members');
   const all = [
@@ -73,7 +73,7 @@ export async function startCommands() {
   }
 }
 
-/** The version, the database, the latency to a peer, and an alarm that comes and goes. */
+/** The member table shows the version, database size, peer latency and current alarms. */
 export async function columns() {
   const page = await open('members');
   await row(page, 'm3').waitFor();
@@ -92,7 +92,7 @@ export async function columns() {
   await shows('m2', 'Latency', /^\d+\.\d ms$/);
 }
 
-/** Sees a member started, and removes it. */
+/** Waits until a member is shown as started, and removes it. */
 export async function remove(name) {
   const page = await open('members');
   const member = row(page, name);
@@ -104,7 +104,7 @@ export async function remove(name) {
   await page.locator('#commands', { hasText: 'member remove' }).waitFor();
 }
 
-/** Sees how far a learner is, promotes it when it has caught up, and lets it lead for a moment. */
+/** Checks a learner's progress, promotes it once it has caught up, and moves leadership to it and then to m1. */
 export async function promote(name) {
   const page = await open('members');
   const member = row(page, name);
@@ -122,12 +122,12 @@ export async function promote(name) {
     await next.getByText('leader', { exact: true }).waitFor();
   }
 
-  // Only the leader takes this command.
+  // The displayed command must target the leader, because only the leader accepts move-leader.
   const { clientURLs } = (await call('/v3/cluster/member/list', {})).members.find((each) => each.name === name);
   await page.locator('#commands > code', { hasText: `--endpoints=${clientURLs[0]} move-leader` }).waitFor();
 }
 
-/** One of three members dies while the page is open: the page says so, and does not remove one of the two others. */
+/** One of three members dies while the page is open: the page shows it, and refuses to remove a live member. */
 export async function killed(process) {
   const page = await open('members');
   await row(page, 'm3').getByText('started', { exact: true }).waitFor();

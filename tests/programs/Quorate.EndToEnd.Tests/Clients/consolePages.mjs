@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { extname, join } from 'node:path';
 import { base, base64, button, call, logIn, open, picture, put, row } from './consoleBrowser.mjs';
 
-/** Follows a prefix: live, paused, filtered, and from a revision on. */
+/** Watches a prefix: live, paused, from a past revision, and with a filter. */
 export async function watch() {
   const first = await put('/services/mail', '10.0.0.4:25');
   const page = await open('watch?prefix=%2Fservices%2F');
@@ -35,7 +35,7 @@ export async function watch() {
   assert.equal(await events.count(), 1);
 }
 
-/** What changed in the last ten minutes; where the browser's clock is later, that is nothing. */
+/** Shows the changes of the last ten minutes. With the browser's clock 20 minutes ahead, there are none. */
 export async function recent() {
   await put('/recent', 'now');
   const page = await open('watch');
@@ -51,7 +51,7 @@ export async function recent() {
   assert.equal(await later.locator('.events li').count(), 1);
 }
 
-/** Who holds a lock, who waits for it, who leads, and how much time their leases have left. */
+/** The page shows lock holders, waiters, election leaders and the remaining TTL of their leases. */
 export async function leases() {
   const end = new AbortController();
   const ids = [];
@@ -82,9 +82,9 @@ export async function leases() {
   await call('/v3/lease/revoke', { ID: ids[1] });
 }
 
-/** A user with rights on one prefix sees that one, and cannot write elsewhere. */
+/** A user with permission for one prefix can browse it, and is denied other keys. */
 export async function login(name, password) {
-  // Who does not log in sees why there is nothing, and is not asked again and again.
+  // A user who dismisses the login dialog sees an explanation, and the dialog does not reopen by itself.
   const page = await open('members');
   await page.getByLabel('User').waitFor();
   await page.keyboard.press('Escape');
@@ -107,7 +107,7 @@ export async function login(name, password) {
   await page.locator('main').getByRole('link', { name: '/app/…' }).waitFor();
 }
 
-/** Who has which role, what each role may do, and what a user may do with a key. */
+/** The page shows each user's roles, each role's permissions, and a user's access to a given key. */
 export async function permissions(password) {
   const page = await open('users');
   await logIn(page, 'root', password);
@@ -137,7 +137,7 @@ export async function permissions(password) {
   await page.getByLabel('User').waitFor();
 }
 
-/** Plots of what the member recorded, and the prefixes that are used most. */
+/** The load page plots the member's metrics and lists the busiest prefixes. */
 export async function load() {
   for (let number = 0; number < 100; number++) {
     await put('/hot/key', String(number));
@@ -175,7 +175,7 @@ export async function readOnly(certificate) {
   );
 }
 
-/** Pages from another server at a member of Go's etcd, which has neither the times of revisions nor a history of its load. */
+/** Serves the console from a separate web server against Go etcd, which has no revision timestamps and no load history. */
 export async function elsewhere(address, folder) {
   const types = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css', '.svg': 'image/svg+xml' };
   const server = createServer(async (request, response) => {
@@ -200,7 +200,7 @@ export async function elsewhere(address, folder) {
   server.close();
 }
 
-/** Prints how long the first view takes, from the navigation to the first row; the second time, when the browser is warm. */
+/** Prints the time from navigation to the first table row, measured on a reload so that the browser is warm. */
 export async function firstView() {
   const page = await open('members');
   await row(page, 'm1').waitFor();
@@ -216,7 +216,7 @@ export async function firstView() {
   await page.reload();
   await row(page, 'm1').waitFor();
 
-  // The browser knows all modules of the first view from the page itself, so it does not ask for one after the other.
+  // The page must preload every module of the first view, so that the browser does not fetch them one after another.
   const late = await page.evaluate(() => {
     const known = [...document.querySelectorAll('link[rel=modulepreload], script')].map((element) => element.href ?? element.src);
     const scripts = performance.getEntriesByType('resource').map((entry) => entry.name);
@@ -226,7 +226,7 @@ export async function firstView() {
   console.log(`first view: ${await page.evaluate(() => window.name)} ms`);
 }
 
-/** No page is wider than the window, on a desk or on a phone. */
+/** No page is wider than the window, at desktop or phone size. */
 export async function widths() {
   const key = `/wide/${'name'.repeat(30)}`;
   for (const word of ['old', 'new']) {

@@ -1,4 +1,4 @@
-// What etcd3 of npm can do, told in lines that are the same at every etcd. Arguments: the host and the port of a member.
+// Exercises the npm package etcd3 and prints results that must be the same for every server. Arguments: HOST PORT.
 'use strict';
 const { Etcd3, EtcdLockFailedError } = require('etcd3');
 

@@ -1,4 +1,4 @@
-"""What python3-etcd3gw of Debian can do through the JSON gateway. Arguments: the host and the port of a member."""
+"""Exercises Debian's python3-etcd3gw, which uses the JSON gateway. Arguments: HOST PORT."""
 
 import sys
 

@@ -2,7 +2,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>etcdutl backup, with our members and with Go's, which are restarted, compacted and replaced under it.</summary>
+/// <summary>Runs "etcdutl backup" against Quorate and Go etcd while the cluster is restarted, compacted and restored.</summary>
 public sealed class BackupTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
@@ -13,7 +13,7 @@ public sealed class BackupTests : IDisposable
     [InlineData("")]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task A_cluster_is_followed_through_whatever_happens_to_it(string version)
+    public async Task A_backup_continues_across_a_restart_a_compaction_and_a_restore_of_the_cluster(string version)
     {
         await using TestCluster cluster = await TestCluster.StartAsync([version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd")]);
         ClusterMember member = cluster.Members[0];
@@ -23,7 +23,7 @@ public sealed class BackupTests : IDisposable
         backup.Start();
         await backup.HasAsync(2);
 
-        // One revision with three changes, a lease and a user, none of which the snapshot has.
+        // Add data that the base snapshot lacks: a lease, a transaction with three changes, and a user.
         string lease = (await ctl.RunAsync("lease", "grant", "1000")).Split(' ')[1];
         await ctl.RunAsync("put", "leased", "1", $"--lease={lease}");
         await ctl.TryWithInputAsync("\nput b 1\nput c 1\ndel a\n\n\n", "txn");
@@ -38,7 +38,7 @@ public sealed class BackupTests : IDisposable
         Assert.Equal(0, await backup.Program!.StopAsync());
         Assert.Equal([(2, 5)], await backup.ListAsync());
 
-        // What is compacted while nobody looks leaves a gap.
+        // A compaction while the backup is stopped leaves a gap in it.
         await ctl.RunAsync("put", "b", "3");
         await ctl.RunAsync("put", "b", "4");
         await ctl.RunAsync("compaction", "7");
@@ -50,7 +50,8 @@ public sealed class BackupTests : IDisposable
         Assert.Contains("gap: from revision 6 on nothing can be restored before 7", verified.Output, StringComparison.Ordinal);
         await backup.Program.StopAsync();
 
-        // The same addresses, the same id, and soon a higher revision: but it is not the cluster that it was.
+        // The restored cluster has the same addresses and ID, and soon a higher revision. The backup must still detect that
+        // its history differs.
         await member.KillAsync();
         Directory.Delete(member.DataDirectory, recursive: true);
         string[] place =
@@ -76,7 +77,7 @@ public sealed class BackupTests : IDisposable
         Assert.Contains("it was restored", backup.Output, StringComparison.Ordinal);
         await backup.Program.StopAsync();
 
-        // By default, clients of the old cluster notice that the store is another one.
+        // By default a restore bumps the revision and marks it compacted, so that watchers of the old cluster notice.
         await member.KillAsync();
         Directory.Delete(member.DataDirectory, recursive: true);
         restored = await backup.RunAsync("restore", place);
@@ -88,7 +89,7 @@ public sealed class BackupTests : IDisposable
     }
 
     [Fact]
-    public async Task A_damaged_snapshot_is_passed_over()
+    public async Task A_restore_falls_back_to_the_previous_base_snapshot_if_the_newest_is_damaged()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         await using var backup = new RunningBackup($"{_folder}/backup", "--endpoints", cluster.Members[0].Host.ClientUrl,
@@ -108,7 +109,7 @@ public sealed class BackupTests : IDisposable
     }
 
     [Fact]
-    public async Task Refusals_change_nothing()
+    public async Task Rejected_backup_commands_change_no_files()
     {
         string other = $"{_folder}/other", nowhere = "--endpoints=127.0.0.1:1";
         Directory.CreateDirectory(other);
@@ -133,7 +134,7 @@ public sealed class BackupTests : IDisposable
 
         Assert.Equal([$"{other}/precious"], Directory.EnumerateFileSystemEntries(other));
 
-        // Two at once would write the same files.
+        // A second backup into the same folder is rejected, because both would write the same files.
         await using var backup = new RunningBackup($"{_folder}/backup", nowhere);
         backup.Start();
         await backup.SaysAsync("cannot follow");

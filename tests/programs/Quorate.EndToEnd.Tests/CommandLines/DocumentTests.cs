@@ -3,9 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>
-/// Commands of the documents, typed as they stand there: those of the blocks that begin with "sh run", page by page.
-/// </summary>
+/// <summary>Runs the code blocks marked "sh run" in the documentation, exactly as they are written.</summary>
 public sealed partial class DocumentTests : IAsyncDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
@@ -24,7 +22,7 @@ public sealed partial class DocumentTests : IAsyncDisposable
 
     [Theory]
     [InlineData("docs/configuring.md", 3)]
-    public async Task Commands_work_as_they_are_written(string page, int count)
+    public async Task The_commands_in_the_documentation_work_as_written(string page, int count)
     {
         Assert.SkipUnless(File.Exists("/usr/bin/openssl"), "openssl is not at hand");
         string[] blocks = [.. BlocksOf(await File.ReadAllTextAsync(OperatorFilesTests.InRepository(page))).Select(block =>

@@ -2,8 +2,9 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>etcdctl as a process among others: pipes, signals, commands that it runs, bytes that are no text (spec 07 §4, §7.6,
-/// §9).</summary>
+/// <summary>
+/// Tests etcdctl as a Unix process: pipes, signals, child commands and binary arguments (spec 07 §4, §7.6, §9).
+/// </summary>
 public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMember>
 {
     private const int Interrupt = 2;
@@ -11,14 +12,14 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     private const int ByBrokenPipe = 141;
 
     [Fact]
-    public async Task A_pipe_that_nobody_reads_any_more_ends_it()
+    public async Task Etcdctl_exits_with_SIGPIPE_when_its_output_pipe_is_closed()
     {
         Command command = await member.TypeAsync("head -c 300000 /dev/zero | etcdctl put large/1 > /dev/null\n"
             + "etcdctl get large/ --prefix | head -c 1 > /dev/null; exit ${PIPESTATUS[0]}");
         Assert.Equal(ByBrokenPipe, command.ExitCode);
     }
 
-    /// <summary>Without a standard input, and without an output or place for errors, it does what Go's does.</summary>
+    /// <summary>With stdin, stdout or stderr closed, etcdctl behaves like Go's etcdctl.</summary>
     [Theory]
     [InlineData("put closed <&-", 128, "Error: put command needs 1 argument and input from stdin or 2 arguments")]
     [InlineData("put empty < /dev/null", 128, "Error: put command needs 1 argument and input from stdin or 2 arguments")]
@@ -28,7 +29,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     [InlineData("user passwd nobody <&-", 128, "Error: empty password")]
     [InlineData("put closed 1 >&-", 0, "")]
     [InlineData("put closed 1 <&- >&- 2>&-", 0, "")]
-    public async Task Closed_streams_are_empty_ones(string line, int code, string error)
+    public async Task Closed_standard_streams_are_treated_as_empty(string line, int code, string error)
     {
         string?[] programs = [null, Environment.GetEnvironmentVariable("QUORATE_GO_ETCD") is { Length: > 0 }
             ? Programs.Go("3.5", "etcdctl") : null];
@@ -65,7 +66,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task A_signal_gives_a_lock_back_and_the_next_command_runs_with_it()
+    public async Task A_signal_releases_the_lock_and_the_next_waiter_runs_its_command()
     {
         await using RunningProgram first = member.Start("lock", "door");
         await Eventually.HoldsAsync(() => Task.FromResult(OneMember.PrintedBy(first).StartsWith("door/",
@@ -81,7 +82,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task Unused_signals_are_ignored_but_not_by_children()
+    public async Task Etcdctl_ignores_user_signals_but_its_child_commands_do_not()
     {
         Command command = await member.TypeAsync("etcdctl lock signals -- sh -c 'kill -USR1 $PPID; kill -USR2 $$'");
         Assert.Contains("Error: signal: user defined signal 2", command.Error, StringComparison.Ordinal);
@@ -93,19 +94,20 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     [InlineData("ETCDCTL_ENDPOINTS=unix://$(printf %0200d 0) etcdctl", "the path of the socket is too long")]
     [InlineData("ETCDCTL_ENDPOINTS=unix://missing.sock etcdctl --command-timeout=100ms", "no such file or directory")]
     [InlineData("ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS/:2379/:2380} etcdctl --command-timeout=1s", "not the peer port")]
-    public async Task Unusual_connections_work_or_name_the_cause(string line, string expected)
+    public async Task Unusual_connection_settings_work_or_report_the_cause_of_the_failure(string line, string expected)
     {
         Command command = await member.TypeAsync($"{line} put unusual 1");
         Assert.True((command.Output + command.Error).Contains(expected, StringComparison.Ordinal), command.ToString());
     }
 
-    /// <summary>Nothing answers there; what is waited for does not matter.</summary>
+    /// <summary>No server listens on the endpoint, so every command waits for a connection.</summary>
     [Theory]
     [InlineData("lock door", 1)]
     [InlineData("elect chair me", 1)]
     [InlineData("elect -l chair", 0)]
     [InlineData("watch a", ByInterrupt)]
-    public async Task Waiting_without_a_member_says_for_what_and_ends_at_the_first_signal(string line, int code)
+    public async Task A_command_waiting_for_a_connection_prints_the_endpoint_and_exits_on_the_first_interrupt(
+        string line, int code)
     {
         string endpoint = $"{Host.Loopback().Address}:2379";
         await using RunningProgram waiting = RunningProgram.Start(Programs.Etcdctl,
@@ -117,7 +119,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task A_mirror_from_a_revision_keeps_the_prefix()
+    public async Task Make_mirror_from_a_revision_keeps_the_key_prefix()
     {
         await member.Ctl.RunAsync("put", "kept/a", "not to be touched");
         string revision = (await member.Ctl.RunAsync("put", "mirrored/kept/a", "1", "-w", "fields")).Split("\"Revision\" : ")[1]
@@ -134,7 +136,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task An_election_is_won_listened_to_and_given_up()
+    public async Task Elect_wins_an_election_that_a_listener_observes_and_both_exit_cleanly_on_a_signal()
     {
         await using RunningProgram candidate = member.Start("elect", "chair", "one");
         await Eventually.HoldsAsync(() => Task.FromResult(candidate.Output.EndsWith("one\n", StringComparison.Ordinal)),
@@ -147,7 +149,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task A_mirror_copies_a_prefix_and_follows_it()
+    public async Task Make_mirror_copies_a_prefix_and_then_replicates_its_changes()
     {
         await member.Ctl.RunAsync("put", "from/1", "a");
         await using RunningProgram mirror = member.Start("make-mirror", "--prefix=from/", "--dest-prefix=to/",

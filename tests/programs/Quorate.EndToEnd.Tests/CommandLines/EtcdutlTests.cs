@@ -2,7 +2,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>etcdutl: what it refuses, and its forms of a snapshot's status (spec 07 §12).</summary>
+/// <summary>Tests etcdutl's error messages and the output formats of "snapshot status" (spec 07 §12).</summary>
 public sealed class EtcdutlTests(OneMember member) : IClassFixture<OneMember>
 {
     [Theory]
@@ -29,7 +29,7 @@ public sealed class EtcdutlTests(OneMember member) : IClassFixture<OneMember>
     [InlineData("completion ksh", 1, "Error: invalid argument \"ksh\" for \"etcdutl completion\"\n")]
     [InlineData("bogus", 1, "Error: unknown command \"bogus\" for \"etcdutl\"\nRun 'etcdutl --help' for usage.\n")]
     [InlineData("version --bogus", 1, "Error: unknown flag: --bogus\n")]
-    public async Task Refusals_have_their_text_and_code(string line, int code, string error)
+    public async Task Invalid_commands_fail_with_the_expected_message_and_exit_code(string line, int code, string error)
     {
         Command command = await Command.RunAsync(Programs.Etcdutl, line.Split(' '));
         Assert.Equal((code, ""), (command.ExitCode, command.Output));
@@ -37,7 +37,7 @@ public sealed class EtcdutlTests(OneMember member) : IClassFixture<OneMember>
     }
 
     [Fact]
-    public async Task A_snapshot_is_told_in_every_format()
+    public async Task Snapshot_status_prints_every_supported_output_format()
     {
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
         try

@@ -3,20 +3,20 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>What etcdctl says about mistakes with members. Each test reads the message, and then runs its remedy.</summary>
+/// <summary>Tests etcdctl's advice on membership problems. The tests check the message and then follow its remedy.</summary>
 public sealed partial class MemberAdviceTests
 {
-    private const string Patience = "--command-timeout=60s";
+    private const string LongTimeout = "--command-timeout=60s";
 
     [Fact]
-    public async Task A_wrong_URL_of_the_second_member_is_named_with_the_way_back()
+    public async Task Etcdctl_reports_the_wrong_peer_URL_of_a_second_member_and_how_to_regain_the_quorum()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember first = cluster.Members[0];
         Ctl ctl = Ctl.To(first);
-        await ctl.RunAsync("put", "k", "kept", Patience);
+        await ctl.RunAsync("put", "k", "kept", LongTimeout);
         string typo = Host.Loopback().PeerUrl;
-        await ctl.RunAsync("member", "add", "m2", $"--peer-urls={typo}", Patience);
+        await ctl.RunAsync("member", "add", "m2", $"--peer-urls={typo}", LongTimeout);
 
         foreach (string[] words in (string[][])[["get", "k"], ["endpoint", "health"]])
         {
@@ -32,7 +32,7 @@ public sealed partial class MemberAdviceTests
     }
 
     [Fact]
-    public async Task Dead_voters_are_named_and_starting_one_helps()
+    public async Task Etcdctl_lists_the_dead_voters_and_restarting_one_restores_the_quorum()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         Ctl ctl = Ctl.To(cluster.Members[0]);
@@ -49,36 +49,36 @@ public sealed partial class MemberAdviceTests
     }
 
     [Fact]
-    public async Task A_login_without_a_leader_says_so()
+    public async Task A_login_without_a_leader_reports_that_the_cluster_has_no_leader()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4");
         Ctl ctl = Ctl.To(cluster.Members[0]);
-        await ctl.RunAsync("user", "add", "root:secret", Patience);
-        await ctl.RunAsync("auth", "enable", Patience);
+        await ctl.RunAsync("user", "add", "root:secret", LongTimeout);
+        await ctl.RunAsync("auth", "enable", LongTimeout);
         ctl = ctl with { Options = ["--user=root:secret"] };
-        await ctl.RunAsync("member", "add", "m2", $"--peer-urls={Host.Loopback().PeerUrl}", Patience, "--dial-timeout=60s");
+        await ctl.RunAsync("member", "add", "m2", $"--peer-urls={Host.Loopback().PeerUrl}", LongTimeout, "--dial-timeout=60s");
         await FailureAsync(ctl, "The cluster has no leader", "get", "k");
     }
 
     [Fact]
-    public async Task A_name_that_is_in_use_gives_a_warning_and_settings_that_start()
+    public async Task Adding_a_member_with_a_duplicate_name_prints_a_warning_and_working_settings()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--strict-reconfig-check=false");
         Ctl ctl = Ctl.To(cluster.Members[0]);
-        await ctl.RunAsync("put", "k", "kept", Patience);
+        await ctl.RunAsync("put", "k", "kept", LongTimeout);
         var namesake = new ClusterMember("m1", Host.Loopback(), Programs.Etcd);
         cluster.Members.Add(namesake);
-        Command added = await ctl.TryAsync("member", "add", "m1", $"--peer-urls={namesake.Host.PeerUrl}", Patience);
+        Command added = await ctl.TryAsync("member", "add", "m1", $"--peer-urls={namesake.Host.PeerUrl}", LongTimeout);
         Assert.Equal(0, added.ExitCode);
         Assert.Contains($"at {cluster.Members[0].Host.PeerUrl} is also named m1", added.Error, StringComparison.Ordinal);
 
         namesake.Start(InitialCluster().Match(added.Output).Groups[1].Value, "existing");
         await cluster.HealthyAsync();
-        await Ctl.To(namesake).RunAsync([.. Remedy().Match(added.Error).Groups[1].Value.Split(' '), Patience]);
+        await Ctl.To(namesake).RunAsync([.. Remedy().Match(added.Error).Groups[1].Value.Split(' '), LongTimeout]);
         await PrintedCommands.AssertVotersAsync([namesake.Host], "k", "kept");
     }
 
-    /// <summary>Repeats a command until it fails with a text: the leader steps down only after a while.</summary>
+    /// <summary>Repeats a command until it fails with the given text, because the leader takes a while to step down.</summary>
     private static async Task<string> FailureAsync(Ctl ctl, string text, params string[] words)
     {
         Command last = new(0, "", "");

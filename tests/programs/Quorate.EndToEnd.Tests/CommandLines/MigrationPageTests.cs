@@ -5,8 +5,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// The commands of docs/migrating-from-etcd.md, typed as they stand there, on the addresses of the page, from etcd to Quorate and
-/// the other way round. Only the places of files are the test's own.
+/// Runs the commands of docs/migrating-from-etcd.md as written, on the page's own addresses, to migrate from Go etcd to
+/// Quorate and back. The test changes only the file paths.
 /// </summary>
 public sealed partial class MigrationPageTests : IDisposable
 {
@@ -20,7 +20,7 @@ public sealed partial class MigrationPageTests : IDisposable
     [Theory]
     [InlineData("3.5", false)]
     [InlineData("3.4", true)]
-    public async Task A_cluster_is_moved_by_the_commands_of_the_page(string version, bool isWayBack)
+    public async Task The_commands_of_the_migration_guide_migrate_a_cluster(string version, bool isWayBack)
     {
         Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         string go = Programs.Go(version, "etcd");
@@ -56,7 +56,7 @@ public sealed partial class MigrationPageTests : IDisposable
 
             foreach (ClusterMember member in _members.Skip(1))
             {
-                await ChangeAsync(member, now, MixedClusters.Beside(version, now));
+                await ChangeAsync(member, now, MixedClusters.FlagsFor(version, now));
             }
 
             if (!isWayBack)
@@ -82,7 +82,7 @@ public sealed partial class MigrationPageTests : IDisposable
         }
     }
 
-    /// <summary>The blocks of the page, for a version and the program that the newcomer is to be.</summary>
+    /// <summary>Reads the page's code blocks, and adapts them to the etcd version and to the new member's program.</summary>
     private async Task<string[]> ReadAsync(string version, string etcd, string etcdctl)
     {
         File.CreateSymbolicLink(Path.Combine(_certified.Folder, "etcd"), etcd);
@@ -97,9 +97,7 @@ public sealed partial class MigrationPageTests : IDisposable
         return blocks;
     }
 
-    /// <summary>
-    /// Types a block, again while the cluster is not yet ready for it; what it exports holds for those that follow.
-    /// </summary>
+    /// <summary>Runs a code block, and retries until its output matches. Its exported variables apply to later blocks.</summary>
     private async Task TypeAsync(string block, Func<string, bool> fits)
     {
         Command last = new(-1, "", "");
@@ -124,7 +122,7 @@ public sealed partial class MigrationPageTests : IDisposable
     private string Script(string block) =>
         $"cd {_certified.Folder}\nPATH={_certified.Folder}:$PATH\n{string.Join('\n', _exports)}\n{block}";
 
-    /// <summary>As the page's "In place": the same flags and data directory, but for the program and its own flag.</summary>
+    /// <summary>Restarts a member with another program on the same data directory, as in the page's section "In place".</summary>
     private async Task ChangeAsync(ClusterMember member, string program, string[] own)
     {
         await member.Program!.StopAsync();
@@ -138,7 +136,7 @@ public sealed partial class MigrationPageTests : IDisposable
 
     private static int Count(string text, string part) => text.Split(part).Length - 1;
 
-    /// <summary>What "endpoint hashkv" says behind a member's address.</summary>
+    /// <summary>Matches the hash that "endpoint hashkv" prints after a member's address.</summary>
     [GeneratedRegex(@"(?<=^https://\S+, )\d+", RegexOptions.Multiline)]
     private static partial Regex Hash();
 }

@@ -2,7 +2,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>A member that all tests of a class talk to.</summary>
+/// <summary>A single-member cluster shared by all tests of a class.</summary>
 public sealed class OneMember : IAsyncLifetime
 {
     private TestCluster _cluster = null!;
@@ -15,15 +15,15 @@ public sealed class OneMember : IAsyncLifetime
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
-    /// <summary>Types a line in bash, where "etcdctl" is ours and knows the endpoint.</summary>
+    /// <summary>Runs a line in bash, where "etcdctl" is Quorate's etcdctl with this member as its endpoint.</summary>
     public Task<Command> TypeAsync(string line) => Command.RunAsync("bash",
         ["-c", $"etcdctl() {{ \"{Programs.Etcdctl}\" \"$@\"; }}\n{line}"], environment: Variables);
 
-    /// <summary>Starts our etcdctl; it runs until it is told to stop.</summary>
+    /// <summary>Starts Quorate's etcdctl in the background.</summary>
     public RunningProgram Start(params string[] words) => RunningProgram.Start(Programs.Etcdctl, [$"--endpoints={Ctl.Endpoints}",
     .. words]);
 
-    /// <summary>What a program printed, without the lines of its log.</summary>
+    /// <summary>The output of a program, without its log lines.</summary>
     public static string PrintedBy(RunningProgram program) => string.Concat(program.Output.Split('\n',
     StringSplitOptions.RemoveEmptyEntries)
         .Where(line => !line.StartsWith('{')).Select(line => line + "\n"));

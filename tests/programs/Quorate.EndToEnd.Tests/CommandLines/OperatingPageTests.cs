@@ -7,15 +7,15 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// The commands of docs/operating.md, typed as they stand there, each against a cluster that has the problem of its section.
-/// Only the addresses are the test's own.
+/// Runs the commands of docs/operating.md as written, each against a cluster that has the problem that its section
+/// describes. The test changes only the addresses.
 /// </summary>
 public sealed partial class OperatingPageTests : IDisposable
 {
     private const string LostQuorum = "A lost quorum\n";
     private const string ChangeAddresses = "Change addresses\n";
 
-    /// <summary>The hosts from 10.0.0.4 on, to which members move.</summary>
+    /// <summary>The hosts that members move to. They stand for the page's addresses from 10.0.0.4 on.</summary>
     private readonly Host[] _newHosts = Host.Loopbacks(4);
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
     private readonly List<string> _exports = [];
@@ -24,7 +24,7 @@ public sealed partial class OperatingPageTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task Each_section_solves_its_problem()
+    public async Task The_commands_of_the_operating_guide_solve_the_problem_of_each_section()
     {
         string[] blocks = [.. (await SectionsAsync())
             .Where(section => !section.StartsWith(LostQuorum, StringComparison.Ordinal)
@@ -51,7 +51,7 @@ public sealed partial class OperatingPageTests : IDisposable
         string[] replacement = blocks[5].Split('\n', StringSplitOptions.RemoveEmptyEntries);
         await TypeAsync(replacement[0]);
 
-        // Members that met less than five seconds ago refuse a new one.
+        // Retry, because "member add" fails until the members have been connected for five seconds.
         await Eventually.HoldsAsync(async () => (await TryAsync(replacement[1])).Output.Contains("added to cluster",
             StringComparison.Ordinal), () => replacement[1]);
         await using RunningProgram third = Start(blocks[6]);
@@ -75,7 +75,7 @@ public sealed partial class OperatingPageTests : IDisposable
     }
 
     [Fact]
-    public async Task A_lost_quorum_comes_back()
+    public async Task The_commands_of_the_operating_guide_recover_from_a_lost_quorum()
     {
         string block = Assert.Single(await BlocksOfAsync(LostQuorum));
         await using TestCluster cluster = await StartLinkedAsync();
@@ -90,7 +90,7 @@ public sealed partial class OperatingPageTests : IDisposable
     }
 
     [Fact]
-    public async Task One_member_moves_and_then_all_of_them()
+    public async Task The_commands_of_the_operating_guide_move_one_member_and_then_all_members_to_new_addresses()
     {
         string[] blocks = await BlocksOfAsync(ChangeAddresses);
         Assert.Equal(3, blocks.Length);
@@ -103,7 +103,7 @@ public sealed partial class OperatingPageTests : IDisposable
             Host[] hosts = [cluster.Members[0].Host, cluster.Members[1].Host, _newHosts[0]];
             await PrintedCommands.AssertVotersAsync(hosts, "k", "first");
 
-            // The first directory of the command lacks the last write.
+            // Make sure that the first directory given to the command lacks the last write.
             await cluster.Members[0].KillAsync();
             await Ctl.To(cluster.Members[1]).UntilAsync(_ => true, "put", "k", "last");
             await cluster.Members[1].KillAsync();

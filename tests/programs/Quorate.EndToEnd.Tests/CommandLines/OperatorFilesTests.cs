@@ -3,10 +3,10 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>The files in "deploy" and the manuals in "docs" are true of the programs.</summary>
+/// <summary>Checks that the files in "deploy" and the command references in "docs" match the programs.</summary>
 public sealed partial class OperatorFilesTests
 {
-    /// <summary>Series that a member has once it has peers.</summary>
+    /// <summary>Metrics that a member exports only when it has peers.</summary>
     private static readonly string[] s_ofPeers =
     [
         "etcd_network_peer_received_bytes_total", "etcd_network_peer_sent_bytes_total",
@@ -14,7 +14,7 @@ public sealed partial class OperatorFilesTests
     ];
 
     [Fact]
-    public async Task The_configuration_starts_a_member_and_alerts_and_dashboard_use_its_metrics()
+    public async Task The_sample_configuration_starts_a_member_that_exports_all_metrics_of_the_alerts_and_dashboard()
     {
         Host host = Host.Loopback();
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
@@ -44,11 +44,11 @@ public sealed partial class OperatorFilesTests
         }
     }
 
-    /// <summary>After a change: etcdctl help --markdown > docs/etcdctl.md, and likewise for etcdutl.</summary>
+    /// <summary>To regenerate a page, run "etcdctl help --markdown > docs/etcdctl.md", or the same for etcdutl.</summary>
     [Theory]
     [InlineData("etcdctl")]
     [InlineData("etcdutl")]
-    public async Task The_manual_is_what_the_program_prints(string name) =>
+    public async Task The_command_reference_matches_the_generated_help(string name) =>
         Assert.Equal(await File.ReadAllTextAsync(InRepository($"docs/{name}.md")),
             await Command.OutputAsync(name == "etcdctl" ? Programs.Etcdctl : Programs.Etcdutl, ["help", "--markdown"]));
 

@@ -4,7 +4,7 @@ using Quorate.Etcdctl.Output;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>Our etcdctl within the tests' own process: a thousand commands then cost no more than their calls.</summary>
+/// <summary>Runs Quorate's etcdctl inside the test process, which avoids starting a process for each of many commands.</summary>
 internal static class OwnEtcdctl
 {
     public static async Task<Printed> RunAsync(string[] words, string input, IReadOnlyDictionary<string, string> variables)

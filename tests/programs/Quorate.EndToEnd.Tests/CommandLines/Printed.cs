@@ -6,10 +6,10 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 public sealed partial record Printed(string Output, string Error, int ExitCode)
 {
     /// <summary>
-    /// The same without what may differ: addresses, ids, times, sizes, log lines, the wording of help; and with what 3.7 prints
-    /// where a rule says how it differs from 3.5.
+    /// Normalizes the output for comparison: removes addresses, IDs, times, sizes, log lines and help texts, and converts
+    /// the known format differences of etcdctl 3.5 to 3.7.
     /// </summary>
-    /// <param name="names">What to write for some texts.</param>
+    /// <param name="names">Texts to replace, each with its placeholder.</param>
     public Printed Comparable(IReadOnlyList<string> words, IReadOnlyList<(string Text, string Name)> names)
     {
         string output = Plain(Output, names), error = Plain(Error, names);
@@ -20,7 +20,7 @@ public sealed partial record Printed(string Output, string Error, int ExitCode)
 
         if (Misread().IsMatch(error))
         {
-            // Help follows, on standard output in 3.5 and on standard error in 3.7; 3.5 tells the error twice.
+            // Keep only the first line. Help follows on stdout in 3.5 and on stderr in 3.7, and 3.5 repeats the error.
             (output, error) = ("", error.Split('\n')[0] + "\n");
         }
         else if (error.StartsWith("Usage:\n", StringComparison.Ordinal))
@@ -31,7 +31,7 @@ public sealed partial record Printed(string Output, string Error, int ExitCode)
         return new Printed(As37(words, output), error, ExitCode);
     }
 
-    /// <summary>The rules by which 3.7's fields and JSON differ from those of 3.5 (spec 07 §5).</summary>
+    /// <summary>Converts the "fields" and "json" output of etcdctl 3.5 to that of 3.7 (spec 07 §5).</summary>
     private static string As37(IReadOnlyList<string> words, string output)
     {
         if (words.Contains("json"))
@@ -66,7 +66,7 @@ public sealed partial record Printed(string Output, string Error, int ExitCode)
         text = Version().Replace(text, "3.5.x");
         if (text.Contains("+--", StringComparison.Ordinal) && Loose().IsMatch(text))
         {
-            // The widths of a table follow its cells.
+            // Remove the padding of tables, because column widths depend on the replaced values.
             text = Blanks().Replace(Rule().Replace(text, "-"), " ");
             text = Cell().Replace(text, "| N ");
         }
@@ -80,7 +80,7 @@ public sealed partial record Printed(string Output, string Error, int ExitCode)
     [GeneratedRegex("^(\\{\"level\"|stty: ).*\n", RegexOptions.Multiline)]
     private static partial Regex LogLine();
 
-    /// <summary>Why no member answered, which ours says and Go's does not.</summary>
+    /// <summary>Matches the cause that Quorate's etcdctl appends to a timeout. Go's etcdctl prints none.</summary>
     [GeneratedRegex("(?<=context deadline exceeded): [^)\"\n]*")]
     private static partial Regex Cause();
 

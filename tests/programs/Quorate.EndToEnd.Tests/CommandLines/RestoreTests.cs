@@ -3,15 +3,15 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// etcdutl with files that are damaged, in use or on mounted disks: a refusal changes nothing, so that the next attempt can
-/// succeed.
+/// Runs etcdutl on files that are damaged, in use or on mount points. A rejected command must change nothing, so that it
+/// can be retried.
 /// </summary>
 public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
 {
     private const string Truncated = "the snapshot file may be truncated or damaged";
 
     [Fact]
-    public async Task A_refused_restore_leaves_nothing_behind()
+    public async Task A_rejected_restore_leaves_no_files_behind()
     {
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
         try
@@ -37,7 +37,8 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
             await File.WriteAllBytesAsync(cut, []);
             Assert.Equal(1, (await Command.RunAsync(Programs.Etcdutl, ["hashkv", cut])).ExitCode);
 
-            // What an attempt leaves that was killed is in nobody's way; and no server starts there as an empty cluster.
+            // The leftovers of a killed restore keep etcd from starting as an empty cluster, but do not block a new
+            // restore.
             Directory.CreateDirectory(Path.Combine(data, "member.restoring", "snap"));
             Command started = await Command.RunAsync(Programs.Etcd, ["--data-dir", data]);
             Assert.Equal(1, started.ExitCode);
@@ -53,7 +54,7 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
     }
 
     [Fact]
-    public async Task Mount_points_may_be_restored_to()
+    public async Task A_restore_accepts_mount_points_as_data_and_WAL_directories()
     {
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
         try
@@ -77,7 +78,7 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
     }
 
     [Fact]
-    public async Task The_database_of_a_running_member_can_be_read()
+    public async Task Etcdutl_reads_the_database_of_a_running_member()
     {
         await member.Ctl.RunAsync("put", "live", "1");
         string endpoint = (await member.Ctl.RunAsync("endpoint", "hashkv")).Split(", ")[1].Trim();
@@ -89,7 +90,7 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
     }
 
     [Fact]
-    public async Task A_backup_without_its_changes_keeps_and_restores_its_base()
+    public async Task A_backup_that_lost_its_change_files_still_keeps_and_restores_its_base_snapshot()
     {
         const int User1 = 10;
         string folder = member.DataDirectory + ".backup";

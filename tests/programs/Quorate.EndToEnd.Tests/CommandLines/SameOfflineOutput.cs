@@ -4,8 +4,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// etcdutl beside Go's of 3.5, on copies of the same files, whole ones and damaged ones: the same results, errors, log and exit
-/// codes, and the same files afterwards (spec 07 §12).
+/// Runs Quorate's etcdutl and Go's etcdutl 3.5 on copies of the same intact and damaged files. Output, errors, log, exit
+/// code and the resulting files must match (spec 07 §12).
 /// </summary>
 public sealed partial class SameOfflineOutput
 {
@@ -42,7 +42,7 @@ public sealed partial class SameOfflineOutput
     ];
 
     [Fact]
-    public async Task Either_tool_does_and_says_the_same_with_the_same_files()
+    public async Task Etcdutl_produces_the_same_output_and_files_as_the_etcdutl_of_Go_etcd()
     {
         string go = Programs.Go("3.5", "etcdutl");
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
@@ -50,17 +50,17 @@ public sealed partial class SameOfflineOutput
         {
             string files = Path.Combine(folder.FullName, "files");
             await MakeFilesAsync(files);
-            var told = new List<string>();
+            var differences = new List<string>();
             foreach (string line in s_lines)
             {
                 string expected = await TypeAsync(folder, go, line), found = await TypeAsync(folder, Programs.Etcdutl, line);
                 if (expected != found)
                 {
-                    told.Add($"{line}\n  Go's: {expected}\n  ours: {found}");
+                    differences.Add($"{line}\n  Go's: {expected}\n  ours: {found}");
                 }
             }
 
-            Assert.True(told.Count == 0, $"{told.Count} differences:\n{string.Join("\n", told)}");
+            Assert.True(differences.Count == 0, $"{differences.Count} differences:\n{string.Join("\n", differences)}");
         }
         finally
         {
@@ -68,7 +68,7 @@ public sealed partial class SameOfflineOutput
         }
     }
 
-    /// <summary>A snapshot of Go's server, and what may become of one.</summary>
+    /// <summary>Saves a snapshot of Go etcd, and creates damaged variants of it.</summary>
     private static async Task MakeFilesAsync(string folder)
     {
         Directory.CreateDirectory(folder);
@@ -92,10 +92,12 @@ public sealed partial class SameOfflineOutput
         }
     }
 
-    /// <summary>Everything that can be seen of a command, but for what has to differ.</summary>
+    /// <summary>
+    /// Runs a command, and returns its exit code, output and resulting file names, without the expected differences.
+    /// </summary>
     private static async Task<string> TypeAsync(DirectoryInfo folder, string etcdutl, string line)
     {
-        // Only Quorate stores the identity of a history.
+        // The listing omits the file member/history, which only Quorate writes.
         Command command = await Command.RunAsync("bash",
             ["-c", $"cd '{folder.FullName}' && cp -r files work && cd work && '{etcdutl}' {line}; code=$?; find . ! -path '*/member/history' | LC_ALL=C sort >&2; rm -r ../work; exit $code"]);
         string output = command.Output.StartsWith("Usage:", StringComparison.Ordinal)
@@ -103,26 +105,26 @@ public sealed partial class SameOfflineOutput
             ? "HELP\n" : Keys().Replace(Version().Replace(command.Output, ""), "$1N");
         string error = Usage().Replace(Place().Replace(Detail().Replace(command.Error, ""), "$1"), "HELP\n");
 
-        // Go's leaves an incomplete directory behind where it refuses a file, and ours nothing.
+        // Go's etcdutl leaves a partial directory behind when it rejects a file. Quorate's leaves nothing.
         return $"{command.ExitCode}\n{output}{(command.ExitCode != 0 && etcdutl != Programs.Etcdutl ? Restored().Replace(error, "") : error)}";
     }
 
-    /// <summary>What ours adds to an error.</summary>
+    /// <summary>Matches the details that only Quorate adds to an error.</summary>
     [GeneratedRegex(@"( \([^\n]*\))?; the (snapshot )?file may be [^\n]*")]
     private static partial Regex Detail();
 
     [GeneratedRegex("^\\./r(/.*)?\n", RegexOptions.Multiline)]
     private static partial Regex Restored();
 
-    /// <summary>Versions, and the one that 3.7 tells of a snapshot.</summary>
+    /// <summary>Matches version numbers, and the snapshot's storage version, which only 3.7 prints.</summary>
     [GeneratedRegex("""3\.[0-9.]+|"Version" : \n|,"version":""|, (?=\n)""")]
     private static partial Regex Version();
 
-    /// <summary>3.5 counts the entries of all buckets.</summary>
+    /// <summary>Matches the key count, which differs because 3.5 counts the entries of all buckets.</summary>
     [GeneratedRegex("""(^[0-9a-f]+, [0-9]+, |"totalKey":|"Keys" : )[0-9]+""")]
     private static partial Regex Keys();
 
-    /// <summary>When, and where in the source, a line of the log was written.</summary>
+    /// <summary>Matches the timestamp and source location of a log line.</summary>
     [GeneratedRegex("^[0-9T:.Z+-]+\t([a-z]+\t)[^\t]+", RegexOptions.Multiline)]
     private static partial Regex Place();
 

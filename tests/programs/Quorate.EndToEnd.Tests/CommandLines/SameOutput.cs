@@ -4,37 +4,37 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// Every command of etcdctl, in every format and with what is refused: Go's and ours print the same, at Go's server and at ours,
-/// and end with the same code (spec 07). The commands stand in the folder "Typed".
+/// Runs the valid and invalid etcdctl commands in the folder "Typed". Quorate's etcdctl must give the same output and exit
+/// code as Go's etcdctl, against both Go etcd and Quorate (spec 07).
 /// </summary>
 public sealed partial class SameOutput
 {
-    /// <summary>In this order, at one server: the first files want it empty.</summary>
+    /// <summary>The files run in this order against one server, because the first ones need an empty store.</summary>
     private static readonly string[] s_files = ["cluster", "keys", "txn", "lease", "watch-lock-check", "flags", "auth"];
 
     [Fact]
-    public async Task Either_command_line_prints_the_same_of_either_server()
+    public async Task Etcdctl_prints_the_same_as_the_etcdctl_of_Go_etcd_against_either_server()
     {
         string goServer = Programs.Go("3.5", "etcd"), goCtl = Programs.Go("3.5", "etcdctl");
         TypedLine[] lines = [.. s_files.SelectMany(name =>
             TypedLine.ReadAll(Path.Combine(AppContext.BaseDirectory, "CommandLines", "Typed", name + ".txt")))];
 
-        // The same address each time: ids follow from it, and are compared.
+        // All runs use the same address, because member and cluster IDs derive from it and are compared.
         Host host = Host.Loopback();
         List<Printed> expected = await TypeAsync(host, goServer, goCtl, lines);
-        var told = new List<string>();
+        var differences = new List<string>();
         Printed[] own = [.. lines.Zip(expected, (line, printed) => line.Own ?? printed)];
-        Compare("our etcdctl at Go's server", lines, own, await TypeAsync(host, goServer, null, lines), told);
-        Compare("our etcdctl at our server", lines, own, await TypeAsync(host, Programs.Etcd, null, lines), told);
-        Assert.True(told.Count == 0, $"{told.Count} differences:\n{string.Join("\n", told)}");
+        Compare("our etcdctl at Go's server", lines, own, await TypeAsync(host, goServer, null, lines), differences);
+        Compare("our etcdctl at our server", lines, own, await TypeAsync(host, Programs.Etcd, null, lines), differences);
+        Assert.True(differences.Count == 0, $"{differences.Count} differences:\n{string.Join("\n", differences)}");
     }
 
     private static void Compare(string what, TypedLine[] lines, IReadOnlyList<Printed> expected, List<Printed> found,
-        List<string> told) =>
-        told.AddRange(lines.Zip(expected, found).Where(each => each.Second != each.Third).Select(each =>
+        List<string> differences) =>
+        differences.AddRange(lines.Zip(expected, found).Where(each => each.Second != each.Third).Select(each =>
             $"{each.First.Place} {string.Join(' ', each.First.Words)}\n  expected: {each.Second}\n  {what}: {each.Third}"));
 
-    /// <param name="etcdctl">Go's program; null for ours.</param>
+    /// <param name="etcdctl">The path of Go's etcdctl, or null to use Quorate's.</param>
     private static async Task<List<Printed>> TypeAsync(Host host, string server, string? etcdctl, TypedLine[] lines)
     {
         await using var member = new ClusterMember("m1", host, server);
@@ -90,7 +90,7 @@ public sealed partial class SameOutput
         return new Printed(command.Output, command.Error, command.ExitCode);
     }
 
-    /// <summary>An id is printed in hexadecimal here and in decimal there.</summary>
+    /// <summary>Registers a placeholder for an ID in both hexadecimal and decimal, because commands print either.</summary>
     private static void Keep(List<(string Text, string Name)> names, string name, string id)
     {
         names.Add((id, name));

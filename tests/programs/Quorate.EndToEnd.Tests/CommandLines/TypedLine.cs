@@ -4,10 +4,10 @@ using System.Text.RegularExpressions;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// A command as it stands in a file of "Typed": what is typed, and what ours prints where that is not what 3.5 prints.
+/// A command from a file in the folder "Typed", with Quorate's expected output if that differs from etcdctl 3.5.
 /// </summary>
-/// <param name="Place">The file and the line.</param>
-/// <param name="Capture">A name for the id that is printed; later lines use it behind a dollar.</param>
+/// <param name="Place">The file name and line number.</param>
+/// <param name="Capture">A name for the ID that the command prints. Later lines refer to it as $NAME.</param>
 public sealed partial record TypedLine(string Place, IReadOnlyDictionary<string, string> Variables, string[] Words, string Input,
     string? Capture, Printed? Own)
 {
@@ -65,8 +65,7 @@ public sealed partial record TypedLine(string Place, IReadOnlyDictionary<string,
     private static string Joined(string[] lines, char mark) =>
         string.Concat(lines.Where(line => line[0] == mark).Select(line => line[Math.Min(2, line.Length)..] + "\n"));
 
-    /// <summary>Words between blanks; nothing has a meaning between single quotes, between double ones \n, \t, \r, \\ and
-    /// \".</summary>
+    /// <summary>Splits a line at spaces. Single quotes are literal, and double quotes allow \n, \t, \r, \\ and \".</summary>
     private static List<string> Split(string text)
     {
         var words = new List<string>();

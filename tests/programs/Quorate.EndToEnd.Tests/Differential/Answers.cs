@@ -5,7 +5,7 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>Answers as text, without what two servers may never have in common.</summary>
+/// <summary>Formats responses as text, without the cluster ID, member ID and Raft term, which differ between servers.</summary>
 internal static class Answers
 {
     public static string Text(IMessage answer)

@@ -6,16 +6,16 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// The same random requests to Quorate and to Go etcd: every answer and error must be equal, and the hash of the history at the
-/// end. QUORATE_FIRST_SEED gives it other requests, QUORATE_SEEDS makes it longer, QUORATE_STEPS gives the requests for each
-/// seed, and QUORATE_TRACE a file for all requests and answers.
+/// Sends the same random requests to Quorate and to Go etcd. All responses, errors and KV hashes must be equal.
+/// QUORATE_FIRST_SEED sets the first seed, QUORATE_SEEDS the number of seeds, and QUORATE_STEPS the requests per seed.
+/// QUORATE_TRACE names a file that receives all requests and responses.
 /// </summary>
 public sealed class DifferentialTests(ITestOutputHelper output)
 {
     [Theory]
     [InlineData("3.5", 3000)]
     [InlineData("next", 1000)]
-    public async Task Random_requests_have_the_same_answers_as_those_of_Go_etcd(string release, int count)
+    public async Task Random_requests_get_the_same_responses_as_from_Go_etcd(string release, int count)
     {
         int first = Number("QUORATE_FIRST_SEED", 1);
         int steps = Number("QUORATE_STEPS", count);
@@ -35,7 +35,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
         const string Flag = "--unsafe-no-fsync";
         await using TestCluster ours = await TestCluster.StartAsync([Programs.Etcd], Flag, "--bcrypt-cost=4");
 
-        // Until a commit, which else comes within 100 ms, etcd lets in users that are deleted.
+        // Commit after every write. Go etcd lets a deleted user log in until its next commit, normally 100 ms later.
         await using TestCluster theirs = await TestCluster.StartAsync([go], Flag, "--bcrypt-cost=4", "--backend-batch-limit=1");
         using Side our = new(ours.Members[0]), their = new(theirs.Members[0]);
         var random = new RandomSteps(seed, rules);
@@ -47,7 +47,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
             : TextWriter.Null;
         foreach (Step next in random.Make().Take(steps))
         {
-            // Some of them as JSON.
+            // Every fourth request goes through the JSON gateway.
             our.UsesGateway = their.UsesGateway = step++ % 4 == 0;
             Task<string> ourAnswer = next.RunAsync(our), theirAnswer = next.RunAsync(their);
             await trace.WriteLineAsync($"{step} {next.Request} => {await theirAnswer}");
@@ -70,7 +70,8 @@ public sealed class DifferentialTests(ITestOutputHelper output)
             {
                 if (Tail(their).Contains("range failed to find revision pair", StringComparison.Ordinal))
                 {
-                    // A transaction that deletes a key and puts it again is lost to etcd when it is compacted at that revision.
+                    // A known crash of Go etcd: a transaction deleted a key and put it again, and that revision was
+                    // compacted.
                     output.WriteLine($"etcd lost a key and ended at step {step}");
                     break;
                 }
@@ -83,7 +84,8 @@ public sealed class DifferentialTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// The hash at a compaction changes when the compaction has deleted its rows, which both sides do in the background (03 §4.5).
+    /// Retries a hash comparison. The hash at the compacted revision changes once the compaction has deleted its rows,
+    /// which both servers do in the background (spec 03 §4.5).
     /// </summary>
     private static async Task<bool> BecomesEqualAsync(Step hash, Side our, Side their)
     {
@@ -103,7 +105,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
     private static string Tail(Side side) =>
         side.Member.Program!.Output is { Length: > 6000 } text ? text[^6000..] : side.Member.Program!.Output;
 
-    /// <summary>The revision of the store; an empty transaction needs no right.</summary>
+    /// <summary>Reads the store's revision with an empty transaction, which needs no permission.</summary>
     private static async Task<long> RevisionAsync(Side side) =>
         (await side.Calls.Kv.TxnAsync(new TxnRequest(), side.As(null))).Header.Revision;
 }

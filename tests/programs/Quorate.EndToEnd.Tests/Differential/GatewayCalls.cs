@@ -6,10 +6,7 @@ using Quorate.Server.Api.Gateway;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>
-/// Sends the unary calls of generated clients as JSON to the gateway of a member, and reads the answers back; streams go as
-/// before.
-/// </summary>
+/// <summary>Sends the unary calls of generated gRPC clients to a member's JSON gateway. Streaming calls still use gRPC.</summary>
 internal sealed class GatewayCalls(CallInvoker others, HttpClient http) : CallInvoker
 {
     private static readonly JsonFormatter s_formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));

@@ -3,10 +3,11 @@ using System.Text.RegularExpressions;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// What 3.5.16 answers otherwise than 3.7, with the chapter that says so. Requests whose effect would differ are not sent at all:
-/// an undefined order of sorting (02 §3), nested transactions without space (02 §9), what those may not do who may in 3.5.16:
-/// nested transactions, leases, compactions, watches without an end (03 §6.7), two kinds of alarm at a time and an alarm while
-/// auth is on (03 §4.1), watches from a negative revision (02 §7.1), the role root (03 §6.2), a compaction at 0 (03 §4.5).
+/// Responses in which etcd 3.5.16 is known to differ from 3.7. Requests whose effects would differ are not generated at
+/// all: an undefined sort order (spec 02 §3); nested transactions under a NOSPACE alarm (02 §9); nested transactions,
+/// leases, compactions and open-ended watches by users whom only 3.5.16 allows them (03 §6.7); two alarm types at once, or
+/// an alarm while auth is enabled (03 §4.1); watches from a negative revision (02 §7.1); changes to the root role (03
+/// §6.2); and a compaction at revision 0 (03 §4.5).
 /// </summary>
 internal static partial class KnownDifferences
 {
@@ -21,16 +22,18 @@ internal static partial class KnownDifferences
     public static bool AreEqual(Step step, string ours, string theirs) =>
         ours == theirs || IsOtherFaultOfTxn(step, ours, theirs) || IsBesideCompaction(step, ours, theirs);
 
-    /// <summary>A transaction with several faults: 3.5 looks at all puts first, then at all ranges (02 §5.1).</summary>
+    /// <summary>
+    /// A transaction with several errors may report a different one: 3.5 checks all puts before any range (02 §5.1).
+    /// </summary>
     private static bool IsOtherFaultOfTxn(Step step, string ours, string theirs) =>
         step.Request.Contains(": TxnRequest", StringComparison.Ordinal) && IsCheck(ours) && IsCheck(theirs);
 
-    /// <summary>The gateway's answers end with a status of HTTP.</summary>
+    /// <summary>Compares only the start, because errors from the gateway end with an HTTP status.</summary>
     private static bool IsCheck(string answer) => s_checksOfTxn.Any(check => answer.StartsWith(check, StringComparison.Ordinal));
 
     /// <summary>
-    /// The hash at a compaction tells of the compaction before it, once it is stored (03 §4.5). A compaction continues after it is
-    /// answered, and whoever is not so far computes the same hash, which tells of this one.
+    /// HashKV at the compacted revision reports the previous compaction once the hash is stored (spec 03 §4.5). A server
+    /// whose compaction is still running returns the same hash, but reports the current compaction.
     /// </summary>
     private static bool IsBesideCompaction(Step step, string ours, string theirs)
     {

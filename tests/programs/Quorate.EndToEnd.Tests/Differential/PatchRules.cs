@@ -2,13 +2,13 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>The rules of etcd that changed in patch releases (spec 03 §6.7, 04 §7.6), by the release that runs.</summary>
-/// <param name="Version">With all three numbers.</param>
+/// <summary>Behaviour that changed in patch releases of etcd, for the release under test (spec 03 §6.7, 04 §7.6).</summary>
+/// <param name="Version">The full version, including the patch number.</param>
 internal sealed record PatchRules(Version Version)
 {
     private const int Never = int.MaxValue;
 
-    /// <summary>Those of Go etcd in one of the test's directories: 3.4, 3.5 or next.</summary>
+    /// <summary>The rules of the Go etcd in a subdirectory of QUORATE_GO_ETCD: 3.4, 3.5 or next.</summary>
     public static Task<PatchRules> OfAsync(string directory) => OfProgramAsync(Programs.Go(directory, "etcd"));
 
     public static async Task<PatchRules> OfProgramAsync(string etcd)
@@ -17,28 +17,28 @@ internal sealed record PatchRules(Version Version)
         return new PatchRules(Version.Parse(words.Split('\n')[0].Split(' ')[^1]));
     }
 
-    /// <summary>The version whose forms a member beside it writes.</summary>
+    /// <summary>The major and minor version, as used for --compat-version.</summary>
     public string Minor => Version.ToString(2);
 
-    /// <summary>Operations in a transaction need the rights that they need alone, also when nested.</summary>
+    /// <summary>Operations in a transaction, including nested ones, need the same permissions as on their own.</summary>
     public bool JudgesTransactions => IsFrom(44, 30, 11);
 
-    /// <summary>Leases and compactions are not for anybody.</summary>
+    /// <summary>Lease requests and compactions are subject to permission checks.</summary>
     public bool JudgesLeases => IsFrom(42, 28, 9);
 
-    /// <summary>Puts in nested transactions need space.</summary>
+    /// <summary>Puts in nested transactions count against the space quota.</summary>
     public bool CountsNestedPuts => IsFrom(Never, 33, 14, 1);
 
-    /// <summary>A watch without an end needs the right to all keys that follow.</summary>
+    /// <summary>An open-ended watch needs permission for all keys from its start key on.</summary>
     public bool JudgesOpenWatches => IsFrom(Never, 33, 14, 1);
 
-    /// <summary>The status of a member is for all who have logged in.</summary>
+    /// <summary>Any authenticated user may call Status.</summary>
     public bool LetsUsersSeeStatus => IsFrom(Never, 32, 12);
 
-    /// <summary>A learner whose URLs are updated stays one.</summary>
+    /// <summary>Updating a learner's peer URLs keeps it a learner.</summary>
     public bool KeepsLearners => IsFrom(Never, 31, 12);
 
-    /// <summary>Grants on what is no range of keys are refused.</summary>
+    /// <summary>Granting a permission on an invalid key range is rejected.</summary>
     public bool RefusesOddGrants => IsFrom(25, 8, 0);
 
     private bool IsFrom(int patch34, int patch35, int patch36, int patch37 = 0) =>

@@ -3,7 +3,9 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>Random requests on keys: few keys, so that they meet, and every option, senseless ones as well.</summary>
+/// <summary>
+/// Generates random KV requests with every option, including invalid ones. It uses few keys, so that requests overlap.
+/// </summary>
 internal sealed class RandomKeys(Random random, State state)
 {
     private const int MaxDepth = 2;
@@ -14,8 +16,8 @@ internal sealed class RandomKeys(Random random, State state)
         : ByteString.CopyFromUtf8(s_keys[random.Next(s_keys.Length)]);
 
     /// <summary>
-    /// The end of a range: none, open, or any other key, also one that comes before. Not with auth on: who may read an empty
-    /// range is chance.
+    /// A random range end: none, open-ended, or any key, even one before the start. Empty ranges are avoided while auth is
+    /// enabled, because etcd's permission check for them is unpredictable.
     /// </summary>
     public ByteString End(ByteString key)
     {
@@ -29,7 +31,7 @@ internal sealed class RandomKeys(Random random, State state)
         return state.IsAuthOn && key.Span.SequenceCompareTo(end.Span) >= 0 && end.Span is not [0] ? ByteString.Empty : end;
     }
 
-    /// <summary>Mostly the present; else around the present, around the compacted revision, or anything between.</summary>
+    /// <summary>A random revision: usually 0, or else near the current one, near the compacted one, or between the two.</summary>
     public long Revision() => random.Next(12) switch
     {
         < 6 => 0,
@@ -75,8 +77,7 @@ internal sealed class RandomKeys(Random random, State state)
         return new DeleteRangeRequest { Key = key, RangeEnd = End(key), PrevKv = random.Next(2) == 0 };
     }
 
-    /// <param name="mayNest">False also leaves out what 3.5.16 does not check in a transaction: previous values and
-    /// leases.</param>
+    /// <param name="mayNest">If false, also omits prev_kv and leases, which 3.5.16 does not authorize here.</param>
     public TxnRequest Txn(bool mayNest, int depth = 0)
     {
         var txn = new TxnRequest();
@@ -114,7 +115,8 @@ internal sealed class RandomKeys(Random random, State state)
     }
 
     /// <summary>
-    /// Seldom with an open end: with it, a key can be deleted and put in one revision, and etcd loses it at a compaction there.
+    /// Open-ended deletes are kept rare. They let a transaction delete and put the same key, which Go etcd then loses in a
+    /// compaction at that revision.
     /// </summary>
     private DeleteRangeRequest DeleteInTxn(bool isFree)
     {

@@ -4,7 +4,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// Random calls on leases. With auth on root makes them where others are not checked (spec 03 §6.7).
+/// Generates random lease requests. While auth is enabled, root sends them if the etcd release does not check lease
+/// permissions (spec 03 §6.7).
 /// </summary>
 internal static class RandomLeases
 {
@@ -50,15 +51,15 @@ internal static class RandomLeases
     {
         using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream =
             side.Calls.Leases.LeaseKeepAlive(side.As(user));
-        string told = "";
+        string responses = "";
         foreach (long id in ids)
         {
             await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id });
             Assert.True(await stream.ResponseStream.MoveNext(CancellationToken.None));
-            told += Answers.Text(stream.ResponseStream.Current) + " ";
+            responses += Answers.Text(stream.ResponseStream.Current) + " ";
         }
 
         await stream.RequestStream.CompleteAsync();
-        return told + (await stream.ResponseStream.MoveNext(CancellationToken.None) ? "continues" : "ends");
+        return responses + (await stream.ResponseStream.MoveNext(CancellationToken.None) ? "continues" : "ends");
     });
 }

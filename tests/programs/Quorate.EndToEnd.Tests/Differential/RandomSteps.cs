@@ -4,8 +4,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// An endless random sequence of requests from one seed, in rounds: nothing special, auth on, an alarm raised. What a release of
-/// Go's does otherwise than 3.7 is left out, or marked as a request for ours.
+/// Generates an endless sequence of random requests from a seed. Each round runs normally, with auth enabled, or with an
+/// alarm active. Requests that the Go etcd release handles differently from 3.7 are omitted, or marked as for Quorate only.
 /// </summary>
 internal sealed class RandomSteps
 {
@@ -16,9 +16,9 @@ internal sealed class RandomSteps
     private readonly PatchRules _rules;
     private readonly bool _asksOurs;
 
-    /// <param name="rules">Those of Go's members.</param>
+    /// <param name="rules">The rules of the Go etcd release under test.</param>
     /// <param name="asksOurs">
-    /// The requests are for a cluster of both kinds: some are <see cref="Step.IsForOurs"/>, and leases run out.
+    /// True for a mixed cluster: some steps are <see cref="Step.IsForOurs"/>, and some leases expire.
     /// </param>
     public RandomSteps(int seed, PatchRules rules, bool asksOurs = false)
     {
@@ -68,7 +68,7 @@ internal sealed class RandomSteps
 
         if (_asksOurs && _random.Next(3) == 0)
         {
-            // Up to 3.5 members look at no rights while an alarm is in force (spec 03 §4.1).
+            // Up to etcd 3.5, members skip permission checks while an alarm is active (spec 03 §4.1).
             foreach (Step step in WithAlarm())
             {
                 yield return step with { IsForOurs = true };
@@ -79,7 +79,7 @@ internal sealed class RandomSteps
         State.IsAuthOn = false;
     }
 
-    /// <summary>One kind at a time: with two, 3.5 forgets one of them (spec 03 §4.1).</summary>
+    /// <summary>A round with an active alarm. It uses one alarm type, because 3.5 forgets one of two (spec 03 §4.1).</summary>
     private IEnumerable<Step> WithAlarm()
     {
         AlarmType type = _random.Next(3) == 0 ? AlarmType.Corrupt : AlarmType.Nospace;
@@ -125,8 +125,8 @@ internal sealed class RandomSteps
     }
 
     /// <summary>
-    /// Some releases look for neither rights nor space for what is nested in a transaction, nor for the right to read what
-    /// prev_kv tells (spec 02 §9, §10). Where that matters, it is not asked for, or only of ours.
+    /// A random transaction. Some releases check neither permissions nor quota for nested transactions, nor read permission
+    /// for prev_kv (spec 02 §9, §10). Where that matters, these features are omitted or sent only to Quorate.
     /// </summary>
     private Step Txn(string? user)
     {
@@ -140,14 +140,15 @@ internal sealed class RandomSteps
     }
 
     /// <summary>
-    /// It ends before the next request, so that hashes do not depend on time. 3.5.16 lets anybody compact: root does.
+    /// A random compaction. It finishes before the next request, so that hashes do not depend on timing. Root sends it,
+    /// because 3.5.16 does not check the permission.
     /// </summary>
     private Step Compaction()
     {
         long revision = _random.Next(4) == 0 ? _keys.Revision()
             : _random.NextInt64(Math.Max(State.Compacted, 1), State.Revision + 1);
 
-        // After a compaction at 0, etcd answers every HashKV of the present with the hash of the empty store.
+        // Avoid revision 0: after that compaction, etcd's HashKV of the current revision is that of an empty store.
         revision = revision == 0 ? 1 : revision;
         bool isPhysical = _random.Next(2) == 0;
         if (revision <= State.Revision)
@@ -177,7 +178,7 @@ internal sealed class RandomSteps
         {
             HashKVResponse response = await side.Calls.Maintenance.HashKVAsync(request, side.As("root"));
 
-            // 3.5 does not tell the revision that was hashed.
+            // etcd 3.5 does not return the hashed revision.
             response.HashRevision = 0;
             return Answers.Text(response);
         });
@@ -195,7 +196,7 @@ internal sealed class RandomSteps
         var creates = new WatchCreateRequest[_random.Next(1, 5)];
         for (int index = 0; index < creates.Length; index++)
         {
-            // Some releases let a user watch all that follows a key if he may read that one key.
+            // Some releases allow an open-ended watch if the user may read just its first key.
             ByteString key = _keys.Key(), end = _keys.End(key);
             creates[index] = new WatchCreateRequest
             {
@@ -213,7 +214,7 @@ internal sealed class RandomSteps
             }
         }
 
-        // One that reads history may or may not have sent it before it is canceled.
+        // Cancel only if no watch replays history, because its events would race with the cancellation.
         long[] canceled = Array.TrueForAll(creates, create => create.StartRevision == 0) && _random.Next(2) == 0 ? [1, 77] : [];
         return WatchStep.Of(user, creates, canceled, [.. Enumerable.Range(0, _random.Next(1, 6)).Select(_ => Write()), Mark()]);
     }

@@ -4,7 +4,7 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>Random changes of users and roles, in the name of root for the most part.</summary>
+/// <summary>Generates random requests on users and roles, mostly sent as root.</summary>
 internal sealed class RandomUsers(Random random, State state, RandomKeys keys)
 {
     public const string RootPassword = "secret";
@@ -17,7 +17,7 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys)
 
     private readonly Dictionary<string, int> _grants = [];
 
-    /// <summary>Somebody who asks: with auth off his token does not count.</summary>
+    /// <summary>Picks the user who sends a request, or null for none. Tokens are ignored while auth is disabled.</summary>
     public string? Anybody() => random.Next(8) switch
     {
         0 => null,
@@ -25,7 +25,7 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys)
         _ => Pick(s_users),
     };
 
-    /// <summary>Turns auth on, and logs in whoever can.</summary>
+    /// <summary>Enables auth, and tries to log in every user with every password.</summary>
     public static IEnumerable<Step> Enabling()
     {
         yield return Step.Of(null, new AuthUserAddRequest { Name = "root", Password = RootPassword, Options = new() },
@@ -66,7 +66,7 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys)
                     Options = new UserAddOptions { NoPassword = !hasPassword },
                 }, (side, request, options) => side.Calls.Auth.UserAddAsync(request, options));
             case 1:
-                // Root is deleted only where that is refused: somebody must be left to turn auth off.
+                // Try to delete root only while auth is enabled, when that is rejected. Root is needed to disable auth.
                 return Step.Of(caller, new AuthUserDeleteRequest { Name = state.IsAuthOn && random.Next(4) == 0 ? "root" : user },
                     (side, request, options) => side.Calls.Auth.UserDeleteAsync(request, options));
             case 2:
@@ -104,7 +104,8 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys)
                 return Step.Of(caller, new AuthRoleRevokePermissionRequest { Role = role, Key = key, RangeEnd = keys.End(key) },
                     (side, request, options) => side.Calls.Auth.RoleRevokePermissionAsync(request, options));
             default:
-                // Go sorts up to twelve permissions in a stable way: a role with more has them in an order of chance.
+                // Delete a role before it exceeds twelve permissions, beyond which Go's sort leaves their order
+                // unpredictable.
                 _grants[role] = _grants.GetValueOrDefault(role) + 1;
                 if (_grants[role] > MaxGrants)
                 {

@@ -7,12 +7,10 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>
-/// A unary call and its answer, as a line of a recording has them: the format is in README.md beside this file.
-/// </summary>
-/// <param name="Method">As "/etcdserverpb.KV/Put".</param>
-/// <param name="User">Who called; null for nobody.</param>
-/// <param name="Answer">What can be compared of the answer; "error" with code and text for a refusal.</param>
+/// <summary>One line of a recording: a unary request and its response. README.md in this folder describes the format.</summary>
+/// <param name="Method">The gRPC path, such as "/etcdserverpb.KV/Put".</param>
+/// <param name="User">The user who sent the request, or null for none.</param>
+/// <param name="Answer">The comparable part of the response, or "error" followed by the code and message.</param>
 internal sealed record RecordedCall(string Method, string? User, IMessage Request, string Answer)
 {
     private static readonly Dictionary<string, MethodDescriptor> s_methods = RpcReflection.Descriptor.Services
@@ -20,7 +18,7 @@ internal sealed record RecordedCall(string Method, string? User, IMessage Reques
 
     private static readonly JsonSerializerOptions s_options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>What depends on time, size or the server's own numbers is not recorded.</summary>
+    /// <summary>Whether to record a method. Responses that depend on time or database size cannot be compared.</summary>
     public static bool IsComparable(string method) => s_methods.ContainsKey(method)
         && method.Split('/')[^1] is not ("Status" or "Defragment" or "LeaseTimeToLive");
 
@@ -40,7 +38,7 @@ internal sealed record RecordedCall(string Method, string? User, IMessage Reques
                 Sort(leases.Leases, lease => lease.ID);
                 break;
             case HashKVResponse hash:
-                // 3.5 does not tell it.
+                // etcd 3.5 does not return this field.
                 hash.HashRevision = 0;
                 break;
         }

@@ -5,7 +5,7 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>Writes the unary calls of generated clients into a recording, in the order of their answers.</summary>
+/// <summary>Records the unary calls of generated gRPC clients, in the order of their responses.</summary>
 internal sealed class RecordingCalls(TextWriter recording) : Interceptor
 {
     private readonly Dictionary<string, string> _userByToken = [];

@@ -9,14 +9,15 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// Recorded answers of versions of etcd that are not at hand. README.md beside this file says how to record and replay others.
+/// Compares Quorate with recorded responses of etcd versions that need not be installed. README.md in this folder explains
+/// how to record and replay.
 /// </summary>
 public sealed class RecordingTests(ITestOutputHelper output)
 {
     private const string Flag = "--unsafe-no-fsync";
 
     [Fact]
-    public async Task Recorded_requests_have_the_recorded_answers()
+    public async Task Quorate_returns_the_recorded_responses_to_recorded_requests()
     {
         string? asked = Environment.GetEnvironmentVariable("QUORATE_REPLAY");
         string[] files = string.IsNullOrEmpty(asked)
@@ -30,7 +31,7 @@ public sealed class RecordingTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task The_answers_of_a_server_are_recorded()
+    public async Task The_recorder_writes_the_responses_of_Go_etcd_to_a_readable_file()
     {
         const int Few = 100;
         string? asked = Environment.GetEnvironmentVariable("QUORATE_RECORD");

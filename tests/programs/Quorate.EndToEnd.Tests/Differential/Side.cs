@@ -4,7 +4,7 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>One of the two servers that get the same requests, with what a client of it holds: the tokens of its users.</summary>
+/// <summary>The client for one of the two compared servers, with the tokens of its users.</summary>
 internal sealed class Side : IDisposable
 {
     private readonly HttpClient _http;
@@ -12,7 +12,7 @@ internal sealed class Side : IDisposable
     private readonly Connection _gateway;
     private readonly Dictionary<string, string> _tokens = [];
 
-    /// <param name="through">Puts something between the clients and the gRPC connection.</param>
+    /// <param name="through">Wraps the gRPC call invoker, for example to record calls.</param>
     public Side(ClusterMember member, Func<CallInvoker, CallInvoker>? through = null)
     {
         Member = member;
@@ -23,12 +23,12 @@ internal sealed class Side : IDisposable
 
     public ClusterMember Member { get; }
 
-    /// <summary>Whether unary calls are made with JSON.</summary>
+    /// <summary>Whether unary calls go through the JSON gateway.</summary>
     public bool UsesGateway { get; set; }
 
     public Connection Calls => UsesGateway ? _gateway : _grpc;
 
-    /// <summary>The options of a call in the name of a user; null for nobody.</summary>
+    /// <summary>The call options with a user's token, or without a token for null.</summary>
     public CallOptions As(string? user)
     {
         var headers = new Grpc.Core.Metadata();
@@ -40,7 +40,7 @@ internal sealed class Side : IDisposable
         return new CallOptions(headers, Connection.Within(20));
     }
 
-    /// <summary>Logs a user in; his later calls carry the token, also when it has lost its worth.</summary>
+    /// <summary>Logs a user in. Later calls as that user send the token, even after it has become invalid.</summary>
     public async Task<string> LogInAsync(string user, string password)
     {
         AuthenticateResponse response = await Calls.Auth.AuthenticateAsync(
@@ -49,7 +49,7 @@ internal sealed class Side : IDisposable
         return $"logged in at {response.Header.Revision}";
     }
 
-    /// <summary>All users forget their tokens.</summary>
+    /// <summary>Discards the tokens of all users.</summary>
     public void LogOut() => _tokens.Clear();
 
     public void Dispose()

@@ -3,12 +3,12 @@ using Grpc.Core;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>One request as both servers get it. The answer is text without what may differ: ids, terms, times.</summary>
+/// <summary>A request that is sent to both servers. Its response is returned as text without IDs, terms and times.</summary>
 internal sealed record Step(string Request, Func<Side, Task<string>> AskAsync)
 {
     /// <summary>
-    /// Members of Go's release would judge it by other rules, and each kind by its own. Ours may be asked: it lets nothing into
-    /// the log on which they disagree.
+    /// Whether only the Quorate member of a mixed cluster may receive this request. Go etcd and Quorate would apply it by
+    /// different rules, and only Quorate avoids proposing entries on which they disagree.
     /// </summary>
     public bool IsForOurs { get; init; }
 
@@ -19,7 +19,7 @@ internal sealed record Step(string Request, Func<Side, Task<string>> AskAsync)
         new($"{user ?? "-"}: {request.Descriptor.Name} {request}", async side =>
             Answers.Text(await call(side, request, side.As(user))));
 
-    /// <summary>The answer, or the error with its code and text.</summary>
+    /// <summary>Sends the request, and returns the response or the error's code and message.</summary>
     public async Task<string> RunAsync(Side side)
     {
         try

@@ -5,18 +5,18 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// Several watches on one stream, writes meanwhile, and all events that each got. How events are spread over answers depends on
-/// time, so only their order counts here. The end is told by the answer to a request for progress.
+/// Opens several watches on one stream, makes writes, and collects the events of each watch. Only the order of events is
+/// compared, because their batching depends on timing. A progress notification marks the end.
 /// </summary>
 internal static class WatchStep
 {
-    /// <param name="user">Who opens the stream; the writes are root's.</param>
-    /// <param name="canceled">Ids to cancel before the writes.</param>
+    /// <param name="user">The user who opens the stream. Root makes the writes.</param>
+    /// <param name="canceled">The IDs of the watches to cancel before the writes.</param>
     public static Step Of(string? user, WatchCreateRequest[] creates, long[] canceled, TxnRequest[] writes) =>
         new($"{user ?? "-"}: watches {string.Join<WatchCreateRequest>(", ", creates)}; cancel {string.Join(", ", canceled)}; "
             + $"writes {string.Join<TxnRequest>(", ", writes)}", async side =>
         {
-            var told = new StringBuilder();
+            var responses = new StringBuilder();
             using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = side.Calls.Watches.Watch(side.As(user));
             var watching = new HashSet<long>();
             foreach (WatchCreateRequest create in creates)
@@ -36,7 +36,7 @@ internal static class WatchStep
                         watching.Add(response.WatchId);
                     }
 
-                    told.Append(Answers.Text(response)).Append('\n');
+                    responses.Append(Answers.Text(response)).Append('\n');
                 }
             }
 
@@ -59,13 +59,15 @@ internal static class WatchStep
 
             foreach ((long id, StringBuilder text) in events)
             {
-                told.Append(id).Append(": ").Append(text).Append('\n');
+                responses.Append(id).Append(": ").Append(text).Append('\n');
             }
 
-            return told.ToString();
+            return responses.ToString();
         });
 
-    /// <summary>Asks until it is said that everything up to the present was sent.</summary>
+    /// <summary>
+    /// Requests progress notifications until one confirms that all events up to the current revision were sent.
+    /// </summary>
     private static async Task ProgressAsync(Side side, AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream,
         SortedDictionary<long, StringBuilder> events)
     {

@@ -9,7 +9,9 @@ using Quorate.Storage.Files;
 
 namespace Quorate.EndToEnd.Tests.Interop;
 
-/// <summary>One data directory goes from Go etcd to ours and back, twice, and each finds all that the other left.</summary>
+/// <summary>
+/// Go etcd and Quorate take turns running on one data directory, and each must find all data that the other wrote.
+/// </summary>
 public sealed partial class DataDirectories
 {
     private const string UsesStoredIndex = "loaded the stored key index";
@@ -20,7 +22,7 @@ public sealed partial class DataDirectories
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task A_directory_goes_over_and_back_and_over_with_all_that_is_in_it(string version)
+    public async Task A_data_directory_keeps_all_data_when_Go_etcd_and_Quorate_alternate_on_it(string version)
     {
         string go = Programs.Go(version, "etcd");
         await using var member = new ClusterMember("m1", Host.Loopback(), go);
@@ -37,7 +39,7 @@ public sealed partial class DataDirectories
             Ctl admin = step == 1 ? ctl : ctl with { Options = [.. patience, "--user=root:secret"] };
             if (step > 1)
             {
-                // Once only to look: the other program changes nothing by itself.
+                // Start and stop the other program without writing, to check that this alone changes no data.
                 await StartAsync(member, admin);
                 await member.Program!.StopAsync();
                 Assert.DoesNotContain(UsesStoredIndex, member.Program!.Output);
@@ -53,7 +55,7 @@ public sealed partial class DataDirectories
             StoreIndex(member, program);
         }
 
-        // Five steps of work, each seen by the next program.
+        // Each of the five steps added a user and a lease, and removed a member. The sixth user is root.
         Assert.Equal(6, left.Count(line => line.StartsWith("authUsers/", StringComparison.Ordinal)));
         Assert.Equal(5, left.Count(line => line.StartsWith("lease/", StringComparison.Ordinal)));
         Assert.Equal(5, left.Count(line => line.StartsWith("members_removed/", StringComparison.Ordinal)));
@@ -110,7 +112,7 @@ public sealed partial class DataDirectories
         }
     }
 
-    /// <summary>Every record of the buckets that all members have in common.</summary>
+    /// <summary>Reads every record of the buckets that are replicated to all members.</summary>
     private static string[] ReadAll(ClusterMember member)
     {
         using BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance,
@@ -124,7 +126,8 @@ public sealed partial class DataDirectories
             BoltCursor? cursor = reader.Bucket(Encoding.ASCII.GetBytes(name))?.Cursor();
             for (bool more = cursor?.First() ?? false; more; more = cursor!.Next())
             {
-                // Each start publishes the client URLs anew; a member that ends before that is done leaves none.
+                // Ignore the client URLs: each start publishes them again, and they are missing if the member stops too
+                // early.
                 string value = name == "members" ? ClientUrls().Replace(Encoding.UTF8.GetString(cursor!.Value), "")
                     : Convert.ToHexStringLower(cursor!.Value);
                 lines.Add($"{name}/{Convert.ToHexStringLower(cursor.Key)} = {value}");

@@ -2,11 +2,11 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Interop;
 
-/// <summary>Database files between ours and Go's tools, in both directions (spec 05 §13, 07).</summary>
+/// <summary>Exchanges database and snapshot files between Quorate and Go etcd, in both directions (spec 05 §13, 07).</summary>
 public sealed class SnapshotFiles
 {
     [Fact]
-    public async Task Either_tool_reads_the_database_and_the_snapshot_of_either_server()
+    public async Task Both_etcdutl_implementations_read_the_databases_and_snapshots_of_both_servers()
     {
         string goEtcd = Programs.Go("3.5", "etcd"), goCtl = Programs.Go("3.5", "etcdctl"), goUtl = Programs.Go("3.5", "etcdutl");
         foreach (string server in (string[])[Programs.Etcd, goEtcd])
@@ -30,13 +30,13 @@ public sealed class SnapshotFiles
                 File.Copy(Path.Combine(member.DataDirectory, "member", "snap", "db"), database);
                 foreach (string file in (string[])[ours, gos, database])
                 {
-                    string told = await Command.OutputAsync(goUtl, ["snapshot", "status", file]);
-                    string hash = told.Split(',')[0], revision = told.Split(',')[1];
+                    string status = await Command.OutputAsync(goUtl, ["snapshot", "status", file]);
+                    string hash = status.Split(',')[0], revision = status.Split(',')[1];
                     string[] own = (await Command.OutputAsync(Programs.Etcdutl, ["snapshot", "status", file])).Split(',');
                     Assert.Equal((hash, revision), (own[0], own[1]));
                 }
 
-                // What one tool restores, the server of the other kind starts on.
+                // Each server must start on a directory that the other implementation's etcdutl has restored.
                 await RestoreAsync(goUtl, ours, Programs.Etcd);
                 await RestoreAsync(Programs.Etcdutl, gos, goEtcd);
             }

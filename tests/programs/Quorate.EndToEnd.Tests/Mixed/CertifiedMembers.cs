@@ -4,7 +4,7 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>An authority with its files, and members that show its certificates to clients and peers and demand them.</summary>
+/// <summary>A test CA, and a factory for members that use its certificates for mutual TLS with clients and peers.</summary>
 internal sealed class CertifiedMembers : IDisposable
 {
     private readonly DirectoryInfo _files = Directory.CreateTempSubdirectory("quorate-tls-");
@@ -16,17 +16,17 @@ internal sealed class CertifiedMembers : IDisposable
         _authority.Sign("client").Dispose();
     }
 
-    /// <summary>Has ca.crt, client.crt and client.key, and such a pair for each name that was signed.</summary>
+    /// <summary>The folder with ca.crt, client.crt, client.key, and a certificate and key for each signed name.</summary>
     public string Folder => _files.FullName;
 
-    /// <summary>Flags of etcdctl.</summary>
+    /// <summary>The TLS flags for etcdctl.</summary>
     public string[] ClientFlags =>
         [$"--cacert={_authority.CaFile}", $"--cert={Path.Combine(Folder, "client.crt")}",
             $"--key={Path.Combine(Folder, "client.key")}"];
 
     public void Sign(string name, Host host) => _authority.Sign(name, IPAddress.Parse(host.Address)).Dispose();
 
-    /// <summary>A member beside others of a minor version of etcd.</summary>
+    /// <summary>Creates a member for a cluster that runs the given minor version of etcd.</summary>
     public ClusterMember Make(string name, Host host, string version, string program)
     {
         Sign(name, host);
@@ -38,13 +38,13 @@ internal sealed class CertifiedMembers : IDisposable
                 $"--{prefix}trusted-ca-file={_authority.CaFile}", $"--{prefix}client-cert-auth"]);
         }
 
-        // Each call of etcdctl logs in. On a busy machine the usual cost of a password takes seconds.
+        // Every etcdctl call authenticates, which takes seconds on a busy machine at the default bcrypt cost.
         member.ExtraArguments.Add("--bcrypt-cost=4");
-        member.ExtraArguments.AddRange(MixedClusters.Beside(version, program));
+        member.ExtraArguments.AddRange(MixedClusters.FlagsFor(version, program));
         return member;
     }
 
-    /// <summary>Makes the user root with the password "secret", and turns authentication on.</summary>
+    /// <summary>Adds the user root with the password "secret", and enables auth.</summary>
     public static async Task EnableUsersAsync(Ctl ctl)
     {
         await ctl.RunAsync("user", "add", "root:secret");

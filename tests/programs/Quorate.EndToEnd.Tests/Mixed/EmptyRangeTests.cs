@@ -7,7 +7,10 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>A Go member proposes transactions with a put and a deletion whose end is not above its key (spec 03 §6.6).</summary>
+/// <summary>
+/// A Go etcd member proposes transactions with a put and a delete of an empty range (range_end is not above key). Quorate
+/// must make the same permission decisions when it applies them (spec 03 §6.6).
+/// </summary>
 public sealed class EmptyRangeTests
 {
     private const int Users = 24;
@@ -17,7 +20,7 @@ public sealed class EmptyRangeTests
     [InlineData("3.4")]
     [InlineData("3.5")]
     [InlineData("next")]
-    public async Task Members_of_both_kinds_refuse_the_same_ones(string release)
+    public async Task Quorate_and_Go_etcd_deny_the_same_transactions_that_delete_an_empty_range(string release)
     {
         string minor = (await PatchRules.OfAsync(release)).Minor;
         await using TestCluster cluster = await MixedClusters.StartAsync(minor, Host.Loopbacks(2),

@@ -5,9 +5,9 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 
 public sealed class ForeignNameTests
 {
-    /// <summary>A terminal with Latin-1 sends such names, and etcd up to 3.6 accepts them.</summary>
+    /// <summary>A Latin-1 terminal sends such names, and etcd up to 3.6 accepts them.</summary>
     [Fact]
-    public async Task Names_that_are_not_UTF8_leave_the_same_in_members_of_both_kinds()
+    public async Task Quorate_and_Go_etcd_store_user_and_role_names_with_invalid_UTF8_identically()
     {
         await using TestCluster cluster = await MixedClusters.StartAsync("3.5", Host.Loopbacks(2),
             [Programs.Go("3.5", "etcd"), Programs.Etcd], "--bcrypt-cost=4");

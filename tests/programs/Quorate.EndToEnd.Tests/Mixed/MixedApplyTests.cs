@@ -4,9 +4,9 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// The same log leaves the same contents in every bucket of a Go member and of ours. QUORATE_APPLY_REQUESTS sets the number of
-/// requests: each 2,500 have a cluster and a seed of their own, counted from QUORATE_FIRST_SEED. A few requests end etcd itself:
-/// it loses a transaction that deletes a key and puts it again when it compacts at that revision.
+/// Applying the same log must produce the same buckets in Go etcd and in Quorate. QUORATE_APPLY_REQUESTS sets the number of
+/// requests. Every 2,500 requests use a new cluster and the next seed, starting at QUORATE_FIRST_SEED. A few seeds crash Go
+/// etcd itself: if a transaction deletes a key and puts it again, a compaction at that revision loses the transaction.
 /// </summary>
 public sealed class MixedApplyTests(ITestOutputHelper output)
 {
@@ -21,14 +21,14 @@ public sealed class MixedApplyTests(ITestOutputHelper output)
     [InlineData("3.4")]
     [InlineData("3.5")]
     [InlineData("next")]
-    public async Task Random_requests_leave_the_same_in_the_buckets_of_members_of_both_kinds(string release)
+    public async Task Random_requests_produce_the_same_buckets_in_Quorate_and_Go_etcd(string release)
     {
         PatchRules rules = await PatchRules.OfAsync(release);
         int firstSeed = Number("QUORATE_FIRST_SEED", DefaultSeed), requests = Number("QUORATE_APPLY_REQUESTS", DefaultRequests);
         int runs = (requests + RequestsOfRun - 1) / RequestsOfRun;
         string[] failures = new string[runs];
 
-        // The requests wait for elections and disks most of the time, so some clusters run side by side.
+        // The requests mostly wait for elections and disks, so several clusters run in parallel.
         await Parallel.ForAsync(0, runs, new ParallelOptions { MaxDegreeOfParallelism = 6 }, async (run, _) =>
         {
             try
@@ -49,7 +49,7 @@ public sealed class MixedApplyTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task So_do_requests_behind_a_restore_that_raises_the_revision()
+    public async Task Random_requests_produce_the_same_buckets_after_a_restore_with_a_revision_bump()
     {
         PatchRules rules = await PatchRules.OfAsync("next");
         string file = Path.GetTempFileName();

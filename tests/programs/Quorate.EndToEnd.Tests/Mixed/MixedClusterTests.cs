@@ -4,7 +4,7 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>One cluster with Go etcd: a member of either kind joins a cluster of the other, leads it, and leaves.</summary>
+/// <summary>A Quorate member joins a Go etcd cluster, or the reverse, then becomes its leader and is removed.</summary>
 public sealed class MixedClusterTests
 {
     public static TheoryData<string, bool, bool, bool> Joins()
@@ -21,12 +21,13 @@ public sealed class MixedClusterTests
         return data;
     }
 
-    /// <param name="oursJoins">Ours joins a Go cluster; else Go joins ours.</param>
-    /// <param name="learner">The new member comes as a learner and is promoted.</param>
-    /// <param name="bySnapshot">The new member gets a snapshot; else the log.</param>
+    /// <param name="oursJoins">True if Quorate joins a Go etcd cluster, false for the reverse.</param>
+    /// <param name="learner">Whether the new member joins as a learner and is then promoted.</param>
+    /// <param name="bySnapshot">Whether the new member catches up from a snapshot instead of the log.</param>
     [Theory]
     [MemberData(nameof(Joins))]
-    public async Task A_member_of_the_other_kind_joins_leads_and_leaves(string version, bool oursJoins, bool learner,
+    public async Task A_member_joins_leads_and_leaves_a_cluster_of_the_other_implementation(
+        string version, bool oursJoins, bool learner,
         bool bySnapshot)
     {
         string go = Programs.Go(version, "etcd"), kind = oursJoins ? go : Programs.Etcd;
@@ -43,7 +44,7 @@ public sealed class MixedClusterTests
         }
 
         var newcomer = new ClusterMember("newcomer", Host.Loopback(), oursJoins ? Programs.Etcd : go);
-        newcomer.ExtraArguments.AddRange(MixedClusters.Beside(version, newcomer.Executable, flags));
+        newcomer.ExtraArguments.AddRange(MixedClusters.FlagsFor(version, newcomer.Executable, flags));
         string id = await MixedClusters.AddAsync(cluster, ctl, newcomer, learner);
         if (learner)
         {
@@ -62,7 +63,9 @@ public sealed class MixedClusterTests
         Assert.Equal(0, await newcomer.Program!.ExitAsync());
     }
 
-    /// <summary>Makes the first entries go: whatever the count of snapshots, etcd keeps the last 5,000.</summary>
+    /// <summary>
+    /// Writes enough to compact the Raft log. etcd keeps the last 5,000 entries regardless of --snapshot-count.
+    /// </summary>
     private static async Task FillLogAsync(ClusterMember member)
     {
         using var connection = new Connection(member);

@@ -4,14 +4,14 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>What an operator does with a cluster of both kinds, by Go's command line.</summary>
+/// <summary>Starts and administers clusters that mix Quorate and Go etcd members.</summary>
 internal static partial class MixedClusters
 {
-    /// <summary>The flags for a program beside members of a version; ours is told to keep to it.</summary>
-    public static string[] Beside(string version, string program, params string[] flags) =>
+    /// <summary>The flags for a member of a cluster of the given etcd version. Quorate also gets --compat-version.</summary>
+    public static string[] FlagsFor(string version, string program, params string[] flags) =>
         program == Programs.Etcd ? [.. flags, $"--compat-version={version}"] : flags;
 
-    /// <summary>Starts a cluster with members of both kinds.</summary>
+    /// <summary>Starts a mixed cluster and waits until it is healthy.</summary>
     public static async Task<TestCluster> StartAsync(string version, IReadOnlyList<Host> hosts, string[] programs,
         params string[] flags)
     {
@@ -20,14 +20,14 @@ internal static partial class MixedClusters
         return cluster;
     }
 
-    /// <summary>The same, whose members are still to be started.</summary>
+    /// <summary>Creates a mixed cluster without starting its members.</summary>
     public static TestCluster Create(string version, IReadOnlyList<Host> hosts, string[] programs, params string[] flags)
     {
         var cluster = new TestCluster();
         for (int index = 0; index < programs.Length; index++)
         {
             var member = new ClusterMember($"m{index + 1}", hosts[index], programs[index]);
-            member.ExtraArguments.AddRange(Beside(version, programs[index], flags));
+            member.ExtraArguments.AddRange(FlagsFor(version, programs[index], flags));
             cluster.Members.Add(member);
         }
 
@@ -44,7 +44,7 @@ internal static partial class MixedClusters
         await cluster.HealthyAsync();
     }
 
-    /// <summary>Adds a member as the founding story does, and waits until it has published itself; gives its id.</summary>
+    /// <summary>Runs "member add", starts the new member, and waits until it is listed as started. Returns its ID.</summary>
     public static async Task<string> AddAsync(TestCluster cluster, Ctl ctl, ClusterMember newcomer, bool learner = false)
     {
         string[] words = ["member", "add", newcomer.Name, $"--peer-urls={newcomer.Host.PeerUrl}"];
@@ -64,7 +64,7 @@ internal static partial class MixedClusters
     public static async Task MoveLeaderAsync(TestCluster cluster, ClusterMember target)
     {
         using var connection = new Connection(target);
-        string told = "";
+        string lastError = "";
         await Eventually.HoldsAsync(async () =>
             {
                 try
@@ -83,12 +83,12 @@ internal static partial class MixedClusters
                 }
                 catch (Grpc.Core.RpcException error)
                 {
-                    told = error.Status.ToString();
+                    lastError = error.Status.ToString();
                 }
 
                 return false;
             },
-            () => $"leadership does not move to {target.Name}: {told}");
+            () => $"leadership does not move to {target.Name}: {lastError}");
     }
 
     [GeneratedRegex("^Member +([0-9a-f]+) added")]

@@ -2,7 +2,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>Leadership goes between the kinds, by order, by death and by broken cables, while clients write.</summary>
+/// <summary>Leadership moves between Quorate and Go etcd through transfers, crashes and partitions while clients write.</summary>
 public sealed class MixedLeadershipTests
 {
     private const int Transfers = 10;
@@ -10,7 +10,7 @@ public sealed class MixedLeadershipTests
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task Leadership_moves_ten_times_to_each_kind_and_is_lost_by_the_death_of_either(string version)
+    public async Task A_mixed_cluster_stays_linearizable_through_leadership_transfers_and_leader_crashes(string version)
     {
         string go = Programs.Go(version, "etcd");
         await using TestCluster cluster = await MixedClusters.StartAsync(version, Host.Loopbacks(3), [go, Programs.Etcd, go]);
@@ -41,7 +41,7 @@ public sealed class MixedLeadershipTests
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task A_leader_and_a_follower_of_either_kind_are_cut_off_and_healed(string version)
+    public async Task A_mixed_cluster_stays_linearizable_when_a_leader_or_follower_is_partitioned(string version)
     {
         Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         string go = Programs.Go(version, "etcd");
@@ -55,7 +55,7 @@ public sealed class MixedLeadershipTests
         await using TestCluster cluster = await MixedClusters.StartAsync(version, hosts, [go, Programs.Etcd, Programs.Etcd]);
         await SameState.MakeAsync(cluster.Members[0]);
 
-        // Each client has a member on its own host: some continue talking to the one that is cut off.
+        // Each client connects from its member's own host, so some clients still reach the partitioned member.
         await using var clients = new RecordedClients(() => cluster.Members);
         foreach ((int leader, int cut) in ((int, int)[])[(0, 0), (1, 1), (0, 1), (1, 0)])
         {

@@ -2,11 +2,11 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>A member that cannot take part in a cluster of Go's says why and what helps.</summary>
+/// <summary>A member that cannot join a Go etcd cluster logs the reason and the remedy.</summary>
 public sealed class MixedRefusalTests
 {
     [Fact]
-    public async Task A_member_that_is_too_old_refuses_to_start_and_one_of_another_cluster_waits()
+    public async Task A_member_exits_if_its_version_is_too_old_and_keeps_waiting_if_its_cluster_ID_differs()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Go("3.5", "etcd")]);
         ClusterMember running = cluster.Members[0];

@@ -5,7 +5,7 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// A cluster moves from Go etcd to Quorate and back, one member at a time, at the default timings and checks, while it serves.
+/// A cluster under load migrates from Go etcd to Quorate and back, one member at a time, with default timeouts and checks.
 /// </summary>
 public sealed class MixedReplacementTests
 {
@@ -16,7 +16,7 @@ public sealed class MixedReplacementTests
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task A_Go_cluster_is_replaced_member_by_member_and_back(string version)
+    public async Task A_cluster_migrates_from_Go_etcd_and_back_without_losing_writes_events_or_leases(string version)
     {
         string go = Programs.Go(version, "etcd");
         await using TestCluster cluster = await TestCluster.StartAsync([go, go, go]);
@@ -33,11 +33,12 @@ public sealed class MixedReplacementTests
         {
             var ctl = new Ctl(Programs.Go(version, "etcdctl"), Ctl.EndpointsOf(cluster.Members));
             var newcomer = new ClusterMember($"n{++count}", Host.Loopback(), program);
-            newcomer.ExtraArguments.AddRange(MixedClusters.Beside(version, program));
+            newcomer.ExtraArguments.AddRange(MixedClusters.FlagsFor(version, program));
             await MixedClusters.AddAsync(cluster, ctl, newcomer);
             await cluster.HealthyAsync();
 
-            // The clients learn the new endpoints, then the oldest member leaves, which does not lead any more.
+            // Switch the clients to the new endpoints, move leadership to the new member, and then remove the oldest
+            // member.
             ClusterMember oldest = cluster.Members[0];
             load.Members = serving = [.. cluster.Members.Skip(1)];
             await MixedClusters.MoveLeaderAsync(cluster, newcomer);
@@ -62,7 +63,7 @@ public sealed class MixedReplacementTests
             $"{load.Acknowledged.Count} writes by {Writers} writers; the longest that one had to wait: {load.LongestPause} ms");
     }
 
-    /// <summary>Each watch has each change once, in the order of revisions, and all have the same.</summary>
+    /// <summary>Asserts that all watches received the same events, each exactly once and in revision order.</summary>
     private static async Task AssertAllSeenAsync(RecordedWatch[] watches, WriteLoad load, ClusterMember member)
     {
         long last = await RevisionAsync(member);

@@ -4,8 +4,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// The founding story in a cluster of both kinds with certificates everywhere and users: by Go's command line a member of ours
-/// comes and goes, by ours a member of Go's.
+/// Adds and removes a member in a mixed cluster with mutual TLS and auth: a Quorate member with Go's etcdctl, and a Go etcd
+/// member with Quorate's etcdctl.
 /// </summary>
 public sealed partial class MixedStoryTests : IDisposable
 {
@@ -16,7 +16,7 @@ public sealed partial class MixedStoryTests : IDisposable
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task With_certificates_and_users_either_command_line_adds_and_removes_a_member(string version)
+    public async Task Either_etcdctl_adds_and_removes_a_member_of_a_mixed_cluster_with_TLS_and_auth(string version)
     {
         Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         string go = Programs.Go(version, "etcd");
@@ -33,7 +33,7 @@ public sealed partial class MixedStoryTests : IDisposable
         members.ForEach(member => member.Start(initialCluster));
         var gos = new Ctl(Programs.Go(version, "etcdctl"), Ctl.EndpointsOf(members), network.Switch)
         {
-            // A machine that is busy with other tests may take more than the five seconds that a command has.
+            // On a busy machine a command may exceed the default timeout of five seconds.
             Options = [.. _certified.ClientFlags, "--command-timeout=60s", "--dial-timeout=30s"],
         };
         try
@@ -62,7 +62,7 @@ public sealed partial class MixedStoryTests : IDisposable
         }
     }
 
-    /// <summary>List, add, start, list, write through all, remove.</summary>
+    /// <summary>Adds and starts a fourth member, writes through every member, and removes the fourth again.</summary>
     private static async Task RunAsync(Ctl ctl, List<ClusterMember> three, ClusterMember fourth)
     {
         await using ClusterMember _ = fourth;
@@ -83,7 +83,7 @@ public sealed partial class MixedStoryTests : IDisposable
         Assert.Equal(3, Count(await ctl.RunAsync("member", "list")));
     }
 
-    /// <summary>Members that have started.</summary>
+    /// <summary>Counts the started members in the output of "member list".</summary>
     private static int Count(string list) => list.Split('\n')
         .Count(line => line.Contains(", started, ", StringComparison.Ordinal));
 

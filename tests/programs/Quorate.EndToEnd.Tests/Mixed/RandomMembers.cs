@@ -3,7 +3,9 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>Random changes of the membership: of learners that never start, so that the quorum stays. Many are refused.</summary>
+/// <summary>
+/// Generates random membership changes, many of them invalid. It adds only learners, so the quorum is unaffected.
+/// </summary>
 internal sealed class RandomMembers(Random random)
 {
     private readonly List<ulong> _ids = [7];

@@ -11,18 +11,18 @@ using Quorate.Storage.Schema;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// Sends random requests to a cluster of a member of Go's and one of ours, while each leads in turn, and compares what the log
-/// has left in their buckets.
+/// Sends random requests to a cluster of one Go etcd member and one Quorate member, which take turns as leader, and then
+/// compares their buckets.
 /// </summary>
 internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output)
 {
     private const int RequestsOfLeader = 100;
 
-    /// <summary>What was asked last, and the answers.</summary>
+    /// <summary>The most recent requests and responses, for failure messages.</summary>
     private readonly Queue<string> _recent = [];
 
-    /// <summary>Asserts that the buckets are the same behind the requests of a seed.</summary>
-    /// <param name="cluster">Go's member and ours, in this order.</param>
+    /// <summary>Sends the requests that a seed generates, and asserts that both members have the same buckets.</summary>
+    /// <param name="cluster">The Go etcd member and the Quorate member, in this order.</param>
     public async Task AssertAsync(TestCluster cluster, int seed, int requests)
     {
         var counts = new SortedDictionary<string, (int Done, int Refused)>();
@@ -82,7 +82,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         string answer = await step.RunAsync(side), kind = Kind().Match(step.Request).Groups[1].Value;
         if (kind == "log")
         {
-            // A token is good at every member, but each side keeps its own.
+            // This was a login. A token is valid on every member, but each Side stores its own, so log in on the other too.
             await step.RunAsync(sides[sides[0] == side ? 1 : 0]);
         }
 
@@ -97,8 +97,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         {
             if (kind is nameof(AuthEnableRequest) or nameof(AuthDisableRequest))
             {
-                // 3.4 refuses old tokens also where none are needed any more: alarms would stay, under which it does not look at
-                // rights.
+                // etcd 3.4 rejects old tokens even after auth is disabled. Alarms could then not be cleared, and 3.4 skips
+                // permission checks while an alarm is active.
                 Array.ForEach(sides, each => each.LogOut());
             }
 
@@ -110,11 +110,12 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         return answer;
     }
 
-    /// <summary>Only what goes through the log.</summary>
+    /// <summary>Whether the request goes through the Raft log.</summary>
     private static bool IsLogged(Step step) => !NotLogged().IsMatch(step.Request);
 
     /// <summary>
-    /// What would divide members of Go's already if one of them proposed it (spec 04 §7.6); ours refuses it before.
+    /// Whether a request must go to the Quorate member. If Go etcd proposed it, even Go etcd members would diverge from
+    /// each other (spec 04 §7.6). Quorate rejects it before proposing it.
     /// </summary>
     private bool IsForOurs(Step step) => step.IsForOurs
         || (!rules.KeepsLearners && Has(step, nameof(MemberUpdateRequest)))
@@ -123,7 +124,9 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
 
     private static bool Has(Step step, string word) => step.Request.Contains(word, StringComparison.Ordinal);
 
-    /// <summary>An answer to a change, be it a refusal, comes when all before it is applied there.</summary>
+    /// <summary>
+    /// Waits until the member has applied all earlier entries. Any response to a proposal, even an error, proves that.
+    /// </summary>
     private static async Task CatchUpAsync(Side side)
     {
         try
@@ -132,11 +135,11 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         }
         catch (RpcException error) when (error.StatusCode is StatusCode.InvalidArgument)
         {
-            // Nobody may do that while auth is on.
+            // This error is expected while auth is enabled, because the request has no token.
         }
     }
 
-    /// <summary>The revision of both sides; one that is behind gets there, one that parted does not.</summary>
+    /// <summary>Waits until both members have the same revision, and returns it. Times out if they have diverged.</summary>
     private async Task<long> RevisionAsync(Side[] sides)
     {
         long[] revisions = [];
@@ -177,7 +180,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     }
 
     /// <summary>
-    /// A last write: 3.4 stores how far it is only with one, and an alarm that is still raised would refuse it.
+    /// Clears all alarms and makes a final write, because etcd 3.4 persists its applied index only with a write.
     /// </summary>
     private static async Task EndAsync(ClusterMember member)
     {
@@ -195,7 +198,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
                 deadline: Connection.Within(30));
         }
 
-        // None may run out behind the last write.
+        // Wait for short leases to expire, so that none expires after the final write.
         await Eventually.HoldsAsync(async () =>
             {
                 foreach (LeaseStatus lease in (await connection.Leases.LeaseLeasesAsync(new LeaseLeasesRequest(),
@@ -228,12 +231,12 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
             }
             else if (bucket == Buckets.AuthUsers && version == "3.4")
             {
-                // There each member hashes passwords itself, with a salt of its own.
+                // In etcd 3.4 each member hashes passwords itself with its own salt, so the hashes differ.
                 (left, right) = (Users(left), Users(right));
             }
             else if (bucket == Buckets.Key && version == "3.4")
             {
-                // Before 3.4.34 a compaction takes the tombstone of its very revision too (spec 05 §8).
+                // Before etcd 3.4.34, a compaction also removes a tombstone at exactly the compacted revision (spec 05 §8).
                 string last = $"{ours.Compactions.Finished?[..16]}5F";
                 right = right.Where(pair =>
                     !(pair.Key.StartsWith(last, StringComparison.Ordinal) && pair.Key.EndsWith("74", StringComparison.Ordinal)))
@@ -253,7 +256,10 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         return text.ToString();
     }
 
-    /// <summary>Members by their JSON; up to 3.5 a database lacks what members publish of themselves.</summary>
+    /// <summary>
+    /// Reduces each member to its ID, peer URLs and learner flag. Up to etcd 3.5, the database lacks the attributes that
+    /// members publish.
+    /// </summary>
     private static Dictionary<string, string> Members(Dictionary<string, string> bucket) =>
         bucket.ToDictionary(pair => pair.Key, pair =>
     {

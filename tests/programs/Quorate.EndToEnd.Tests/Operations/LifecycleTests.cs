@@ -6,14 +6,14 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 
-/// <summary>From the start to the end of the program, as who starts and stops it sees it (spec 06 §11).</summary>
+/// <summary>Tests the server's startup and shutdown as a service manager sees them (spec 06 §11).</summary>
 public sealed class LifecycleTests
 {
     private const int Interrupt = 2;
     private const int EndedByInterrupt = 130;
 
     [Fact]
-    public async Task Systemd_is_told_once_and_after_clients_are_served()
+    public async Task The_server_notifies_systemd_once_and_only_after_it_serves_clients()
     {
         string path = Path.Combine(Path.GetTempPath(), $"quorate-notify-{Guid.NewGuid():N}");
         using var socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
@@ -60,15 +60,15 @@ public sealed class LifecycleTests
     }
 
     [Fact]
-    public async Task A_leader_that_stops_hands_over_and_loses_no_call()
+    public async Task A_stopping_leader_transfers_leadership_and_closes_its_watches_as_unavailable()
     {
-        // On a busy machine a leader may be silent for the usual second: another one would lead before this one is stopped.
+        // With the default election timeout, a busy machine could elect another leader before this one is stopped.
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             "--election-timeout=5000");
         ClusterMember leader = await cluster.LeaderAsync();
         using var connection = new Connection(leader);
 
-        // Watches without an end do not hold up the stop; the client of each learns that it must go elsewhere.
+        // Open watches must not delay the shutdown. Each must fail with Unavailable, so that its client reconnects.
         const int Watches = 300;
         List<Task<bool>> next = [];
         for (int index = 0; index < Watches; index++)
@@ -99,11 +99,11 @@ public sealed class LifecycleTests
     }
 
     [Fact]
-    public async Task A_server_within_a_program_leaves_signals_to_it()
+    public async Task An_embedded_server_leaves_signal_handling_to_its_host_program()
     {
         Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
 
-        // The sample has the standard ports; in a network of its own they are free.
+        // The sample uses the default ports, which are free in a separate network namespace.
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
         string temporary = Directory.CreateTempSubdirectory("quorate-sample-").FullName;
         var environment = new Dictionary<string, string> { ["TMPDIR"] = temporary };
@@ -119,7 +119,7 @@ public sealed class LifecycleTests
     }
 
     [Fact]
-    public async Task A_signal_ends_a_member_that_waits_for_the_others_at_once()
+    public async Task A_member_that_is_still_waiting_for_its_peers_exits_immediately_on_a_signal()
     {
         Host host = Host.Loopback();
         await using var member = new ClusterMember("a", host, Programs.Etcd);

@@ -3,11 +3,11 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 
-/// <summary>Each test makes a mistake with a member, reads what the programs say, and follows their remedy.</summary>
+/// <summary>Each test makes a membership mistake, checks the resulting message, and follows its remedy.</summary>
 public sealed class MemberMistakeTests
 {
     [Fact]
-    public async Task A_peer_that_was_never_reached_is_named_with_its_address_and_the_reason()
+    public async Task A_member_logs_the_address_and_the_connection_error_of_a_peer_that_never_started()
     {
         await using var cluster = new TestCluster();
         cluster.Members.AddRange([Machine("m1"), Machine("m2")]);
@@ -25,7 +25,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task A_joining_member_that_reaches_nobody_names_the_addresses_and_the_reasons()
+    public async Task A_joining_member_that_reaches_no_peer_logs_their_addresses_and_errors()
     {
         await using ClusterMember joiner = Machine("m2");
         string nobody = Host.Loopback().PeerUrl;
@@ -55,7 +55,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task A_start_before_member_add_and_an_incomplete_initial_cluster_each_name_their_remedy()
+    public async Task Starting_before_member_add_or_with_an_incomplete_initial_cluster_fails_with_a_remedy()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
         ClusterMember third = Machine("m3");
@@ -88,7 +88,7 @@ public sealed class MemberMistakeTests
     [Theory]
     [InlineData("new")]
     [InlineData("existing")]
-    public async Task A_wiped_member_is_refused_and_its_remedy_replaces_it(string state)
+    public async Task A_wiped_member_is_rejected_and_can_be_replaced_by_following_the_logged_remedy(string state)
     {
         await using TestCluster cluster = await StartThreeAsync();
         ClusterMember wiped = cluster.Members[2];
@@ -104,7 +104,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task Changes_that_a_dead_member_makes_unsafe_are_refused_with_its_name()
+    public async Task A_membership_change_that_is_unsafe_because_of_a_dead_member_is_rejected_and_names_that_member()
     {
         await using TestCluster cluster = await StartThreeAsync();
         Ctl ctl = Ctl.To(cluster.Members[0]);
@@ -124,7 +124,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task A_member_that_has_moved_says_so_and_its_remedy_updates_its_URL()
+    public async Task A_member_with_a_new_peer_URL_logs_the_command_that_updates_it()
     {
         await using TestCluster cluster = await StartThreeAsync();
         ClusterMember moved = Machine("m3");
@@ -143,7 +143,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task A_removed_member_whose_directory_is_emptied_at_once_ends_with_0()
+    public async Task A_removed_member_exits_with_code_0_even_if_its_data_directory_is_wiped_immediately()
     {
         await using TestCluster cluster = await StartThreeAsync();
         ClusterMember removed = cluster.Members[2];
@@ -156,9 +156,11 @@ public sealed class MemberMistakeTests
         Assert.DoesNotContain("\"level\":\"fatal\"", removed.Program.Output, StringComparison.Ordinal);
     }
 
-    /// <summary>Under the shipped unit, another exit code or an exit before the notification would start it again and again.</summary>
+    /// <summary>
+    /// The shipped systemd unit would restart the member in a loop after another exit code or an exit before READY=1.
+    /// </summary>
     [Fact]
-    public async Task A_removed_member_ends_with_0_at_each_start_and_says_how_to_let_it_in_again()
+    public async Task A_removed_member_exits_with_code_0_on_every_start_and_logs_how_to_add_it_again()
     {
         await using TestCluster cluster = await StartThreeAsync();
         ClusterMember removed = cluster.Members[2];
@@ -181,7 +183,7 @@ public sealed class MemberMistakeTests
 
     private static ClusterMember Machine(string name) => new(name, Host.Loopback(), Programs.Etcd);
 
-    /// <summary>Returns when each member knows that all have started.</summary>
+    /// <summary>Starts three members, and waits until each knows that all have started.</summary>
     private static async Task<TestCluster> StartThreeAsync()
     {
         TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);

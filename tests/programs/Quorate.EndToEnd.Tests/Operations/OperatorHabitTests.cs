@@ -2,7 +2,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 
-/// <summary>What operators, their manifests and their scripts do to a member, and what it makes of that.</summary>
+/// <summary>Tests how the programs handle common manifests, signals, command lines and mistakes of operators.</summary>
 public sealed class OperatorHabitTests
 {
     private const int User1 = 10;
@@ -14,7 +14,7 @@ public sealed class OperatorHabitTests
     private const int Power = 30;
 
     [Fact]
-    public async Task A_manifest_of_kubeadm_for_35_starts_and_signals_without_a_meaning_change_nothing()
+    public async Task A_member_starts_with_the_kubeadm_flags_for_etcd_3_5_and_ignores_unused_signals()
     {
         Host host = Host.Loopback();
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
@@ -72,9 +72,9 @@ public sealed class OperatorHabitTests
         }
     }
 
-    /// <summary>A machine that was set back has forgotten what it acknowledged.</summary>
+    /// <summary>A machine that was rolled back, for example to a VM snapshot, has lost entries that it acknowledged.</summary>
     [Fact]
-    public async Task A_member_on_an_old_directory_says_what_helps()
+    public async Task A_member_with_a_rolled_back_data_directory_exits_and_logs_a_remedy()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember set = cluster.Members[2];
@@ -100,7 +100,7 @@ public sealed class OperatorHabitTests
     }
 
     [Fact]
-    public async Task Tls_towards_a_plain_member_is_named_as_the_cause()
+    public async Task Etcdctl_explains_the_failure_when_it_uses_TLS_against_a_plaintext_member()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         await AssertCauseAsync(cluster.Members[0].Host.ClientUrl.Replace("http:", "https:", StringComparison.Ordinal),
@@ -110,12 +110,12 @@ public sealed class OperatorHabitTests
     [Theory]
     [InlineData("gateway", "--endpoints", "127.0.0.1:1", "start", "--help")]
     [InlineData("grpc-proxy", "--endpoints=127.0.0.1:1", "start", "--help")]
-    public async Task Flags_may_stand_before_the_subcommand(params string[] words) =>
+    public async Task Flags_are_accepted_before_the_subcommand(params string[] words) =>
         Assert.Contains($"etcd {words[0]} start [flags]", await Command.OutputAsync(Programs.Etcd, words),
             StringComparison.Ordinal);
 
     [Fact]
-    public async Task The_proxy_logs_the_endpoints_that_it_has_found()
+    public async Task The_proxy_logs_the_endpoints_that_auto_sync_discovers()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
         string place = $"{Host.Loopback().Address}:23790";

@@ -6,7 +6,7 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Operations;
 
 /// <summary>
-/// Lines of the log by which operators and their tools follow a cluster, with their fields in order (spec 06 §13).
+/// Checks the log messages that operators and their tools rely on, and the order of their fields (spec 06 §13).
 /// </summary>
 public sealed class OperatorLogTests
 {
@@ -48,7 +48,7 @@ public sealed class OperatorLogTests
     ];
 
     [Fact]
-    public async Task What_happens_in_a_cluster_stands_in_the_log()
+    public async Task Cluster_events_are_logged_with_the_expected_messages_and_fields()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             "--snapshot-count=50", "--snapshot-catchup-entries=1");
@@ -56,7 +56,7 @@ public sealed class OperatorLogTests
         ClusterMember[] followers = [.. cluster.Members.Where(member => member != leader)];
         Ctl ctl = Ctl.To(leader) with { Options = ["--command-timeout=30s", "--dial-timeout=30s"] };
 
-        // Who is away for longer than entries are kept, some hundred, gets a snapshot.
+        // A follower that misses a few hundred entries needs a snapshot, because the log is compacted by then.
         await followers[0].KillAsync();
         string before = followers[0].Program!.Output;
         using (var connection = new Connection(leader))
@@ -92,14 +92,14 @@ public sealed class OperatorLogTests
                 return !response.IsSuccessStatusCode;
             }, () => "it is healthy alone");
 
-        HashSet<(string Message, string Fields)> told = [];
+        HashSet<(string Message, string Fields)> logged = [];
         await Eventually.HoldsAsync(() =>
             {
-                told = [.. cluster.Members.Select(member => member.Program!.Output).Append(before).SelectMany(Lines)];
-                return Task.FromResult(s_expected.All(told.Contains));
+                logged = [.. cluster.Members.Select(member => member.Program!.Output).Append(before).SelectMany(Lines)];
+                return Task.FromResult(s_expected.All(logged.Contains));
             },
-            () => string.Join('\n', s_expected.Except(told).Select(line =>
-                $"missing: {line}; there is: {string.Join(" | ", told.Where(other => other.Message == line.Message))}")));
+            () => string.Join('\n', s_expected.Except(logged).Select(line =>
+                $"missing: {line}; there is: {string.Join(" | ", logged.Where(other => other.Message == line.Message))}")));
     }
 
     private static IEnumerable<(string Message, string Fields)> Lines(string log)

@@ -3,11 +3,12 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 
-/// <summary>What is refused at the start is refused as Go etcd 3.5 does it: the same words, the same exit code (spec 06 §1.2,
-/// §7).</summary>
+/// <summary>
+/// Invalid settings must fail the start with the same message and exit code as in Go etcd 3.5 (spec 06 §1.2, §7).
+/// </summary>
 public sealed class SameRefusals
 {
-    /// <summary>Arguments that both refuse, with nothing of theirs that differs between the versions.</summary>
+    /// <summary>Arguments that both servers reject, and whose errors do not depend on the etcd version.</summary>
     private static readonly string[] s_cases =
     [
         "--nonsense", "--name", "---name x", "--=x", "--heartbeat-interval=abc", "--auth-token-ttl=-1",
@@ -26,17 +27,19 @@ public sealed class SameRefusals
     ];
 
     [Fact]
-    public async Task Wrong_settings_are_refused_in_the_same_words()
+    public async Task Invalid_settings_are_rejected_with_the_same_error_as_in_Go_etcd()
     {
         string go = Programs.Go("3.5", "etcd");
         await Parallel.ForEachAsync(s_cases, new ParallelOptions { MaxDegreeOfParallelism = 2 }, async (arguments, _) =>
         {
-            Assert.Equal(await ToldAsync(go, arguments), await ToldAsync(Programs.Etcd, arguments));
+            Assert.Equal(await StartErrorAsync(go, arguments), await StartErrorAsync(Programs.Etcd, arguments));
         });
     }
 
-    /// <summary>The exit code, and the first line that is none of the log, or the reason in the last of the log.</summary>
-    private static async Task<(string Arguments, int ExitCode, string Told)> ToldAsync(string program, string arguments)
+    /// <summary>
+    /// Returns the exit code and the error: the last "error" field in the log, or else the first line of plain text.
+    /// </summary>
+    private static async Task<(string Arguments, int ExitCode, string Error)> StartErrorAsync(string program, string arguments)
     {
         Host host = Host.Loopback();
         string directory = Directory.CreateTempSubdirectory("quorate-refused-").FullName;
@@ -46,7 +49,7 @@ public sealed class SameRefusals
             .. Unless("--listen-peer-urls", $"--listen-peer-urls={host.PeerUrl}"),
             .. Unless("--initial-advertise-peer-urls", $"--initial-advertise-peer-urls={host.PeerUrl}"),
 
-            // Some are refused only after the sockets are open.
+            // Use free addresses, because some settings are rejected only after the listeners are open.
             .. Unless("--listen-client-urls", $"--listen-client-urls={host.ClientUrl}",
             $"--advertise-client-urls={host.ClientUrl}"),
         ];
@@ -55,16 +58,16 @@ public sealed class SameRefusals
             ["--name=m", $"--data-dir={Path.Combine(directory, "data")}", .. common, .. given]);
         Directory.Delete(directory, recursive: true);
         string[] lines = command.Error.Split('\n', StringSplitOptions.RemoveEmptyEntries);
-        string told = lines.FirstOrDefault(line => !line.StartsWith('{')) ?? "";
+        string message = lines.FirstOrDefault(line => !line.StartsWith('{')) ?? "";
         foreach (string line in lines.Where(line => line.StartsWith('{')))
         {
             using JsonDocument document = JsonDocument.Parse(line);
             if (document.RootElement.TryGetProperty("error", out JsonElement error))
             {
-                told = $"{document.RootElement.GetProperty("level")}: {error}";
+                message = $"{document.RootElement.GetProperty("level")}: {error}";
             }
         }
 
-        return (arguments, command.ExitCode, told);
+        return (arguments, command.ExitCode, message);
     }
 }

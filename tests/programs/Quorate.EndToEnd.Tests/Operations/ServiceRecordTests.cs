@@ -3,9 +3,7 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 
-/// <summary>
-/// Members on three hosts that know each other by the SRV records of a domain alone, and clients that find them by those.
-/// </summary>
+/// <summary>Members on three hosts, and their clients, discover the cluster through DNS SRV records alone.</summary>
 public sealed class ServiceRecordTests
 {
     private const string Domain = "example.org";
@@ -14,7 +12,7 @@ public sealed class ServiceRecordTests
     [Theory]
     [InlineData("http", "")]
     [InlineData("https", "blue")]
-    public async Task Members_and_clients_find_a_cluster_in_its_domain(string scheme, string service)
+    public async Task Members_and_clients_discover_the_cluster_through_SRV_records(string scheme, string service)
     {
         Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         Assert.SkipUnless(File.Exists(NameServer), "dnsmasq is not at hand");
@@ -54,7 +52,7 @@ public sealed class ServiceRecordTests
                     () => member.Output);
             }
 
-            // Here is no member at the default endpoint.
+            // No member listens on the default endpoint in this namespace, so etcdctl must use the SRV records.
             string[] trust = scheme == "https" ? [$"--cacert={authority.CaFile}", $"--cert={FileOf("m1")}.crt",
                 $"--key={FileOf("m1")}.key"] : [];
             string list = await Command.OutputAsync("ip",

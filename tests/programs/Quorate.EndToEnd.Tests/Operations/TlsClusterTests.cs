@@ -6,7 +6,7 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 
-/// <summary>TLS between members of both kinds, and with Go's etcdctl (spec 06 §10).</summary>
+/// <summary>Tests TLS between Quorate and Go etcd members, and with Go's etcdctl (spec 06 §10).</summary>
 public sealed class TlsClusterTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-tls-").FullName;
@@ -21,14 +21,14 @@ public sealed class TlsClusterTests : IDisposable
     }
 
     [Fact]
-    public async Task Members_of_both_kinds_know_each_other_by_their_certificates()
+    public async Task Quorate_and_Go_etcd_members_authenticate_each_other_with_mutual_TLS()
     {
         string go = Programs.Go("3.5", "etcd");
         await using var cluster = new TestCluster();
         foreach (string program in (string[])[go, Programs.Etcd, Programs.Etcd])
         {
             var member = new ClusterMember($"m{cluster.Members.Count + 1}", Host.Loopback() with { Scheme = "https" }, program);
-            // Peers of one machine call from 127.0.0.1, wherever they listen.
+            // Peers on one machine connect from 127.0.0.1, whichever address they listen on.
             _authority.Sign(member.Name, IPAddress.Parse(member.Host.Address), "localhost").Dispose();
             member.ExtraArguments.AddRange(
             [
@@ -50,9 +50,9 @@ public sealed class TlsClusterTests : IDisposable
             }
         }
 
-        // A stranger comes in nowhere, whatever he shows.
-        using var strangers = new TestAuthority(_directory, "strangers");
-        strangers.Sign("stranger").Dispose();
+        // A client with a certificate from an untrusted CA is rejected.
+        using var untrusted = new TestAuthority(_directory, "strangers");
+        untrusted.Sign("stranger").Dispose();
         Command refused = await Client(Programs.Go("3.5", "etcdctl"), cluster.Members[1],
             "stranger").TryAsync("--command-timeout=1s", "--dial-timeout=1s", "get", "a");
         Assert.NotEqual(0, refused.ExitCode);
@@ -61,7 +61,7 @@ public sealed class TlsClusterTests : IDisposable
             StringComparison.Ordinal)),
             () => cluster.Members[1].Program!.Output);
 
-        // A member whose certificate was renewed continues with it, and is known to the others.
+        // A member picks up a renewed certificate without a restart, and its peers accept it.
         _authority.Sign("m2", IPAddress.Parse(cluster.Members[1].Host.Address), "localhost").Dispose();
         await cluster.Members[0].KillAsync();
         cluster.Members[0].Restart();
@@ -70,7 +70,7 @@ public sealed class TlsClusterTests : IDisposable
     }
 
     [Fact]
-    public async Task Members_of_both_kinds_make_their_own_certificates()
+    public async Task Quorate_and_Go_etcd_members_form_a_cluster_with_auto_TLS()
     {
         string go = Programs.Go("3.5", "etcd");
         await using var cluster = new TestCluster();
@@ -88,7 +88,7 @@ public sealed class TlsClusterTests : IDisposable
             await ctl.UntilAsync(output => output.Contains("OK", StringComparison.Ordinal), "--insecure-transport=false",
                 "--insecure-skip-tls-verify", "put", "a", "b");
 
-            // The certificate is an authority of its own: a client can be told to trust it. That of 3.5 is none.
+            // Quorate's generated certificate is a CA, so a client can trust it with --cacert. That of etcd 3.5 is not.
             if (member.Executable != go)
             {
                 await ctl.RunAsync($"--cacert={member.DataDirectory}/fixtures/client/cert.pem", "get", "a");
@@ -100,7 +100,7 @@ public sealed class TlsClusterTests : IDisposable
     [InlineData("TLS1.2", "")]
     [InlineData("TLS1.3", "")]
     [InlineData("TLS1.2", "next")]
-    public async Task A_member_logs_that_its_peer_refuses_it(string protocol, string version)
+    public async Task A_member_logs_that_a_peer_rejects_its_certificate_name(string protocol, string version)
     {
         await using var cluster = new TestCluster();
         foreach (string program in (string[])[version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd"), Programs.Etcd])
@@ -122,7 +122,7 @@ public sealed class TlsClusterTests : IDisposable
     [Theory]
     [InlineData(1, "connection refused")]
     [InlineData(2, "refuses an RSA key of 1024 bits")]
-    public async Task A_short_key_is_refused_if_the_system_cannot_use_it(int level, string expected)
+    public async Task A_short_RSA_key_is_rejected_only_if_the_OpenSSL_security_level_forbids_it(int level, string expected)
     {
         using var key = RSA.Create(1024);
         using X509Certificate2 certificate = new CertificateRequest("CN=a", key, HashAlgorithmName.SHA256,
@@ -146,7 +146,7 @@ public sealed class TlsClusterTests : IDisposable
         [$"--cacert={_authority.CaFile}", $"--cert={Path.Combine(_directory, name + ".crt")}",
             $"--key={Path.Combine(_directory, name + ".key")}"]);
 
-    /// <summary>A client with the flags for its certificate before every command.</summary>
+    /// <summary>An etcdctl that adds its TLS flags to every command.</summary>
     private sealed record CtlWithTls(Ctl Ctl, string[] Flags)
     {
         public Task<Command> TryAsync(params string[] arguments) => Ctl.TryAsync([.. Flags, .. arguments]);

@@ -3,11 +3,11 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>What must not work ends with a clear word and loses nothing (spec 05 §2.7, 06 §7).</summary>
+/// <summary>Invalid flags, files and requests fail with a clear error and lose no data (spec 05 §2.7, 06 §7).</summary>
 public sealed class BadInputTests
 {
     [Fact]
-    public async Task A_flag_that_is_none_ends_the_program_with_2()
+    public async Task An_unknown_flag_makes_etcd_exit_with_code_2()
     {
         Command command = await Command.RunAsync(Programs.Etcd, ["--nonsense"]);
         Assert.Equal(2, command.ExitCode);
@@ -15,7 +15,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_name_that_is_not_in_the_cluster_ends_the_program_with_1()
+    public async Task A_name_missing_from_the_initial_cluster_makes_etcd_exit_with_code_1()
     {
         await using var member = new ClusterMember("stranger", Host.Loopback(), Programs.Etcd);
         member.Start($"other={member.Host.PeerUrl}");
@@ -24,7 +24,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_damaged_log_is_refused_with_its_name_and_is_not_touched()
+    public async Task A_corrupt_WAL_file_fails_the_start_is_named_in_the_error_and_stays_unmodified()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember member = cluster.Members[0];
@@ -50,7 +50,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_damaged_database_is_refused_with_its_name()
+    public async Task A_corrupt_database_fails_the_start_and_is_named_in_the_error()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember member = cluster.Members[0];
@@ -67,7 +67,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_directory_in_use_is_waited_for_and_its_owner_goes_on()
+    public async Task A_second_process_waits_for_a_locked_data_directory_without_disturbing_the_running_member()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember owner = cluster.Members[0];
@@ -92,7 +92,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_request_over_the_limit_is_refused()
+    public async Task A_request_over_the_size_limit_is_rejected()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         Command put = await Ctl.To(cluster.Members[0]).TryWithInputAsync(new string('v', 1_700_000), "put", "large");
@@ -101,7 +101,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_peer_of_another_cluster_is_refused()
+    public async Task A_peer_request_with_another_cluster_ID_is_rejected()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         using var client = new HttpClient();
@@ -118,7 +118,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_removed_member_that_comes_back_ends_by_itself()
+    public async Task A_removed_member_exits_when_it_is_restarted()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember removed = cluster.Members[2];
@@ -128,7 +128,8 @@ public sealed class BadInputTests
             .Split(',')[0];
         await removed.KillAsync();
 
-        // It may have led: what is proposed before the next election is lost, and a removal must not be asked for twice.
+        // The killed member may have been the leader. Wait for a successful write first, because proposals are lost until
+        // the next election and the removal cannot be retried.
         await others.UntilAsync(_ => true, "put", "led", "again");
         await others.RunAsync("member", "remove", id);
         removed.Restart();

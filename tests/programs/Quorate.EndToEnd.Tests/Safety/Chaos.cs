@@ -3,7 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>Does one thing after another to the members of a cluster, and leaves them well.</summary>
+/// <summary>Injects random faults into the members of a cluster, one at a time, and undoes each fault afterwards.</summary>
 internal sealed class Chaos(TestCluster cluster, Random random) : IAsyncDisposable
 {
     private const int Stop = 19;
@@ -12,7 +12,7 @@ internal sealed class Chaos(TestCluster cluster, Random random) : IAsyncDisposab
 
     private readonly SortedDictionary<string, int> _done = [];
 
-    /// <summary>Starts the members, each on a small disk of its own.</summary>
+    /// <summary>Starts the members, each on its own small tmpfs.</summary>
     public async Task StartAsync(int diskMegabytes)
     {
         foreach (ClusterMember member in cluster.Members)
@@ -104,7 +104,7 @@ internal sealed class Chaos(TestCluster cluster, Random random) : IAsyncDisposab
         }
     }
 
-    /// <summary>A member that cannot write ends, and is started again when there is space.</summary>
+    /// <summary>Fills the member's disk for a while. If the member exits as a result, restarts it once there is space.</summary>
     private static async Task FillDiskAsync(ClusterMember member, TimeSpan time)
     {
         string filler = Path.Combine(member.DataDirectory, "filler");
@@ -120,7 +120,7 @@ internal sealed class Chaos(TestCluster cluster, Random random) : IAsyncDisposab
             }
             catch (IOException)
             {
-                // Full.
+                // The disk is full.
             }
         }
 

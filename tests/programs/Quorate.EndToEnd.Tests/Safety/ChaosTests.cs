@@ -8,13 +8,14 @@ using Quorate.Simulation.Histories;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
-/// Real members on hosts of their own, which are killed, stopped, cut off and run out of space, under clients whose whole history
-/// must be linearizable. Runs for a minute, or for QUORATE_CHAOS_SECONDS; QUORATE_CHAOS_SEED chooses the faults.
+/// Members in separate network namespaces are killed, paused, partitioned and run out of disk space, while the history of
+/// their clients must stay linearizable. The test runs for a minute, or for QUORATE_CHAOS_SECONDS. QUORATE_CHAOS_SEED
+/// selects the faults.
 /// </summary>
 public sealed class ChaosTests
 {
     [Fact]
-    public async Task Whatever_happens_to_members_the_history_of_their_clients_is_linearizable()
+    public async Task The_client_history_stays_linearizable_under_random_faults()
     {
         Assert.SkipUnless(NamespaceNetwork.IsPossible && File.Exists("/usr/sbin/nft"),
             "network namespaces need root, iproute2 and nftables");
@@ -30,7 +31,7 @@ public sealed class ChaosTests
 
         await using var chaos = new Chaos(cluster, new Random(seed));
 
-        // Nothing is compacted, so that the whole history can be judged.
+        // The store is never compacted, so that the whole history can be checked.
         await chaos.StartAsync(diskMegabytes: 300 + seconds);
         HistoryClient[] clients = [.. Enumerable.Range(0, 8).Select(number => new HistoryClient(cluster, number, seed))];
         await chaos.RunAsync(TimeSpan.FromSeconds(seconds));
@@ -43,17 +44,17 @@ public sealed class ChaosTests
         await cluster.AssertEqualHashesAsync();
         StoredChange[] changes = [.. await ReadChangesAsync(cluster.Members[0])];
         Operation[] operations = [.. clients.SelectMany(client => client.Operations).OrderBy(operation => operation.Begun)];
-        string told = $"seed {seed}, {seconds} s: {operations.Count(operation => operation.Answered is not null)} of {operations.Length} calls "
-            + $"answered, {changes.Length} changes; {chaos}";
-        TestContext.Current.TestOutputHelper?.WriteLine(told);
-        Assert.True(changes.Length > 20, $"hardly anything was done: {told}");
+        string report = $"seed {seed}, {seconds} s: {operations.Count(operation => operation.Answered is not null)} "
+            + $"of {operations.Length} calls answered, {changes.Length} changes; {chaos}";
+        TestContext.Current.TestOutputHelper?.WriteLine(report);
+        Assert.True(changes.Length > 20, $"hardly anything was done: {report}");
         Assert.True(HistoryChecker.Check(operations, changes) is [],
-            $"{HistoryChecker.Check(operations, changes).FirstOrDefault()}\n{told}");
+            $"{HistoryChecker.Check(operations, changes).FirstOrDefault()}\n{report}");
         Assert.True(Linearizability.Check(operations, changes) is [],
-            $"{Linearizability.Check(operations, changes).FirstOrDefault()}\n{told}");
+            $"{Linearizability.Check(operations, changes).FirstOrDefault()}\n{report}");
     }
 
-    /// <summary>The whole history of the store, as a watch from its beginning tells it.</summary>
+    /// <summary>Reads every change in the store with a watch from revision 1.</summary>
     private static async Task<List<StoredChange>> ReadChangesAsync(ClusterMember member)
     {
         using var connection = new Connection(member);

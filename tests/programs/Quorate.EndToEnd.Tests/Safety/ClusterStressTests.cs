@@ -8,9 +8,10 @@ using Quorate.Simulation.Histories;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
-/// Writers, readers, watchers and sessions use three real members, which are killed, stopped, refilled by snapshots, compacted
-/// and defragmented. After each round of these faults, the history read revision by revision must equal every watcher's events
-/// and explain every answer. It runs one round, or rounds for QUORATE_STRESS_SECONDS; a round's number is its seed.
+/// Writers, readers, watchers and lock sessions use three members that are killed, paused, caught up by snapshots,
+/// compacted and defragmented. After each round of faults, the history is read revision by revision. It must equal every
+/// watcher's events and be consistent with every response. The test runs one round, or repeats for QUORATE_STRESS_SECONDS.
+/// A round's number is its random seed.
 /// </summary>
 public sealed class ClusterStressTests(ITestOutputHelper output)
 {

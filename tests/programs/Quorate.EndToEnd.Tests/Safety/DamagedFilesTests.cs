@@ -8,16 +8,13 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>
-/// One member's files are damaged: it is noticed before anything of it is served, and the member gets well again, or says what to
-/// do.
-/// </summary>
+/// <summary>A member detects a corrupt database before serving data from it, and either repairs it or logs a remedy.</summary>
 public sealed class DamagedFilesTests
 {
     private const string Mark = "a value that is easy to find in a file";
 
     [Fact]
-    public async Task A_member_whose_database_was_damaged_or_removed_takes_that_of_another_one()
+    public async Task A_member_replaces_a_corrupt_or_missing_database_with_a_copy_from_a_peer()
     {
         await using TestCluster cluster = await TestCluster.StartAsync(
             [Programs.Etcd, Programs.Etcd, Programs.Etcd], "--snapshot-count=50", "--heartbeat-interval=50",
@@ -27,7 +24,8 @@ public sealed class DamagedFilesTests
         await load.MoreAsync(300);
         ClusterMember member = cluster.Members[1];
         string database = Path.Combine(member.DataDirectory, "member", "snap", "db");
-        foreach (Func<string, Task> damage in (Func<string, Task>[])[FlipMarksAsync, RemoveAsync, path => CutAsync(path, 20_000)])
+        Func<string, Task>[] damages = [FlipMarksAsync, RemoveAsync, path => TruncateAsync(path, 20_000)];
+        foreach (Func<string, Task> damage in damages)
         {
             await member.Program!.StopAsync();
             await damage(database);
@@ -37,7 +35,7 @@ public sealed class DamagedFilesTests
             await load.MoreAsync(100);
         }
 
-        // Under a running member, which looks at a page anew after a second at the latest.
+        // Corrupt the file while the member is running. It verifies a page again after at most one second.
         await FlipMarksAsync(database);
         using (var connection = new Connection(member))
         {
@@ -56,12 +54,12 @@ public sealed class DamagedFilesTests
     }
 
     [Fact]
-    public async Task A_member_whose_database_is_cut_off_while_it_runs_says_so_and_heals()
+    public async Task A_member_detects_that_its_database_was_truncated_while_running_and_repairs_it()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         await PutMarkAsync(cluster.Members[0]);
         ClusterMember member = cluster.Members[1];
-        await CutAsync(Path.Combine(member.DataDirectory, "member", "snap", "db"), 9000);
+        await TruncateAsync(Path.Combine(member.DataDirectory, "member", "snap", "db"), 9000);
         using (var connection = new Connection(member))
         {
             await Eventually.HoldsAsync(async () =>
@@ -78,18 +76,18 @@ public sealed class DamagedFilesTests
     }
 
     [Fact]
-    public async Task A_damaged_member_gets_the_database_of_the_next_one_if_the_first_hangs()
+    public async Task A_corrupt_member_fetches_the_database_from_another_peer_if_the_first_one_hangs()
     {
         const int Stop = 19, Continue = 18;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         await PutMarkAsync(cluster.Members[0]);
         ClusterMember member = cluster.Members[1];
 
-        // One of the two is the one that is asked first.
+        // Pause each peer in turn, because the test does not know which one is asked first.
         foreach (ClusterMember hanging in (ClusterMember[])[cluster.Members[0], cluster.Members[2]])
         {
             await member.Program!.StopAsync();
-            await CutAsync(Path.Combine(member.DataDirectory, "member", "snap", "db"), 9000);
+            await TruncateAsync(Path.Combine(member.DataDirectory, "member", "snap", "db"), 9000);
             hanging.Program!.Signal(Stop);
             member.Restart();
             await Eventually.HoldsAsync(() => Task.FromResult(
@@ -103,7 +101,7 @@ public sealed class DamagedFilesTests
     }
 
     [Fact]
-    public async Task Nobody_gets_a_database_by_asking_for_one()
+    public async Task A_database_request_on_the_peer_port_never_returns_the_database_to_the_caller()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         using var client = new HttpClient();
@@ -115,12 +113,12 @@ public sealed class DamagedFilesTests
             each.GetProperty("name").GetString() == cluster.Members[1].Name)
             .GetProperty("id").GetUInt64().ToString("x", CultureInfo.InvariantCulture);
 
-        // A member of version 0.1.0 asks in this way, and must get an answer that it understands as a no.
+        // Quorate 0.1.0 requests the database this way, and must get a response that it treats as a rejection.
         Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Get, "/quorate/database", other));
         Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database", other));
         Assert.Equal((404, "member not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database/request", "1234"));
 
-        // In the name of a member that is well: the copy is offered to that one, which does not want it.
+        // The request names a healthy member. The copy is sent to that member instead of the caller, and it declines.
         Assert.Equal((202, ""), await AskAsync(HttpMethod.Post, "/quorate/database/request", other));
         await Eventually.HoldsAsync(() => Task.FromResult(cluster.Members[0].Program!.Output.Contains("the member answered 404",
             StringComparison.Ordinal)),
@@ -139,7 +137,7 @@ public sealed class DamagedFilesTests
     }
 
     [Fact]
-    public async Task A_member_alone_with_a_damaged_database_does_not_start_and_says_where_and_what_to_do()
+    public async Task A_single_member_with_a_corrupt_database_exits_and_logs_the_page_and_a_remedy()
     {
         await using var member = new ClusterMember("alone", Host.Loopback(), Programs.Etcd);
         member.Start(member.PeerEntry);
@@ -173,11 +171,11 @@ public sealed class DamagedFilesTests
         }
         catch (RpcException)
         {
-            // It notices, or starts again.
+            // The read fails when the member detects the corruption or is restarting.
         }
     }
 
-    /// <summary>Flips one bit of each copy of the value, by programs that do not ask for the file's lock.</summary>
+    /// <summary>Flips one bit in each copy of the marker value. It uses cp and dd, because they ignore the file lock.</summary>
     private static async Task FlipMarksAsync(string path)
     {
         string copy = Path.GetTempFileName();
@@ -199,6 +197,6 @@ public sealed class DamagedFilesTests
         return Task.CompletedTask;
     }
 
-    /// <summary>By a program that does not ask for the file's lock.</summary>
-    private static Task CutAsync(string path, int length) => Command.OutputAsync("truncate", ["-s", $"{length}", path]);
+    /// <summary>Truncates the file with an external program, which ignores the file lock.</summary>
+    private static Task TruncateAsync(string path, int length) => Command.OutputAsync("truncate", ["-s", $"{length}", path]);
 }

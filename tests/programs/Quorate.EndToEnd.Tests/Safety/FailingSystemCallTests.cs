@@ -3,13 +3,13 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
-/// Lets the system calls fail that the simulator does not have: mappings, sockets, child processes, and those of a restore. The
-/// first call of a kind fails, then the second, up to the last or to QUORATE_FAILING_CALLS (1 by default).
+/// Injects failures into system calls that the simulator does not cover: mmap, sockets, child processes, and the calls of a
+/// restore. The first call of each kind fails, then the second, and so on up to QUORATE_FAILING_CALLS (1 by default).
 /// </summary>
 public sealed class FailingSystemCallTests(ITestOutputHelper output)
 {
     [Fact]
-    public async Task A_member_serves_every_write_or_ends_and_recovers_at_its_next_start()
+    public async Task After_a_failed_system_call_a_member_serves_all_data_or_exits_and_recovers_on_restart()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember subject = cluster.Members[2];
@@ -43,7 +43,7 @@ public sealed class FailingSystemCallTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task A_restore_is_complete_or_can_be_repeated()
+    public async Task After_a_failed_system_call_a_restore_completes_or_can_be_retried()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string snapshot = cluster.Members[0].DataDirectory + ".db", target = cluster.Members[0].DataDirectory + ".restored";
@@ -69,7 +69,7 @@ public sealed class FailingSystemCallTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task A_command_that_cannot_start_leaves_no_lock()
+    public async Task Etcdctl_lock_releases_the_lock_if_its_command_cannot_be_started()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         var ctl = Ctl.To(cluster.Members[0]);
@@ -81,7 +81,7 @@ public sealed class FailingSystemCallTests(ITestOutputHelper output)
         });
     }
 
-    /// <param name="file">The file to which failures of mmap and execve are limited; the runtime needs the others.</param>
+    /// <param name="file">Limits failures of mmap and execve to this file, so that the .NET runtime can still start.</param>
     private async Task TryEachAsync(string executable, string? file, string[] faults, Func<FailingProgram, Task> check)
     {
         int most = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_FAILING_CALLS"), out int given) ? given : 1;

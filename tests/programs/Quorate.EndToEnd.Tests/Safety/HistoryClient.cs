@@ -7,7 +7,7 @@ using Quorate.Simulation.Histories;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>Calls one member after another from beside it, and writes down what it was told.</summary>
+/// <summary>Sends random requests to random members, from each member's own host, and records the responses.</summary>
 internal sealed class HistoryClient : IAsyncDisposable
 {
     private const int Keys = 10;
@@ -27,7 +27,7 @@ internal sealed class HistoryClient : IAsyncDisposable
         _run = Task.Run(() => RunAsync([.. cluster.Members]));
     }
 
-    /// <summary>To be read when the client is disposed.</summary>
+    /// <summary>The recorded operations. Read them only after disposing the client.</summary>
     public List<Operation> Operations { get; } = [];
 
     public async ValueTask DisposeAsync()
@@ -50,7 +50,7 @@ internal sealed class HistoryClient : IAsyncDisposable
             }
             catch (RpcException)
             {
-                // What happened is not known.
+                // The outcome is unknown, so the operation is recorded without a response.
             }
 
             await Task.Delay(_random.Next(1, 40));

@@ -2,11 +2,11 @@ using Quorate.Simulation.Histories;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>What judges the histories of clients must see what is wrong with one.</summary>
+/// <summary>Tests the linearizability checker itself: it must accept valid histories and reject invalid ones.</summary>
 public sealed class HistoryTests
 {
     [Fact]
-    public void Calls_at_the_same_time_may_take_effect_in_any_order()
+    public void The_checker_allows_concurrent_operations_to_take_effect_in_any_order()
     {
         Assert.Empty(Linearizability.Check([Put("a", 0, 10, 2), Put("b", 0, 10, 3), Read("b", 5, 15), Read("b", 11, 12)],
             Store("a", "b")));
@@ -15,7 +15,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void A_stale_read_a_lost_write_and_a_write_out_of_nowhere_are_found()
+    public void The_checker_detects_a_stale_read_a_lost_write_and_a_value_that_reappears()
     {
         Assert.Single(Linearizability.Check([Put("a", 0, 1, 2), Put("b", 2, 3, 3), Read("a", 4, 5)], Store("a", "b")));
         Assert.Single(Linearizability.Check([Put("a", 0, 1, 2), Read(null, 2, 3)], Store("a")));
@@ -24,7 +24,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void A_call_without_an_answer_takes_effect_later_or_never()
+    public void The_checker_allows_an_unanswered_write_to_take_effect_later_or_never()
     {
         Operation open = Put("a", 0, null, 0);
         Assert.Empty(Linearizability.Check([open, Read(null, 1, 2), Read("a", 50, 51)], Store("a")));
@@ -33,7 +33,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void Ten_thousand_calls_of_eight_clients_on_one_key_are_judged()
+    public void The_checker_handles_ten_thousand_operations_of_eight_clients_on_one_key()
     {
         var random = new Random(1);
         var operations = new List<Operation>();
@@ -42,7 +42,7 @@ public sealed class HistoryTests
         string? value = null;
         for (int now = 1; operations.Count < 10_000; now += 2)
         {
-            // Each takes effect at its moment, somewhere between its beginning and its answer.
+            // Each operation takes effect at the time "now", which lies between its request and its response.
             int client = random.Next(free.Length), begun = Math.Max(free[client], now - random.Next(12)),
                 ended = now + random.Next(1, 12);
             if (begun >= now)

@@ -5,8 +5,9 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
-/// A backup of a cluster under load, interrupted in every way: each revision can be restored as it was, and each damaged bit is
-/// found. QUORATE_BACKUP_INTERRUPTIONS, QUORATE_BACKUP_RESTORES and QUORATE_BACKUP_FLIPS say how often, QUORATE_BACKUP_SEED where.
+/// Interrupts the continuous backup of a cluster under load with crashes and a full disk. Sampled revisions must restore
+/// exactly, and verification must detect flipped bits. QUORATE_BACKUP_INTERRUPTIONS, QUORATE_BACKUP_RESTORES and
+/// QUORATE_BACKUP_FLIPS set the counts, and QUORATE_BACKUP_SEED sets the random seed.
 /// </summary>
 public sealed class InterruptedBackupTests : IAsyncDisposable
 {
@@ -22,7 +23,7 @@ public sealed class InterruptedBackupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Every_revision_is_restored_whatever_interrupted_the_backup()
+    public async Task An_interrupted_backup_still_restores_any_revision_exactly()
     {
         Assert.SkipUnless(NamespaceNetwork.IsPossible, "a small disk can only be mounted by root");
         Directory.CreateDirectory(Disk);
@@ -44,7 +45,7 @@ public sealed class InterruptedBackupTests : IAsyncDisposable
         await backup.HasAsync(history.Revision);
         Assert.Equal(0, await backup.Program!.StopAsync());
 
-        // The cluster has compacted nothing, so there was no reason to begin anew.
+        // The cluster was never compacted, so the backup must cover one range of revisions without gaps.
         (long first, long last) = Assert.Single(await backup.ListAsync());
         Assert.Equal(history.Revision, last);
         Command verified = await backup.RunAsync("verify");
@@ -109,7 +110,7 @@ public sealed class InterruptedBackupTests : IAsyncDisposable
             }
             catch (IOException)
             {
-                // That was all.
+                // The disk has no room for another block of this size.
             }
         }
     }

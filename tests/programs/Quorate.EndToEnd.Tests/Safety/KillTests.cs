@@ -2,12 +2,10 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>
-/// Members killed with SIGKILL under a write load: nothing acknowledged is lost, and all end with the same hash.
-/// </summary>
+/// <summary>Kills members with SIGKILL under write load. No acknowledged write may be lost, and all hashes must match.</summary>
 public sealed class KillTests
 {
-    /// <param name="snapshotCount">With 50, a member that was away comes back by a snapshot; with 10,000, by the log.</param>
+    /// <param name="snapshotCount">With 50, a restarted member catches up from a snapshot; with 10,000, from the log.</param>
     [Theory]
     [InlineData(10_000)]
     [InlineData(50)]

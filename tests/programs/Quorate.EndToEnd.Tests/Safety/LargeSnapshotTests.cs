@@ -10,7 +10,7 @@ public sealed class LargeSnapshotTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task An_interrupted_copy_continues_if_the_receiver_still_has_its_part(bool losesPart)
+    public async Task An_interrupted_database_transfer_resumes_if_the_receiver_still_has_the_partial_file(bool losesPart)
     {
         // A slow disk leaves time to interrupt the copy.
         using var slow = new FailingProgram(Programs.Etcd, "pwrite64:delay_enter=30000");
@@ -45,7 +45,7 @@ public sealed class LargeSnapshotTests
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task A_member_of_Go_etcd_gets_the_whole_database_at_once(string version)
+    public async Task A_Go_etcd_member_receives_the_whole_database_in_one_snapshot(string version)
     {
         var added = new ClusterMember("added", Host.Loopback(), Programs.Go(version, "etcd"));
         await using TestCluster cluster =

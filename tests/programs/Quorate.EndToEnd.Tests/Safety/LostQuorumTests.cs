@@ -2,26 +2,26 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>etcdutl check and recover, with the directories that are left of a cluster.</summary>
+/// <summary>Runs "etcdutl check" and "etcdutl recover" on the surviving data directories of a cluster.</summary>
 public sealed class LostQuorumTests
 {
     private const int Keys = 5;
 
-    /// <summary>A busy machine must not make a command fail.</summary>
-    private const string Patience = "--command-timeout=60s";
+    /// <summary>A long timeout keeps commands from failing on a busy machine.</summary>
+    private const string LongTimeout = "--command-timeout=60s";
 
     [Fact]
-    public async Task One_of_three_is_made_a_cluster_with_all_that_it_has()
+    public async Task Recover_builds_a_new_cluster_with_all_keys_from_one_of_three_data_directories()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember[] members = [.. cluster.Members];
         Ctl ctl = Ctl.To(members);
         for (int key = 0; key < Keys; key++)
         {
-            await ctl.RunAsync("put", $"k{key}", $"{key}", Patience);
+            await ctl.RunAsync("put", $"k{key}", $"{key}", LongTimeout);
         }
 
-        // Refused while a member runs there.
+        // Recovery is rejected while a member is still running.
         await members[1].KillAsync();
         await members[2].KillAsync();
         string[] paths = [.. members.Select(member => member.DataDirectory)];
@@ -43,7 +43,7 @@ public sealed class LostQuorumTests
             StringComparison.Ordinal);
         Assert.Equal(1, (await RecoverAsync(paths[0], paths[1], "--apply", "--data-dir", output)).ExitCode);
 
-        // A directory that cannot be read is not skipped, and the originals are no place for the result.
+        // An unreadable directory is an error, and so is an output directory inside one of the inputs.
         string log = paths[2] + ".wal";
         Directory.Move($"{paths[2]}/member/wal", log);
         Command unread = await RecoverAsync(paths[0], paths[1] + "typo", paths[2], "--apply", "--data-dir", output);
@@ -65,7 +65,7 @@ public sealed class LostQuorumTests
         Assert.Equal(before, await FilesOfAsync(paths[0]));
         await CheckAsync(Programs.Etcd, members[0], output);
 
-        // A second one beside it is refused, and the originals are still what they were.
+        // Recovery rejects a mix of directories with different histories, such as a recovered and an original one.
         Command mixed = await RecoverAsync(output, paths[1]);
         Assert.Equal(1, mixed.ExitCode);
         Assert.Contains($"{output}: history recovered-", mixed.Error, StringComparison.Ordinal);
@@ -75,18 +75,18 @@ public sealed class LostQuorumTests
         Assert.Contains("would each become a cluster of their own", twins.Error, StringComparison.Ordinal);
     }
 
-    /// <summary>What is made of the directory of one kind of member is for the other too.</summary>
+    /// <summary>Go etcd must be able to start on the directory that Quorate's etcdutl recovers.</summary>
     [Theory]
     [InlineData("3.5")]
     [InlineData("next")]
-    public async Task Directories_of_Go_etcd_are_recovered_and_checked(string version)
+    public async Task Etcdutl_checks_and_recovers_data_directories_of_Go_etcd(string version)
     {
         string go = Programs.Go(version, "etcd");
         await using TestCluster cluster = await TestCluster.StartAsync([go, go]);
         ClusterMember[] members = [.. cluster.Members];
         for (int key = 0; key < Keys; key++)
         {
-            await Ctl.To(members).RunAsync("put", $"k{key}", $"{key}", Patience);
+            await Ctl.To(members).RunAsync("put", $"k{key}", $"{key}", LongTimeout);
         }
 
         await members[0].KillAsync();
@@ -105,20 +105,22 @@ public sealed class LostQuorumTests
         await CheckAsync(go, members[0], path + ".new");
     }
 
-    /// <summary>The only voter has lost its database. A learner has a separate log, and becomes the new cluster.</summary>
+    /// <summary>
+    /// The only voter has lost its database. The learner, which uses a separate --wal-dir, becomes the new cluster.
+    /// </summary>
     [Fact]
-    public async Task A_learner_takes_the_place_of_a_damaged_voter()
+    public async Task Recover_builds_a_cluster_from_a_learner_when_the_only_voter_is_damaged()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember voter = cluster.Members[0];
         await using var learner = new ClusterMember("m2", Host.Loopback(), Programs.Etcd);
         string log = learner.DataDirectory + ".wal";
         learner.ExtraArguments.Add($"--wal-dir={log}");
-        await Ctl.To(voter).RunAsync("member", "add", "m2", "--learner", $"--peer-urls={learner.Host.PeerUrl}", Patience);
+        await Ctl.To(voter).RunAsync("member", "add", "m2", "--learner", $"--peer-urls={learner.Host.PeerUrl}", LongTimeout);
         learner.Start($"{voter.PeerEntry},{learner.PeerEntry}", "existing");
         for (int key = 0; key < Keys; key++)
         {
-            await Ctl.To(voter).RunAsync("put", $"k{key}", $"{key}", Patience);
+            await Ctl.To(voter).RunAsync("put", $"k{key}", $"{key}", LongTimeout);
         }
 
         await Ctl.To(learner).UntilAsync(output => output.Split('\n').Length > 2 * Keys, "get", "k", "--prefix", "--consistency=s");
@@ -150,13 +152,13 @@ public sealed class LostQuorumTests
             "--listen-peer-urls", old.Host.PeerUrl,
         ]);
         Ctl ctl = Ctl.To(old);
-        await ctl.UntilAsync(_ => true, "put", "after", "1", Patience);
-        Assert.Equal(Keys, (await ctl.RunAsync("get", "k", "--prefix", "--keys-only", Patience))
+        await ctl.UntilAsync(_ => true, "put", "after", "1", LongTimeout);
+        Assert.Equal(Keys, (await ctl.RunAsync("get", "k", "--prefix", "--keys-only", LongTimeout))
             .Split('\n', StringSplitOptions.RemoveEmptyEntries).Length);
-        Assert.Single((await ctl.RunAsync("member", "list", Patience)).Split('\n', StringSplitOptions.RemoveEmptyEntries));
+        Assert.Single((await ctl.RunAsync("member", "list", LongTimeout)).Split('\n', StringSplitOptions.RemoveEmptyEntries));
     }
 
-    /// <summary>Names, sizes and contents.</summary>
+    /// <summary>Lists the path and SHA-256 hash of every file in the directory.</summary>
     private static async Task<string> FilesOfAsync(string directory)
     {
         var all = new List<string>();

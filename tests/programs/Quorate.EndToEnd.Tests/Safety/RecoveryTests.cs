@@ -3,7 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>etcdutl recover with unusual directories. Each test runs the commands that it prints.</summary>
+/// <summary>Runs "etcdutl recover" on unusual data directories, and then runs the commands that it prints.</summary>
 public sealed class RecoveryTests : IAsyncDisposable
 {
     private const int Stop = 19;
@@ -33,7 +33,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_directory_that_a_wiped_member_has_made_anew_does_not_count()
+    public async Task Recover_counts_the_recreated_directory_of_a_wiped_member_as_lost()
     {
         ClusterMember[] members = await StartAsync(3);
         await _cluster!.HealthyAsync();
@@ -50,7 +50,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Host_names_and_paths_with_spaces_give_a_start_line_that_works()
+    public async Task Recover_prints_a_working_start_command_for_host_names_and_paths_with_spaces()
     {
         // The member will listen on all addresses, so the port must be free on all of them.
         var probe = System.Net.Sockets.TcpListener.Create(0);
@@ -66,13 +66,13 @@ public sealed class RecoveryTests : IAsyncDisposable
         await new Ctl(Programs.Etcdctl, $"127.0.0.1:{port}").UntilAsync(found => found == "k\nkept\n", "get", "k");
     }
 
-    /// <summary>The others may have gone on with or without the change.</summary>
+    /// <summary>The other members may or may not have committed the removal.</summary>
     [Theory]
     [InlineData(3, "could be lost")]
     [InlineData(2, "No acknowledged write is lost")]
-    public async Task A_removal_that_is_not_committed_is_no_fact(int count, string claim)
+    public async Task Recover_does_not_assume_that_an_uncommitted_member_removal_took_effect(int count, string claim)
     {
-        // The leader must keep its role until it has the request.
+        // A long election timeout keeps the leader from stepping down before it receives the request.
         await StartAsync(count, "--election-timeout=5000", "--strict-reconfig-check=false");
         ClusterMember leader = await _cluster!.LeaderAsync();
         ClusterMember[] others = [.. _cluster.Members.Where(member => member != leader)];
@@ -97,7 +97,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_damaged_log_gives_the_database_and_the_entries_after_it()
+    public async Task Recover_keeps_the_database_and_the_later_entries_of_a_corrupt_WAL()
     {
         ClusterMember member = (await StartAsync(1))[0];
         await member.Program!.StopAsync();
@@ -118,7 +118,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Without_a_log_the_database_is_restored()
+    public async Task Recover_prints_a_working_restore_command_if_the_WAL_is_missing()
     {
         ClusterMember member = (await StartAsync(1))[0];
         await member.Program!.StopAsync();
@@ -133,7 +133,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_removed_member_is_refused_in_place_and_serves_after_the_remedy()
+    public async Task A_removed_member_rejects_force_new_cluster_but_can_be_recovered_with_etcdutl()
     {
         ClusterMember[] members = await StartAsync(2, "--strict-reconfig-check=false");
         using var connection = new Connection(members[1]);
@@ -152,7 +152,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Restores_of_one_state_share_a_history_and_others_are_not_recovered_with_them()
+    public async Task Recover_combines_directories_restored_from_the_same_state_and_rejects_different_states()
     {
         ClusterMember[] members = await StartAsync(2);
         await Ctl.To(members[0]).RunAsync("snapshot", "save", $"{_folder}/same.db");
@@ -184,7 +184,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     private static Task<string> RecoverAsync(params string[] words) =>
         Command.OutputAsync(Programs.Etcdutl, ["recover", .. words]);
 
-    /// <summary>Flips a bit in the record of the log that has a text.</summary>
+    /// <summary>Flips a bit in the WAL record that contains the given text.</summary>
     private static async Task DamageAsync(ClusterMember member, string text)
     {
         string file = Directory.EnumerateFiles($"{member.DataDirectory}/member/wal", "*.wal").Single();

@@ -3,20 +3,20 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>A member was added with the URL of some other web server.</summary>
+/// <summary>A member is added with a peer URL that points to an unrelated web server.</summary>
 public sealed class StrangerTests
 {
     [Theory]
     [InlineData(HttpStatusCode.Forbidden)]
     [InlineData(HttpStatusCode.Gone)]
     [InlineData(HttpStatusCode.OK)]
-    public async Task A_web_server_at_a_peer_URL_is_named_and_harms_nothing(HttpStatusCode status)
+    public async Task A_web_server_at_a_peer_URL_is_logged_and_does_not_disturb_the_cluster(HttpStatusCode status)
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string url = Host.Loopback().PeerUrl;
-        using var stranger = new HttpListener { Prefixes = { $"{url}/" } };
-        stranger.Start();
-        _ = AnswerAsync(stranger, status);
+        using var webServer = new HttpListener { Prefixes = { $"{url}/" } };
+        webServer.Start();
+        _ = AnswerAsync(webServer, status);
         Ctl ctl = Ctl.To(cluster.Members[0]);
 
         await ctl.RunAsync("member", "add", "m2", "--learner", $"--peer-urls={url}");
@@ -26,7 +26,7 @@ public sealed class StrangerTests
         await ctl.RunAsync("put", "key", "value");
     }
 
-    /// <summary>Ends with an exception when the listener is closed.</summary>
+    /// <summary>Responds to every request with the given status, until closing the listener makes it throw.</summary>
     private static async Task AnswerAsync(HttpListener listener, HttpStatusCode status)
     {
         while (true)

@@ -8,10 +8,10 @@ public sealed class TwoHistoriesTests
     private const string Refused = "refused a member with the same cluster ID but another history";
 
     /// <summary>An addition that has timed out may have taken effect, and cannot be repeated.</summary>
-    private const string Patience = "--command-timeout=60s";
+    private const string LongTimeout = "--command-timeout=60s";
 
     [Fact]
-    public async Task A_wiped_founder_stops_when_its_cluster_reaches_it_and_its_remedy_brings_it_back()
+    public async Task A_wiped_first_member_exits_when_its_old_cluster_contacts_it_and_rejoins_by_the_logged_remedy()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember founder = cluster.Members[0];
@@ -24,7 +24,7 @@ public sealed class TwoHistoriesTests
         founder.Restart();
         string remedy = (await founder.FailureAsync())["remedy"];
 
-        // It does not serve its empty store again, not even while the others are silent.
+        // After another restart it must still not serve its empty store, even while the other members are down.
         await Task.WhenAll(cluster.Members[1..].Select(member => member.KillAsync()));
         founder.Restart();
         Assert.Equal(remedy, (await founder.FailureAsync())["remedy"]);
@@ -36,7 +36,7 @@ public sealed class TwoHistoriesTests
     }
 
     [Fact]
-    public async Task A_forgotten_member_does_not_stop_a_cluster_that_was_founded_anew_and_is_in_use()
+    public async Task A_leftover_member_does_not_stop_a_recreated_cluster_that_already_has_writes()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember founder = cluster.Members[0];
@@ -55,7 +55,7 @@ public sealed class TwoHistoriesTests
     }
 
     [Fact]
-    public async Task The_third_member_and_two_that_were_wiped_refuse_each_other_and_keep_their_data()
+    public async Task A_surviving_member_and_two_wiped_members_reject_each_other_and_keep_their_data()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember survivor = cluster.Members[2];
@@ -72,7 +72,7 @@ public sealed class TwoHistoriesTests
         Assert.DoesNotContain("ready to serve", survivor.Program!.Output, StringComparison.Ordinal);
         Assert.Equal("key\nsecond\n", await Ctl.To(cluster.Members[1]).RunAsync("get", "key"));
 
-        // The operator decides for the first history.
+        // The operator chooses to keep the survivor's data.
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
         survivor.ExtraArguments.Add("--force-new-cluster");
         survivor.Restart();
@@ -108,16 +108,18 @@ public sealed class TwoHistoriesTests
         Assert.DoesNotContain("ready to serve", cluster.Members[2].Program!.Output, StringComparison.Ordinal);
     }
 
-    /// <summary>The two would otherwise be a quorum, and serve the old history beside the new one.</summary>
+    /// <summary>
+    /// Otherwise the two old members would form a quorum and serve the old data alongside the recovered cluster.
+    /// </summary>
     [Fact]
-    public async Task Members_that_return_after_two_forced_recoveries_learn_that_they_were_removed()
+    public async Task Old_members_exit_as_removed_when_they_return_after_two_forced_recoveries()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
         cluster.Members[0].ExtraArguments.Add("--force-new-cluster");
         cluster.Members[0].Restart();
         await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
-        await Ctl.To(cluster.Members[0]).RunAsync("member", "add", "typo", $"--peer-urls={Host.Loopback().PeerUrl}", Patience);
+        await Ctl.To(cluster.Members[0]).RunAsync("member", "add", "typo", $"--peer-urls={Host.Loopback().PeerUrl}", LongTimeout);
         await cluster.Members[0].KillAsync();
         cluster.Members[0].Restart();
         await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
@@ -132,7 +134,7 @@ public sealed class TwoHistoriesTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Old_members_stop_although_the_recovered_member_had_no_history_or_was_replaced(bool isReplaced)
+    public async Task Old_members_exit_even_if_the_recovered_member_had_no_history_file_or_was_replaced(bool isReplaced)
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember first = cluster.Members[0];
@@ -158,7 +160,7 @@ public sealed class TwoHistoriesTests
             first.Wipe();
             first.ExtraArguments.Clear();
             first.Join(await Ctl.To(second).UntilAsync(_ => true, "member", "add", first.Name,
-                $"--peer-urls={first.Host.PeerUrl}", Patience));
+                $"--peer-urls={first.Host.PeerUrl}", LongTimeout));
             await Ctl.To(first).UntilAsync(_ => true, "put", "key", "value");
         }
 
@@ -171,7 +173,7 @@ public sealed class TwoHistoriesTests
 
     /// <summary>etcd 3.5 stores no client URLs in the database, and leaves a newer storage version in it.</summary>
     [Fact]
-    public async Task A_restored_cluster_that_etcd_3_5_has_run_agrees_on_its_history_in_a_rolling_upgrade()
+    public async Task A_restored_cluster_keeps_one_history_ID_through_a_rolling_upgrade_from_etcd_3_5()
     {
         string go = Programs.Go("3.5", "etcd");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
@@ -195,9 +197,9 @@ public sealed class TwoHistoriesTests
         Assert.Single(cluster.Members.Select(member => File.ReadAllText($"{member.DataDirectory}/member/history")).Distinct());
     }
 
-    /// <summary>Its restore leaves the old members in the database, as members that have run.</summary>
+    /// <summary>A restore by etcdctl 3.4 leaves the old members in the database, where they look like started members.</summary>
     [Fact]
-    public async Task A_snapshot_that_etcdctl_3_4_has_restored_starts()
+    public async Task A_cluster_starts_from_a_snapshot_restored_by_etcdctl_3_4()
     {
         string restore = Programs.Go("3.4", "etcdctl");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
@@ -232,7 +234,7 @@ public sealed class TwoHistoriesTests
         var member = new ClusterMember(name, Host.Loopback(), Programs.Etcd);
         cluster.Members.Add(member);
         member.Join(await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "member", "add", name,
-            $"--peer-urls={member.Host.PeerUrl}", Patience));
+            $"--peer-urls={member.Host.PeerUrl}", LongTimeout));
         await cluster.HealthyAsync();
     }
 }

@@ -4,15 +4,16 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Stories;
 
 /// <summary>
-/// The story that started the project: three members on three hosts, a fourth added and removed, by command line and by a
-/// program. On network namespaces it has its very addresses, and so the very ids.
+/// The project's basic scenario: three members run on three hosts, and a fourth is added and removed, first with etcdctl
+/// and then with the client library. In network namespaces the addresses are fixed, so the member and cluster IDs are
+/// checked too.
 /// </summary>
 public sealed partial class FoundingStory
 {
     private static readonly string[] s_addresses = ["192.168.10.109", "192.168.10.110", "192.168.10.114", "192.168.10.117"];
 
     [Fact]
-    public async Task It_runs_to_the_letter_on_its_own_addresses()
+    public async Task A_fourth_member_is_added_and_removed_on_fixed_addresses_with_the_expected_IDs()
     {
         Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
@@ -27,13 +28,13 @@ public sealed partial class FoundingStory
     }
 
     [Fact]
-    public async Task It_runs_on_loopback_addresses() =>
+    public async Task A_fourth_member_is_added_and_removed_on_loopback_addresses() =>
         await RunAsync(Host.Loopbacks(4), null, Programs.Etcdctl, null, null);
 
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task It_runs_with_the_command_line_of_Go(string version) =>
+    public async Task A_fourth_member_is_added_and_removed_with_the_etcdctl_of_Go_etcd(string version) =>
         await RunAsync(Host.Loopbacks(4), null, Programs.Go(version, "etcdctl"), null, null);
 
     private static async Task RunAsync(Host[] hosts, string? clientNamespace, string etcdctl, string[]? ids, string? clusterId)
@@ -67,7 +68,8 @@ public sealed partial class FoundingStory
 
         Assert.Equal("OK\n", await ctl.RunAsync("put", "before", "the fourth"));
 
-        // A cluster whose members have not known each other for five seconds is "unhealthy", and takes nobody in yet.
+        // Retry, because "member add" fails with "unhealthy cluster" until the members have been connected for five
+        // seconds.
         string added = await ctl.UntilAsync(_ => true, "member", "add", "etcd04", $"--peer-urls={fourth.Host.PeerUrl}");
         Match addition = Added().Match(added);
         Assert.True(addition.Success, added);
@@ -107,7 +109,7 @@ public sealed partial class FoundingStory
         await ByProgramAsync(three, fourth.Host, clientNamespace);
     }
 
-    /// <summary>List, add, list, remove, list, by the program of the samples, which has the client library.</summary>
+    /// <summary>Runs the MemberManagement sample, which adds and removes a member with the client library.</summary>
     private static async Task ByProgramAsync(ClusterMember[] three, Host added, string? clientNamespace)
     {
         string program = Programs.Sample("MemberManagement");
@@ -130,7 +132,7 @@ public sealed partial class FoundingStory
     }
 
     /// <summary>
-    /// The first members are listed as started from the beginning, but tell only then where they serve clients.
+    /// Initial members are always listed as started, so this also checks that they have published their client URLs.
     /// </summary>
     private static bool HasStarted(string table, int members) => Rows(table) is { } rows && rows.Length == members
         && rows.All(row => row[1] == "started" && row[4].Length > 0);

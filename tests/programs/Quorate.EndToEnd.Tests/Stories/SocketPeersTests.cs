@@ -6,7 +6,7 @@ namespace Quorate.EndToEnd.Tests.Stories;
 public sealed class SocketPeersTests
 {
     [Fact]
-    public async Task Members_of_one_machine_reach_each_other_by_sockets()
+    public async Task Members_replicate_over_Unix_sockets()
     {
         Host[] hosts = [.. Host.Loopbacks(3).Select(host => host with { PeerSocket = $"peer-{host.Address}" })];
         try
@@ -24,7 +24,7 @@ public sealed class SocketPeersTests
     [Theory]
     [InlineData("")]
     [InlineData("next")]
-    public async Task Sockets_may_have_TLS(string version)
+    public async Task Members_replicate_over_Unix_sockets_with_TLS(string version)
     {
         string other = version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd");
         string folder = Directory.CreateTempSubdirectory("quorate-tls-").FullName;
@@ -38,7 +38,7 @@ public sealed class SocketPeersTests
                 var member = new ClusterMember($"m{cluster.Members.Count}", host, program);
                 authority.Sign(member.Name, System.Net.IPAddress.Parse(host.Address)).Dispose();
 
-                // A socket has no caller's address that Go could compare with the certificate.
+                // A Unix socket has no remote address that Go etcd could check against the certificate.
                 member.ExtraArguments.AddRange([$"--peer-cert-file={folder}/{member.Name}.crt", "--peer-client-cert-auth",
                     $"--peer-key-file={folder}/{member.Name}.key", $"--peer-trusted-ca-file={authority.CaFile}",
                     $"--experimental-peer-skip-client-san-verification={program != Programs.Etcd}"]);

@@ -5,8 +5,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Clients.Kubernetes;
 
 /// <summary>
-/// Kubernetes without machines: the API server, the controllers and the scheduler. Pods are created and bound to nodes, but
-/// nothing runs them. QUORATE_KUBERNETES names the folder of the programs.
+/// A Kubernetes control plane without kubelets: the API server, the controllers and the scheduler. Pods are created and
+/// bound to nodes, but never run. QUORATE_KUBERNETES names the folder with the Kubernetes binaries.
 /// </summary>
 internal sealed class ControlPlane : IAsyncDisposable
 {
@@ -22,7 +22,7 @@ internal sealed class ControlPlane : IAsyncDisposable
         DefaultRequestHeaders = { Authorization = new AuthenticationHeaderValue("Bearer", "secret") },
     };
 
-    /// <summary>The version of the programs, for kubeadm, which would ask the network for it.</summary>
+    /// <summary>The Kubernetes version. Without it, kubeadm would look up the latest version online.</summary>
     public const string Version = "1.34.0";
 
     public string Output => string.Join("\n\n", _programs.Select(program => program.Output[^Math.Min(program.Output.Length, 3000)..]));
@@ -34,7 +34,7 @@ internal sealed class ControlPlane : IAsyncDisposable
         return Path.Combine(folder!, program);
     }
 
-    /// <param name="folder">Has <c>pki</c>, as kubeadm writes it.</param>
+    /// <param name="folder">Contains the <c>pki</c> folder that kubeadm wrote.</param>
     public static async Task<ControlPlane> StartAsync(string folder, string endpoints)
     {
         string address = Host.Loopback().Address, keys = $"{folder}/pki", tokens = $"{folder}/tokens", access = $"{folder}/access";
@@ -64,12 +64,12 @@ internal sealed class ControlPlane : IAsyncDisposable
     }
 
     /// <summary>
-    /// Ends all but the API server, as is advised before a restore: controllers whose caches are from before and after it create
-    /// and delete pods.
+    /// Stops everything but the API server, as recommended before a restore. Controllers with caches from before the
+    /// restore would create and delete pods.
     /// </summary>
     public Task StopControllersAsync() => Task.WhenAll(_programs.Skip(1).Select(program => program.KillAsync()));
 
-    /// <summary>Registers nodes that can have any number of pods.</summary>
+    /// <summary>Registers nodes with enough capacity for all pods.</summary>
     public async Task AddNodesAsync(int count)
     {
         for (int node = 0; node < count; node++)
@@ -100,7 +100,7 @@ internal sealed class ControlPlane : IAsyncDisposable
     public Task ScaleAsync(int pods) => SendAsync(HttpMethod.Patch, "/apis/apps/v1/namespaces/default/deployments/web/scale",
         $$"""{ "spec": { "replicas": {{pods}} } }""");
 
-    /// <summary>Waits until there are so many pods, each on a node.</summary>
+    /// <summary>Waits until exactly this many pods exist and each is bound to a node.</summary>
     public Task HasPodsAsync(int count) => UntilAsync(async () =>
     {
         try
@@ -150,7 +150,7 @@ internal sealed class ControlPlane : IAsyncDisposable
         }
     }
 
-    /// <summary>Sends a change, again while the members elect a leader.</summary>
+    /// <summary>Sends a write, and retries if it fails, for example during a leader election.</summary>
     private Task SendAsync(HttpMethod method, string path, string body) => UntilAsync(async () =>
     {
         using var request = new HttpRequestMessage(method, path)

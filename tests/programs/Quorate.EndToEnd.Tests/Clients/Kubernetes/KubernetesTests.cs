@@ -4,9 +4,9 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Clients.Kubernetes;
 
 /// <summary>
-/// The control plane of Kubernetes on three members. Pods come and go while a member is killed, another one is replaced, and a
-/// backup is restored; nothing is lost, and the API server's watch cache agrees with the members. QUORATE_PODS makes the run
-/// larger.
+/// Runs a Kubernetes control plane on three members. Pods are created and deleted while one member is killed, another is
+/// replaced, and a backup is restored. No data may be lost, and the API server's watch cache must agree with the store.
+/// QUORATE_PODS sets the number of pods.
 /// </summary>
 public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
 {
@@ -17,7 +17,7 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task A_cluster_lives_through_what_happens_to_its_members()
+    public async Task Kubernetes_survives_a_member_crash_a_member_replacement_and_a_restore()
     {
         int pods = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_PODS"), CultureInfo.InvariantCulture, out int given)
             ? given : DefaultPods;
@@ -46,7 +46,7 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
 
             members.ForEach(member => output.WriteLine($"{member.Name} with {2 * pods} pods: {MemoryOf(member)}"));
 
-            // Another one is lost for good. Its replacement has an address that the API server does not know.
+            // Another member is lost permanently. Its replacement has an address that the API server does not know.
             await members[1].DisposeAsync();
             string lost = (await ctl.RunAsync("member", "list")).Split('\n').Single(line => line.Contains(", m2, ",
                 StringComparison.Ordinal)).Split(',')[0];
@@ -57,7 +57,7 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
             await plane.HasPodsAsync(pods);
             await AssertSameAsync(plane, ctl, pods);
 
-            // A backup brings back the pods of its moment. The API server runs on, and notices.
+            // Restoring a backup brings back the pods that existed then. The API server keeps running and must notice.
             string backup = Path.Combine(_folder, "backup.db");
             await (ctl with { Endpoints = members[0].ClientUrl }).RunAsync("snapshot", "save", backup);
             (string Name, bool IsBound)[] saved = await plane.PodsAsync("");
@@ -100,7 +100,7 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
             string added = await ctl.UntilAsync(_ => true, "member", "add", name, "--learner", $"--peer-urls={member.PeerUrl}");
             member.Join(members);
 
-            // An id with fewer than 16 digits has blanks before it.
+            // An ID with fewer than 16 digits is padded with leading spaces.
             await StartLearnerAsync(member, ctl, added.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]);
         }
         else

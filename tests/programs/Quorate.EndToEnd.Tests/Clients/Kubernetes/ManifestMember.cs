@@ -3,13 +3,13 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Clients.Kubernetes;
 
 /// <summary>
-/// A member that runs with the flags and certificates of the manifest that kubeadm writes. Only addresses and places of files
-/// are the test's own.
+/// A member that runs with the flags and certificates from kubeadm's static pod manifest. The test changes only addresses
+/// and file paths.
 /// </summary>
 internal sealed class ManifestMember(string name, Host host, string folder, string program, string[] flags, string[] probes)
     : IAsyncDisposable
 {
-    /// <summary>kubeadm refuses loopback addresses, so it gets this one.</summary>
+    /// <summary>kubeadm rejects loopback addresses, so it gets this placeholder, which is replaced in the manifest.</summary>
     private const string Written = "192.168.10.109";
 
     private string[] _flags = flags;
@@ -24,8 +24,8 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
 
     public RunningProgram? Program { get; private set; }
 
-    /// <summary>Lets kubeadm write the certificates and the manifest of a member.</summary>
-    /// <param name="folder">Has <c>pki</c> with the authorities; receives what belongs to the member.</param>
+    /// <summary>Runs kubeadm to generate the certificates and the manifest of a member.</summary>
+    /// <param name="folder">Contains the CAs in <c>pki</c>. The member's files go into a subfolder.</param>
     public static async Task<ManifestMember> CreateAsync(string name, Host host, string folder, string program)
     {
         string own = Path.Combine(folder, name), kubeadm = ControlPlane.Find("kubeadm");
@@ -59,7 +59,7 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
         return new ManifestMember(name, host, own, program, flags, probes);
     }
 
-    /// <summary>Lets the next start join the members there are, as "kubeadm join" writes it.</summary>
+    /// <summary>Changes the flags so that the next start joins the existing members, as "kubeadm join" does.</summary>
     public void Join(IEnumerable<ManifestMember> members) => _flags =
     [
         .. _flags.Where(flag => !flag.StartsWith("--initial-cluster=", StringComparison.Ordinal)), "--initial-cluster-state=existing",
@@ -86,7 +86,7 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
             () => Program.Output);
     }
 
-    /// <summary>Replaces the data by a snapshot's, as docs/operating.md says.</summary>
+    /// <summary>Restores the data directory from a snapshot, as described in docs/operating.md.</summary>
     public async Task RestoreAsync(string snapshot, IEnumerable<ManifestMember> members)
     {
         Directory.Delete($"{folder}/data", recursive: true);
