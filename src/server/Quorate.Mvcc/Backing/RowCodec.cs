@@ -1,5 +1,5 @@
 using System.ComponentModel;
-using System.Numerics;
+using Quorate.Protocol.Wire;
 
 namespace Quorate.Mvcc.Backing;
 
@@ -35,8 +35,13 @@ public static class RowCodec
         int position = 0;
         while (position < row.Length)
         {
-            ulong tag = Varint(row, ref position);
-            ulong value = (tag & 7) is 0 or 2 ? Varint(row, ref position) : (tag & 7) == 1 ? 8UL : 4UL;
+            ulong tag = ReadVarint(row, ref position);
+            ulong value = (tag & 7) switch
+            {
+                0 or 2 => ReadVarint(row, ref position),
+                1 => sizeof(ulong),
+                _ => sizeof(uint),
+            };
             if ((tag & 7) == 0)
             {
                 switch (tag >> 3)
@@ -67,34 +72,21 @@ public static class RowCodec
         return parts;
     }
 
-    private static ulong Varint(ReadOnlySpan<byte> row, ref int position)
-    {
-        ulong value = 0;
-        for (int shift = 0; shift < 70 && position < row.Length; shift += 7)
-        {
-            byte next = row[position++];
-            value |= (ulong)(next & 0x7f) << shift;
-            if (next < 0x80)
-            {
-                return value;
-            }
-        }
-
-        throw Malformed();
-    }
+    private static ulong ReadVarint(ReadOnlySpan<byte> row, ref int position) =>
+        Varint.TryRead(row, ref position, out ulong value) ? value : throw Malformed();
 
     private static Storage.StorageException Malformed() => new("bucket key: a row is no mvccpb.KeyValue");
 
-    private static int NumberSize(long value) => value == 0 ? 0 : 1 + (BitOperations.Log2((ulong)value) / 7) + 1;
+    private static int NumberSize(long value) => value == 0 ? 0 : 1 + Varint.SizeOf((ulong)value);
 
-    private static int BytesSize(int length) => length == 0 ? 0 : 1 + (BitOperations.Log2((uint)length) / 7) + 1 + length;
+    private static int BytesSize(int length) => length == 0 ? 0 : 1 + Varint.SizeOf((uint)length) + length;
 
     private static void Number(byte[] bytes, ref int position, int field, long value)
     {
         if (value != 0)
         {
             bytes[position++] = (byte)(field << 3);
-            WriteVarint(bytes, ref position, (ulong)value);
+            position += Varint.Write(bytes.AsSpan(position), (ulong)value);
         }
     }
 
@@ -103,20 +95,9 @@ public static class RowCodec
         if (value.Length > 0)
         {
             bytes[position++] = (byte)((field << 3) | 2);
-            WriteVarint(bytes, ref position, (ulong)value.Length);
+            position += Varint.Write(bytes.AsSpan(position), (ulong)value.Length);
             value.CopyTo(bytes.AsSpan(position));
             position += value.Length;
         }
-    }
-
-    private static void WriteVarint(byte[] bytes, ref int position, ulong value)
-    {
-        while (value >= 0x80)
-        {
-            bytes[position++] = (byte)(value | 0x80);
-            value >>= 7;
-        }
-
-        bytes[position++] = (byte)value;
     }
 }

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
+using Quorate.Protocol.Wire;
 using Quorate.Storage;
 using Quorate.Storage.Files;
 
@@ -194,18 +195,15 @@ internal sealed unsafe class StoredIndex : IDisposable
 
     private ulong Number()
     {
-        ulong value = 0;
-        for (int shift = 0; shift < 70 && _position < _blockEnd; shift += 7)
+        var bytes = new ReadOnlySpan<byte>(_content + _position, (int)Math.Max(_blockEnd - _position, 0));
+        int length = 0;
+        if (!Varint.TryRead(bytes, ref length, out ulong value))
         {
-            byte next = _content[_position++];
-            value |= (ulong)(next & 0x7f) << shift;
-            if (next < 0x80)
-            {
-                return value;
-            }
+            throw Malformed();
         }
 
-        throw Malformed();
+        _position += length;
+        return value;
     }
 
     private static StorageException Malformed() => new("the stored index of keys is malformed although its checksums are right");

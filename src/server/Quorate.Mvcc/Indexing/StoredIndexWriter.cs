@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Quorate.Protocol.Wire;
 using Quorate.Storage.Files;
 
 namespace Quorate.Mvcc.Indexing;
@@ -157,14 +158,5 @@ internal sealed class StoredIndexWriter : IDisposable
         }
     }
 
-    private void Number(ulong value)
-    {
-        while (value >= 0x80)
-        {
-            _block[_length++] = (byte)(value | 0x80);
-            value >>= 7;
-        }
-
-        _block[_length++] = (byte)value;
-    }
+    private void Number(ulong value) => _length += Varint.Write(_block.AsSpan(_length), value);
 }

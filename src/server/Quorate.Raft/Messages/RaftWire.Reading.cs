@@ -1,3 +1,5 @@
+using Quorate.Protocol.Wire;
+
 namespace Quorate.Raft;
 
 /// <summary>Decoding of raft messages and records.</summary>
@@ -19,9 +21,9 @@ public static partial class RaftWire
         {
             switch (reader.Number)
             {
-                case 1: type = reader.Varint(); break;
-                case 2: term = reader.Varint(); break;
-                case 3: index = reader.Varint(); break;
+                case 1: type = reader.UInt64(); break;
+                case 2: term = reader.UInt64(); break;
+                case 3: index = reader.UInt64(); break;
                 case 4: data = reader.Bytes(); break;
                 default: reader.Skip(); break;
             }
@@ -38,9 +40,9 @@ public static partial class RaftWire
         {
             switch (reader.Number)
             {
-                case 1: term = reader.Varint(); break;
-                case 2: vote = reader.Varint(); break;
-                case 3: commit = reader.Varint(); break;
+                case 1: term = reader.UInt64(); break;
+                case 2: vote = reader.UInt64(); break;
+                case 3: commit = reader.UInt64(); break;
                 default: reader.Skip(); break;
             }
         }
@@ -57,11 +59,11 @@ public static partial class RaftWire
         {
             switch (reader.Number)
             {
-                case 1: reader.Varints(voters); break;
-                case 2: reader.Varints(learners); break;
-                case 3: reader.Varints(outgoing); break;
-                case 4: reader.Varints(next); break;
-                case 5: autoLeave = reader.Varint() != 0; break;
+                case 1: reader.UInt64List(voters); break;
+                case 2: reader.UInt64List(learners); break;
+                case 3: reader.UInt64List(outgoing); break;
+                case 4: reader.UInt64List(next); break;
+                case 5: autoLeave = reader.UInt64() != 0; break;
                 default: reader.Skip(); break;
             }
         }
@@ -103,9 +105,9 @@ public static partial class RaftWire
         {
             switch (reader.Number)
             {
-                case 1: id = reader.Varint(); break;
-                case 2: type = reader.Varint(); break;
-                case 3: node = reader.Varint(); break;
+                case 1: id = reader.UInt64(); break;
+                case 2: type = reader.UInt64(); break;
+                case 3: node = reader.UInt64(); break;
                 case 4: context = reader.Bytes(); break;
                 default: reader.Skip(); break;
             }
@@ -124,7 +126,7 @@ public static partial class RaftWire
         {
             switch (reader.Number)
             {
-                case 1: transition = reader.Varint(); break;
+                case 1: transition = reader.UInt64(); break;
                 case 2:
                     // A ConfChangeSingle has the fields of a ConfChange without the id, so each field number is one lower.
                     ulong type = 0, node = 0;
@@ -133,8 +135,8 @@ public static partial class RaftWire
                     {
                         switch (single.Number)
                         {
-                            case 1: type = single.Varint(); break;
-                            case 2: node = single.Varint(); break;
+                            case 1: type = single.UInt64(); break;
+                            case 2: node = single.UInt64(); break;
                             default: single.Skip(); break;
                         }
                     }
@@ -158,8 +160,8 @@ public static partial class RaftWire
         {
             switch (reader.Number)
             {
-                case 1: index = reader.Varint(); break;
-                case 2: term = reader.Varint(); break;
+                case 1: index = reader.UInt64(); break;
+                case 2: term = reader.UInt64(); break;
                 case 3: state = DecodeConfState(reader.Bytes()); break;
                 default: reader.Skip(); break;
             }
@@ -184,17 +186,17 @@ public static partial class RaftWire
         {
             switch (reader.Number)
             {
-                case 1: type = reader.Varint(); break;
-                case 2: to = reader.Varint(); break;
-                case 3: from = reader.Varint(); break;
-                case 4: term = reader.Varint(); break;
-                case 5: logTerm = reader.Varint(); break;
-                case 6: index = reader.Varint(); break;
+                case 1: type = reader.UInt64(); break;
+                case 2: to = reader.UInt64(); break;
+                case 3: from = reader.UInt64(); break;
+                case 4: term = reader.UInt64(); break;
+                case 5: logTerm = reader.UInt64(); break;
+                case 6: index = reader.UInt64(); break;
                 case 7: (entries ??= []).Add(DecodeEntry(reader.Bytes())); break;
-                case 8: commit = reader.Varint(); break;
+                case 8: commit = reader.UInt64(); break;
                 case 9: snapshot = DecodeSnapshot(reader.Bytes()); break;
-                case 10: reject = reader.Varint(); break;
-                case 11: rejectHint = reader.Varint(); break;
+                case 10: reject = reader.UInt64(); break;
+                case 11: rejectHint = reader.UInt64(); break;
                 case 12: context = reader.Bytes(); break;
                 default: reader.Skip(); break;
             }
@@ -232,8 +234,8 @@ public static partial class RaftWire
             switch (reader.Number)
             {
                 case 1: state = DecodeConfState(reader.Bytes()); break;
-                case 2: index = reader.Varint(); break;
-                case 3: term = reader.Varint(); break;
+                case 2: index = reader.UInt64(); break;
+                case 3: term = reader.UInt64(); break;
                 default: reader.Skip(); break;
             }
         }
@@ -257,27 +259,27 @@ public static partial class RaftWire
                 return false;
             }
 
-            ulong tag = RawVarint();
+            ulong tag = ReadVarint();
             Number = tag >> 3 is > 0 and < (1 << 29) ? (int)(tag >> 3)
                 : throw new FormatException($"raft message: illegal tag {tag}");
             _wireType = (int)(tag & 7);
             return true;
         }
 
-        public ulong Varint() => _wireType == 0 ? RawVarint() : throw WrongType();
+        public ulong UInt64() => _wireType == 0 ? ReadVarint() : throw WrongType();
 
-        public void Varints(List<ulong> into)
+        public void UInt64List(List<ulong> into)
         {
             if (_wireType == 0)
             {
-                into.Add(RawVarint());
+                into.Add(ReadVarint());
                 return;
             }
 
             var packed = new Reader(Bytes());
             while (packed._position < packed._bytes.Length)
             {
-                into.Add(packed.RawVarint());
+                into.Add(packed.ReadVarint());
             }
         }
 
@@ -288,7 +290,7 @@ public static partial class RaftWire
                 throw WrongType();
             }
 
-            ulong length = RawVarint();
+            ulong length = ReadVarint();
             if (length > (ulong)(_bytes.Length - _position))
             {
                 throw new FormatException("raft message: unexpected end");
@@ -303,7 +305,7 @@ public static partial class RaftWire
         {
             switch (_wireType)
             {
-                case 0: RawVarint(); break;
+                case 0: ReadVarint(); break;
                 case 1: Advance(8); break;
                 case 2: Bytes(); break;
                 case 5: Advance(4); break;
@@ -321,26 +323,16 @@ public static partial class RaftWire
             _position += count;
         }
 
-        private ulong RawVarint()
+        private ulong ReadVarint()
         {
-            ReadOnlySpan<byte> span = _bytes.Span;
-            ulong value = 0;
-            for (int shift = 0; shift < 70; shift += 7)
+            int start = _position;
+            if (Varint.TryRead(_bytes.Span, ref _position, out ulong value))
             {
-                if (_position >= span.Length)
-                {
-                    throw new FormatException("raft message: unexpected end");
-                }
-
-                byte next = span[_position++];
-                value |= (ulong)(next & 0x7f) << shift;
-                if (next < 0x80)
-                {
-                    return value;
-                }
+                return value;
             }
 
-            throw new FormatException("raft message: a number is too long");
+            throw new FormatException(
+                _position - start < Varint.MaxSize ? "raft message: unexpected end" : "raft message: a number is too long");
         }
 
         private readonly FormatException WrongType() => new($"raft message: field {Number} has the wrong wire type {_wireType}");

@@ -1,5 +1,5 @@
 using System.ComponentModel;
-using System.Numerics;
+using Quorate.Protocol.Wire;
 
 namespace Quorate.Raft;
 
@@ -27,7 +27,7 @@ public static partial class RaftWire
 
     public static byte[] Encode(HardState state)
     {
-        var buffer = new byte[3 + VarintSize(state.Term) + VarintSize(state.Vote) + VarintSize(state.Commit)];
+        var buffer = new byte[3 + Varint.SizeOf(state.Term) + Varint.SizeOf(state.Vote) + Varint.SizeOf(state.Commit)];
         var writer = new Writer(buffer);
         writer.Field(1, state.Term);
         writer.Field(2, state.Vote);
@@ -53,7 +53,7 @@ public static partial class RaftWire
 
     public static byte[] Encode(ConfChange change)
     {
-        var buffer = new byte[3 + VarintSize(change.Id) + VarintSize((ulong)change.Type) + VarintSize(change.NodeId)
+        var buffer = new byte[3 + Varint.SizeOf(change.Id) + Varint.SizeOf((ulong)change.Type) + Varint.SizeOf(change.NodeId)
             + BytesSize(change.Context)];
         var writer = new Writer(buffer);
         writer.Field(1, change.Id);
@@ -88,17 +88,17 @@ public static partial class RaftWire
     /// <summary>The size of <see cref="Encode(Message)"/> in bytes.</summary>
     public static int SizeOf(Message message)
     {
-        int size = 9 + VarintSize((ulong)message.Type) + VarintSize(message.To) + VarintSize(message.From)
-            + VarintSize(message.Term) + VarintSize(message.LogTerm) + VarintSize(message.Index) + VarintSize(message.Commit)
-            + 1 + VarintSize(message.RejectHint) + BytesSize(message.Context);
+        int size = 9 + Varint.SizeOf((ulong)message.Type) + Varint.SizeOf(message.To) + Varint.SizeOf(message.From)
+            + Varint.SizeOf(message.Term) + Varint.SizeOf(message.LogTerm) + Varint.SizeOf(message.Index)
+            + Varint.SizeOf(message.Commit) + 1 + Varint.SizeOf(message.RejectHint) + BytesSize(message.Context);
         for (int index = 0; index < message.Entries.Count; index++)
         {
             int entry = SizeOf(message.Entries[index]);
-            size += 1 + VarintSize((ulong)entry) + entry;
+            size += 1 + Varint.SizeOf((ulong)entry) + entry;
         }
 
         int snapshot = message.Snapshot is null ? EmptySnapshot.Length : SizeOf(message.Snapshot);
-        return size + 1 + VarintSize((ulong)snapshot) + snapshot;
+        return size + 1 + Varint.SizeOf((ulong)snapshot) + snapshot;
     }
 
     /// <summary>
@@ -141,7 +141,7 @@ public static partial class RaftWire
 
     /// <summary>The size of an encoded entry in bytes. The size limit of an append message is the sum of these.</summary>
     public static int SizeOf(in Entry entry) =>
-        3 + VarintSize((ulong)entry.Type) + VarintSize(entry.Term) + VarintSize(entry.Index) + BytesSize(entry.Data);
+        3 + Varint.SizeOf((ulong)entry.Type) + Varint.SizeOf(entry.Term) + Varint.SizeOf(entry.Index) + BytesSize(entry.Data);
 
     /// <summary>
     /// Writes an entry into a buffer of at least <see cref="SizeOf(in Entry)"/> bytes. Returns the number of bytes written.
@@ -160,7 +160,8 @@ public static partial class RaftWire
     public static byte[] EncodeSnapshotRecord(ulong index, ulong term, ConfState? state)
     {
         int stateSize = state is null ? 0 : SizeOf(state);
-        int size = 2 + VarintSize(index) + VarintSize(term) + (state is null ? 0 : 1 + VarintSize((ulong)stateSize) + stateSize);
+        int size = 2 + Varint.SizeOf(index) + Varint.SizeOf(term)
+            + (state is null ? 0 : 1 + Varint.SizeOf((ulong)stateSize) + stateSize);
         var buffer = new byte[size];
         var writer = new Writer(buffer);
         writer.Field(1, index);
@@ -177,12 +178,10 @@ public static partial class RaftWire
     /// <summary>The empty snapshot that etcd 3.4 and 3.5 write into every message.</summary>
     private static ReadOnlySpan<byte> EmptySnapshot => [0x12, 0x08, 0x0a, 0x02, 0x28, 0x00, 0x10, 0x00, 0x18, 0x00];
 
-    private static int VarintSize(ulong value) => (BitOperations.Log2(value | 1) / 7) + 1;
-
     private static int BytesSize(ReadOnlyMemory<byte> bytes) =>
-        bytes.Length == 0 ? 0 : 1 + VarintSize((ulong)bytes.Length) + bytes.Length;
+        bytes.Length == 0 ? 0 : 1 + Varint.SizeOf((ulong)bytes.Length) + bytes.Length;
 
-    private static int SizeOf(ConfChangeSingle single) => 2 + VarintSize((ulong)single.Type) + VarintSize(single.NodeId);
+    private static int SizeOf(ConfChangeSingle single) => 2 + Varint.SizeOf((ulong)single.Type) + Varint.SizeOf(single.NodeId);
 
     private static int SizeOf(ConfState state) =>
         2 + IdsSize(state.Voters) + IdsSize(state.Learners) + IdsSize(state.VotersOutgoing) + IdsSize(state.LearnersNext);
@@ -190,13 +189,13 @@ public static partial class RaftWire
     private static int SizeOf(SnapshotMetadata metadata)
     {
         int state = SizeOf(metadata.ConfState);
-        return 3 + VarintSize((ulong)state) + state + VarintSize(metadata.Index) + VarintSize(metadata.Term);
+        return 3 + Varint.SizeOf((ulong)state) + state + Varint.SizeOf(metadata.Index) + Varint.SizeOf(metadata.Term);
     }
 
     private static int SizeOf(Snapshot snapshot)
     {
         int metadata = SizeOf(snapshot.Metadata);
-        return BytesSize(snapshot.Data) + 1 + VarintSize((ulong)metadata) + metadata;
+        return BytesSize(snapshot.Data) + 1 + Varint.SizeOf((ulong)metadata) + metadata;
     }
 
     private static int IdsSize(IReadOnlyList<ulong> ids)
@@ -204,7 +203,7 @@ public static partial class RaftWire
         int size = 0;
         foreach (ulong id in ids)
         {
-            size += 1 + VarintSize(id);
+            size += 1 + Varint.SizeOf(id);
         }
 
         return size;
@@ -220,13 +219,13 @@ public static partial class RaftWire
         public void Field(int number, ulong value)
         {
             _buffer[Position++] = (byte)(number << 3);
-            Varint(value);
+            Position += Varint.Write(_buffer[Position..], value);
         }
 
         public void Header(int number, int length)
         {
             _buffer[Position++] = (byte)((number << 3) | 2);
-            Varint((ulong)length);
+            Position += Varint.Write(_buffer[Position..], (ulong)length);
         }
 
         public void Bytes(int number, ReadOnlySpan<byte> value)
@@ -277,17 +276,6 @@ public static partial class RaftWire
             {
                 Field(number, id);
             }
-        }
-
-        private void Varint(ulong value)
-        {
-            while (value >= 0x80)
-            {
-                _buffer[Position++] = (byte)(value | 0x80);
-                value >>= 7;
-            }
-
-            _buffer[Position++] = (byte)value;
         }
     }
 }

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
+using Quorate.Protocol.Wire;
 using Quorate.Raft;
 using Quorate.Storage.Files;
 
@@ -34,17 +35,19 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
 
         // The file is a protobuf message (snappb.snapshot): field 1 is the checksum, field 2 the data.
         uint checksum = Crc32C.Update(0, data);
-        var content = new List<byte>(data.Length + 16) { 0x08 };
-        AddVarint(content, checksum);
-        content.Add(0x12);
-        AddVarint(content, (uint)data.Length);
-        content.AddRange(data);
+        Span<byte> header = stackalloc byte[2 * (1 + Varint.MaxSize)];
+        int size = 0;
+        header[size++] = 0x08;
+        size += Varint.Write(header[size..], checksum);
+        header[size++] = 0x12;
+        size += Varint.Write(header[size..], (uint)data.Length);
+        byte[] content = [.. header[..size], .. data];
         TimeSpan encoding = Stopwatch.GetElapsedTime(start);
         string path = PathOf(snapshot.Metadata.Term, snapshot.Metadata.Index);
         using (IFile file = files.Open(path, OpenMode.Create))
         {
             file.SetLength(0);
-            file.Write(0, content.ToArray());
+            file.Write(0, content);
             file.Sync();
         }
 
@@ -178,7 +181,11 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
         while (position < content.Length)
         {
             byte tag = content[position++];
-            ulong value = ReadVarint(content, ref position);
+            if (!Varint.TryRead(content, ref position, out ulong value))
+            {
+                throw new FormatException($"malformed at offset {position}");
+            }
+
             switch (tag)
             {
                 case 0x08:
@@ -194,31 +201,5 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
         }
 
         return (checksum, data);
-    }
-
-    private static ulong ReadVarint(byte[] content, ref int position)
-    {
-        ulong value = 0;
-        for (int shift = 0; shift < 70 && position < content.Length; shift += 7)
-        {
-            byte next = content[position++];
-            value |= (ulong)(next & 0x7f) << shift;
-            if (next < 0x80)
-            {
-                return value;
-            }
-        }
-
-        throw new FormatException($"malformed at offset {position}");
-    }
-
-    private static void AddVarint(List<byte> content, uint value)
-    {
-        for (; value >= 0x80; value >>= 7)
-        {
-            content.Add((byte)(value | 0x80));
-        }
-
-        content.Add((byte)value);
     }
 }

@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using System.Numerics;
+using Quorate.Protocol.Wire;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Wal;
@@ -54,7 +54,8 @@ internal sealed class WalBuffer
     {
         // Encode the entry directly at its final position, which assumes a checksum of five bytes. A shorter checksum makes Frame
         // move the entry by a few bytes.
-        int size = Raft.RaftWire.SizeOf(entry), lengthSize = (BitOperations.Log2((uint)size | 1) / 7) + 1;
+        int size = Raft.RaftWire.SizeOf(entry);
+        int lengthSize = Varint.SizeOf((uint)size);
         Reserve((2 * MaxHeader) + size);
         Span<byte> data = _bytes.AsSpan(_length + MaxHeader - MaxNumber + lengthSize, size);
         Raft.RaftWire.Write(data, entry);
@@ -71,11 +72,11 @@ internal sealed class WalBuffer
         header[size++] = 0x08;
         header[size++] = (byte)type;
         header[size++] = 0x10;
-        Varint(header, ref size, Checksum);
+        size += Varint.Write(header[size..], Checksum);
         if (hasData)
         {
             header[size++] = 0x1a;
-            Varint(header, ref size, (uint)data.Length);
+            size += Varint.Write(header[size..], (uint)data.Length);
         }
 
         int record = size + data.Length;
@@ -93,16 +94,5 @@ internal sealed class WalBuffer
         {
             Array.Resize(ref _bytes, Math.Max(_bytes.Length * 2, _length + count));
         }
-    }
-
-    private static void Varint(Span<byte> target, ref int position, uint value)
-    {
-        while (value >= 0x80)
-        {
-            target[position++] = (byte)(value | 0x80);
-            value >>= 7;
-        }
-
-        target[position++] = (byte)value;
     }
 }

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using Quorate.Protocol.Wire;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Wal;
@@ -254,7 +255,7 @@ internal sealed class WalReader(IFile file, bool isLast, uint checksum, long sta
         ReadOnlySpan<byte> span = record.Span;
         while (position < span.Length)
         {
-            if (!TryVarint(span, ref position, out ulong tag) || (tag & 7) is not (0 or 1 or 2 or 5)
+            if (!Varint.TryRead(span, ref position, out ulong tag) || (tag & 7) is not (0 or 1 or 2 or 5)
                 || !TryValue(span, ref position, tag, out ulong value))
             {
                 return "proto: a record of the log is malformed";
@@ -281,8 +282,8 @@ internal sealed class WalReader(IFile file, bool isLast, uint checksum, long sta
         switch (tag & 7)
         {
             case 0:
-                return TryVarint(span, ref position, out value);
-            case 2 when !TryVarint(span, ref position, out value):
+                return Varint.TryRead(span, ref position, out value);
+            case 2 when !Varint.TryRead(span, ref position, out value):
                 return false;
             case 1:
                 value = 8;
@@ -299,21 +300,5 @@ internal sealed class WalReader(IFile file, bool isLast, uint checksum, long sta
 
         position += (int)value;
         return true;
-    }
-
-    private static bool TryVarint(ReadOnlySpan<byte> span, ref int position, out ulong value)
-    {
-        value = 0;
-        for (int shift = 0; shift < 70 && position < span.Length; shift += 7)
-        {
-            byte next = span[position++];
-            value |= (ulong)(next & 0x7f) << shift;
-            if (next < 0x80)
-            {
-                return true;
-            }
-        }
-
-        return false;
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Quorate.Protocol.Wire;
 using Quorate.Raft;
 using Quorate.Storage.Files;
 
@@ -97,14 +98,11 @@ public sealed partial class WriteAheadLog
                 return null;
             }
 
-            uint checksum = 0;
-            for (int index = 0; index < varint.Length && (index == 0 || varint[index - 1] >= 0x80); index++)
-            {
-                checksum |= (uint)(varint[index] & 0x7f) << (7 * index);
-            }
-
+            // The zero ends a checksum whose last byte is damaged, so reading cannot fail. The next record shows if it is right.
+            int position = 0;
+            _ = Varint.TryRead([.. varint, 0], ref position, out ulong checksum);
             long size = BinaryPrimitives.ReadInt64LittleEndian(head) & 0x00ff_ffff_ffff_ffff;
-            return (Alignment + ((size + Alignment - 1) / Alignment * Alignment), checksum);
+            return (Alignment + ((size + Alignment - 1) / Alignment * Alignment), (uint)checksum);
         }
 
         private bool TryTake(WalReader reader)
