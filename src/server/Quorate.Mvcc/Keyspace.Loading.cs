@@ -127,7 +127,7 @@ public sealed partial class Keyspace
     /// Begins to store the key index for the next start; <see cref="Backend.ContinueStoringIndex"/> continues it. The applier
     /// calls this between two log entries.
     /// </summary>
-    public void BeginStoringIndex() => _backend.BeginStoringIndex(_state.Revision, Index.Published, _leases);
+    public void BeginStoringIndex() => _backend.BeginStoringIndex(_state.Revision, Index.Published, _leases.LeaseOf);
 
     /// <summary>The former name of <see cref="BeginStoringIndex"/>.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]

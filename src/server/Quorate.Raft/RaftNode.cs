@@ -1,6 +1,6 @@
 using System.ComponentModel;
 using Quorate.Raft.Quorum;
-using static Quorate.Raft.Invariant;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Raft;
 

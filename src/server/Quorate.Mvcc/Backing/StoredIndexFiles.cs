@@ -128,11 +128,11 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     public bool IsOlderThan(long revision) => Volatile.Read(ref _draft) is null && _id != 0 && _revision < revision;
 
     /// <summary>Begins a new file, which <see cref="Step"/> writes. The applier calls it between two log entries.</summary>
-    public void Begin(long revision, KeyIndexView view, IKeyLeases leases)
+    public void Begin(long revision, KeyIndexView view, Func<ReadOnlySpan<byte>, long> leaseOf)
     {
         // 122 bits of a new GUID are random.
         UInt128 id = MemoryMarshal.Read<UInt128>(Guid.NewGuid().ToByteArray());
-        Volatile.Write(ref _draft, new Draft(id, revision, view, leases, 1 - _place, _rows));
+        Volatile.Write(ref _draft, new Draft(id, revision, view, leaseOf, 1 - _place, _rows));
     }
 
     /// <summary>Writes the next part of the file. Returns false if there is nothing left to do.</summary>
@@ -240,7 +240,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
         try
         {
             file.SetLength(0);
-            return new StoredIndexWriter(file, draft.Id, draft.Revision, draft.View, draft.Leases);
+            return new StoredIndexWriter(file, draft.Id, draft.Revision, draft.View, draft.LeaseOf);
         }
         catch
         {
@@ -273,7 +273,8 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
 
     /// <summary>A file that is being written.</summary>
     /// <param name="rows">The bytes of rows since the previous file when this one was begun.</param>
-    private sealed class Draft(UInt128 id, long revision, KeyIndexView view, IKeyLeases leases, int place, long rows)
+    private sealed class Draft(
+        UInt128 id, long revision, KeyIndexView view, Func<ReadOnlySpan<byte>, long> leaseOf, int place, long rows)
     {
         private volatile bool _isWhole;
         private volatile bool _isGivenUp;
@@ -284,7 +285,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
 
         public KeyIndexView View => view;
 
-        public IKeyLeases Leases => leases;
+        public Func<ReadOnlySpan<byte>, long> LeaseOf => leaseOf;
 
         public int Place => place;
 

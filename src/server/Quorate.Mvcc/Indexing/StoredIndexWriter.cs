@@ -16,7 +16,7 @@ internal sealed class StoredIndexWriter : IDisposable
 
     private readonly IFile _file;
     private readonly long _revision;
-    private readonly IKeyLeases _leases;
+    private readonly Func<ReadOnlySpan<byte>, long> _leaseOf;
     private readonly IEnumerator<KeyEntry> _entries;
     private readonly List<Revision> _revisions = [];
     private byte[] _block = new byte[BlockSize + (BlockSize / 4)];
@@ -30,11 +30,11 @@ internal sealed class StoredIndexWriter : IDisposable
     private uint _checksum;
 
     /// <param name="file">An empty file. The writer disposes it.</param>
-    public StoredIndexWriter(IFile file, UInt128 id, long revision, KeyIndexView view, IKeyLeases leases)
+    public StoredIndexWriter(IFile file, UInt128 id, long revision, KeyIndexView view, Func<ReadOnlySpan<byte>, long> leaseOf)
     {
         _file = file;
         _revision = revision;
-        _leases = leases;
+        _leaseOf = leaseOf;
         _entries = view.Range([], null).GetEnumerator();
         Span<byte> header = stackalloc byte[StoredIndexFormat.HeaderSize];
         header.Clear();
@@ -110,7 +110,7 @@ internal sealed class StoredIndexWriter : IDisposable
         Span<byte> key = _key.AsSpan(0, size);
         entry.CopyKey(key);
         int shared = key.CommonPrefixLength(_previousKey.AsSpan(0, _previousLength));
-        long lease = _leases.LeaseOf(key);
+        long lease = _leaseOf(key);
         Reserve(size + 64);
         Number((ulong)shared);
         Number((ulong)(size - shared));

@@ -1,5 +1,5 @@
 using System.ComponentModel;
-using static Quorate.Raft.Invariant;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Raft.Quorum;
 

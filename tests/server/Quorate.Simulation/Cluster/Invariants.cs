@@ -1,5 +1,5 @@
 using System.IO.Hashing;
-using static Quorate.Raft.Invariant;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Simulation.Cluster;
 

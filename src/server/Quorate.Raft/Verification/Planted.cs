@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 
-namespace Quorate.Raft;
+namespace Quorate.Raft.Verification;
 
 /// <summary>
 /// Bugs that the simulator enables on purpose, to prove that it detects them. tests/server/Quorate.Simulation/Bugs describes each one.

@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 
-namespace Quorate.Raft;
+namespace Quorate.Raft.Verification;
 
 /// <summary>
 /// Assertions that stay enabled in release builds: a core that continued after a violated invariant could spread wrong data to

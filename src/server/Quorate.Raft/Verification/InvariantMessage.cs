@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 
-namespace Quorate.Raft;
+namespace Quorate.Raft.Verification;
 
 /// <summary>The message of a violated <see cref="Invariant"/>. The text is formatted only if the invariant is violated.</summary>
 [InterpolatedStringHandler]
