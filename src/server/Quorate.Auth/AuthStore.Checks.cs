@@ -43,7 +43,8 @@ public sealed partial class AuthStore
     /// </summary>
     public RequestHeader? HeaderOfRoot() =>
         View is { IsEnabled: true, Revision: ulong revision }
-            ? new RequestHeader { Username = AuthView.Root, AuthRevision = revision } : null;
+            ? new RequestHeader { Username = AuthView.Root, AuthRevision = revision }
+            : null;
 
     private void CheckRootRole(AuthInfo? caller)
     {
@@ -177,7 +178,8 @@ public sealed partial class AuthStore
     public void CheckApplied(InternalRaftRequest request, Func<long, IReadOnlyList<byte[]>> keysOfLease,
         bool endsLeasesWithoutUser = false)
     {
-        AuthInfo? caller = request.Header is { Username.Length: > 0 } header ? new AuthInfo(header.Username, header.AuthRevision)
+        AuthInfo? caller = request.Header is { Username.Length: > 0 } header
+            ? new AuthInfo(header.Username, header.AuthRevision)
             : null;
         if (!endsLeasesWithoutUser || caller is not null || request.LeaseRevoke is null)
         {

@@ -379,11 +379,11 @@ public sealed partial class AuthStore
         field.AddRange(sorted);
     }
 
-    private static User UserOf(AuthView view, string name) => view.Users.TryGetValue(name, out User? user) ? user
-        : throw EtcdErrors.UserNotFound;
+    private static User UserOf(AuthView view, string name) =>
+        view.Users.TryGetValue(name, out User? user) ? user : throw EtcdErrors.UserNotFound;
 
-    private static Role RoleOf(AuthView view, string name) => view.Roles.TryGetValue(name, out Role? role) ? role
-        : throw EtcdErrors.RoleNotFound;
+    private static Role RoleOf(AuthView view, string name) =>
+        view.Roles.TryGetValue(name, out Role? role) ? role : throw EtcdErrors.RoleNotFound;
 
     /// <summary>Throws an error if the permission is missing or its key range is invalid.</summary>
     public static Permission CheckPermission(Permission? permission)

@@ -6,8 +6,8 @@ namespace Quorate.Auth;
 
 /// <summary>The auth data at one point in time. It is immutable, except for a cache of each user's permissions.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record AuthView(bool IsEnabled, ulong Revision, IReadOnlyDictionary<string, User> Users, IReadOnlyDictionary<string,
-    Role> Roles)
+public sealed record AuthView(
+    bool IsEnabled, ulong Revision, IReadOnlyDictionary<string, User> Users, IReadOnlyDictionary<string, Role> Roles)
 {
     internal const string Root = "root";
 

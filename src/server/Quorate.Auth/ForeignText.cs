@@ -68,7 +68,8 @@ public static class ForeignText
     {
         // In UTF-8, all substitutes begin with these two bytes.
         byte[] encoded = message.ToByteArray();
-        return encoded.AsSpan().IndexOf((ReadOnlySpan<byte>)[0xef, 0xb7]) < 0 ? encoded
+        return encoded.AsSpan().IndexOf((ReadOnlySpan<byte>)[0xef, 0xb7]) < 0
+            ? encoded
             : Rewrite(encoded, message.Descriptor, text => Encode(text.ToStringUtf8()), MaxDepth);
     }
 
@@ -84,7 +85,8 @@ public static class ForeignText
                     is { FieldType: FieldType.String or FieldType.Message } field)
             {
                 output.WriteTag(tag);
-                output.WriteBytes(field.FieldType == FieldType.String ? convert(input.ReadBytes())
+                output.WriteBytes(field.FieldType == FieldType.String
+                    ? convert(input.ReadBytes())
                     : ByteString.CopyFrom(Rewrite(input.ReadBytes().ToByteArray(), field.MessageType, convert, depth - 1)));
                 output.Flush();
             }

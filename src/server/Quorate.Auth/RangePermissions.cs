@@ -4,8 +4,8 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.Auth;
 
 /// <summary>
-/// The keys that a user may read and write: the ranges of all the user's roles, with overlapping and adjacent ones merged (spec
-/// 03 §6.6).
+/// The keys that a user may read and write: the ranges of all the user's roles, with overlapping and adjacent ones merged
+/// (spec 03 §6.6).
 /// </summary>
 internal sealed class RangePermissions
 {
@@ -72,7 +72,12 @@ internal sealed class RangePermissions
     private static (byte[] Start, byte[]? Below) RangeOf(Permission permission)
     {
         byte[] key = permission.Key.ToByteArray(), end = permission.RangeEnd.ToByteArray();
-        return (key, end.Length == 0 ? After(key) : end is [0] ? null : end);
+        return end switch
+        {
+            [] => (key, After(key)),
+            [0] => (key, null),
+            _ => (key, end),
+        };
     }
 
     /// <summary>Returns the smallest key above a key.</summary>

@@ -168,7 +168,8 @@ public sealed partial class Keyspace
     }
 
     private CompactionScan? NextScan() => _waitingCompactions.TryDequeue(out (long Revision, long Previous) next)
-        ? new CompactionScan(_state, next.Revision, next.Previous) : null;
+        ? new CompactionScan(_state, next.Revision, next.Previous)
+        : null;
 
     private void EndPhysicalWaits(long through)
     {

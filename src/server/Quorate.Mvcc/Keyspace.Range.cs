@@ -77,9 +77,12 @@ public sealed partial class Keyspace
     private static void ReadMany(in StoreReading reading, long at, RangeRequest request, RangeResult result)
     {
         KeyIndexView root = reading.Root;
-        long wanted = request.CountOnly ? 0
-            : request.Limit is > 0 and < long.MaxValue && !NeedsAll(request) ? request.Limit + 1
-            : long.MaxValue;
+        long wanted = request switch
+        {
+            { CountOnly: true } => 0,
+            { Limit: > 0 and < long.MaxValue } when !NeedsAll(request) => request.Limit + 1,
+            _ => long.MaxValue,
+        };
         var range = new KeyRange(request.Key.ToByteArray(), request.RangeEnd.ToByteArray());
 
         // The index knows the number of live keys in a range without visiting them. This works only for the current revision, and
@@ -157,7 +160,8 @@ public sealed partial class Keyspace
     private static Row RowOf(BackendView view, Revision revision) => RowOf(view, revision, null);
 
     private static Row RowOf(BackendView view, Revision revision, BoltFinder? finder) =>
-        view.TryGetRow(revision.Main, revision.Sub, out Row row, finder) ? row
+        view.TryGetRow(revision.Main, revision.Sub, out Row row, finder)
+            ? row
             : throw new Storage.StorageException($"bucket key has no row of revision {revision.Main}_{revision.Sub}");
 
     /// <summary>

@@ -97,7 +97,8 @@ public sealed partial class Keyspace
         {
             // The index has these numbers. Reading the row could make all writes wait for the disk.
             return Holds(compare, Index.Find(compare.Key.Span) is { IsLive: true } key
-                ? new RowParts { Created = key.Created, Modified = key.Newest.Main, Version = key.Version } : default);
+                ? new RowParts { Created = key.Created, Modified = key.Newest.Main, Version = key.Version }
+                : default);
         }
 
         BackendView view = _backend.AcquireView();

@@ -67,9 +67,7 @@ public sealed partial class RaftNode
         ConfChangeV2 change;
         try
         {
-            change = entry.Type == EntryType.ConfChange
-                ? RaftWire.DecodeConfChange(entry.Data).ToV2()
-                : RaftWire.DecodeConfChangeV2(entry.Data);
+            change = DecodeChange(entry);
         }
         catch (FormatException malformed)
         {
@@ -78,16 +76,7 @@ public sealed partial class RaftNode
             return false;
         }
 
-        bool isJoint = _configuration.Voters.IsJoint;
-        string? refusal = _options.DisableConfChangeValidation || (change.LeavesJoint && IsPlanted(Bug.JointStateIsLeftTwice))
-            ? null
-            : _pendingConfIndex > _log.Applied
-                ? $"possible unapplied conf change at index {_pendingConfIndex} (applied to {_log.Applied})"
-            : isJoint && !change.LeavesJoint ? "must transition out of joint config first"
-            : !isJoint && change.LeavesJoint ? "not in joint state; refusing empty conf change"
-            : change.LeavesJoint ? null
-            : ConfChangeRefusal(change);
-        if (refusal is not null)
+        if (GetValidationError(change) is { } refusal)
         {
             Log($"{Id:x} ignoring conf change {change} at config {_configuration.ToConfState()}: {refusal}");
             return false;
@@ -97,6 +86,31 @@ public sealed partial class RaftNode
         _ownRemoval = RemovesThis(change) ? _pendingConfIndex : _ownRemoval;
         return true;
     }
+
+    /// <summary>Returns why a change cannot be proposed now; null if it can.</summary>
+    private string? GetValidationError(ConfChangeV2 change)
+    {
+        if (_options.DisableConfChangeValidation || (change.LeavesJoint && IsPlanted(Bug.JointStateIsLeftTwice)))
+        {
+            return null;
+        }
+
+        if (_pendingConfIndex > _log.Applied)
+        {
+            return $"possible unapplied conf change at index {_pendingConfIndex} (applied to {_log.Applied})";
+        }
+
+        if (_configuration.Voters.IsJoint)
+        {
+            return change.LeavesJoint ? null : "must transition out of joint config first";
+        }
+
+        return change.LeavesJoint ? "not in joint state; refusing empty conf change" : ConfChangeRefusal(change);
+    }
+
+    private static ConfChangeV2 DecodeChange(Entry entry) => entry.Type == EntryType.ConfChange
+        ? RaftWire.DecodeConfChange(entry.Data).ToV2()
+        : RaftWire.DecodeConfChangeV2(entry.Data);
 
     private bool RemovesThis(ConfChangeV2 change) => _options.StopsAtOwnRemoval && !IsPlanted(Bug.LeaderWritesBehindItsRemoval)
         && change.Changes.Any(single => single.Type == ConfChangeType.RemoveNode && single.NodeId == Id);
@@ -109,9 +123,7 @@ public sealed partial class RaftNode
         for (ulong index = Math.Max(_log.Applied + 1, _log.FirstIndex); index <= _log.LastIndex; index++)
         {
             Entry entry = _log[index];
-            if (entry.Type != EntryType.Normal
-                && RemovesThis(entry.Type == EntryType.ConfChange ? RaftWire.DecodeConfChange(entry.Data).ToV2()
-                    : RaftWire.DecodeConfChangeV2(entry.Data)))
+            if (entry.Type != EntryType.Normal && RemovesThis(DecodeChange(entry)))
             {
                 return index;
             }

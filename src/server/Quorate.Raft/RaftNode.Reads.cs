@@ -87,7 +87,8 @@ public sealed partial class RaftNode
         }
 
         ulong asked = _confirmedReads + (ulong)_pendingReads.Count;
-        ulong number = IsPlanted(Bug.AnyEchoConfirmsReads) ? asked
+        ulong number = IsPlanted(Bug.AnyEchoConfirmsReads)
+            ? asked
             : BinaryPrimitives.ReadUInt64LittleEndian(message.Context.Span);
         if (number > asked || number <= _readAcknowledgements.GetValueOrDefault(message.From))
         {

@@ -204,8 +204,7 @@ public sealed partial class RaftNode
         {
             Type = MessageType.AppResp,
             To = message.From,
-            Index = IsPlanted(Bug.WholeLogIsAcknowledged)
-            ? _log.LastIndex : last
+            Index = IsPlanted(Bug.WholeLogIsAcknowledged) ? _log.LastIndex : last,
         });
     }
 
@@ -331,10 +330,7 @@ public sealed partial class RaftNode
     /// </summary>
     private bool MaybeCommit()
     {
-        ulong index = IsPlanted(Bug.LearnersCount) ? new MajorityConfig(_configuration.Members).CommittedIndex(_match)
-            : IsPlanted(Bug.RemovedLeaderCounts) ? new MajorityConfig(_configuration.Voters.Voters.Append(Id).Distinct())
-                .CommittedIndex(id => id == Id ? _log.Durable : _match(id))
-            : _configuration.Voters.CommittedIndex(_match);
+        ulong index = MajorityIndex();
         if (index == ulong.MaxValue || index <= _log.Committed
             || !(_log.Matches(index, _term) || IsPlanted(Bug.CommitsOlderTerms)))
         {
@@ -345,6 +341,33 @@ public sealed partial class RaftNode
         _log.CommitTo(index);
         ReleasePostponedReads();
         return _log.Settled > settled;
+    }
+
+    /// <summary>The highest index that a majority of the voters has on disk.</summary>
+    private ulong MajorityIndex()
+    {
+        if (IsPlanted(Bug.LearnersCount))
+        {
+            return new MajorityConfig(_configuration.Members).CommittedIndex(_match);
+        }
+
+        if (IsPlanted(Bug.RemovedLeaderCounts))
+        {
+            var voters = new MajorityConfig(_configuration.Voters.Voters.Append(Id).Distinct());
+            return voters.CommittedIndex(id => id == Id ? _log.Durable : _match(id));
+        }
+
+        return _configuration.Voters.CommittedIndex(_match);
+    }
+
+    private ulong MatchOf(ulong id)
+    {
+        if (id == Id && IsPlanted(Bug.OwnCopyCountsAtOnce))
+        {
+            return _log.LastIndex;
+        }
+
+        return _progress.TryGetValue(id, out Progress? progress) ? progress.Match : 0;
     }
 
     private void BroadcastHeartbeat()

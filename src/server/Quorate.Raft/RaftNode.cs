@@ -55,8 +55,7 @@ public sealed partial class RaftNode
         _options = options;
         _log = log;
         _configuration = Configuration.From(configuration);
-        _match = id => id == Id && IsPlanted(Bug.OwnCopyCountsAtOnce) ? _log.LastIndex
-            : _progress.TryGetValue(id, out Progress? progress) ? progress.Match : 0;
+        _match = MatchOf;
         Require(_configuration.ToConfState().Equals(configuration), $"{Id:x} cannot restore configuration {configuration}");
         RebuildProgress();
 

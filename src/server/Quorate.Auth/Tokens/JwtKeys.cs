@@ -43,7 +43,8 @@ internal sealed record JwtKeys(Func<byte[], byte[]>? Sign, Func<byte[], byte[], 
         catch (Exception error) when (error is ArgumentException or FormatException or CryptographicException
             or AsnContentException)
         {
-            string reason = error is FormatException ? error.Message
+            string reason = error is FormatException
+                ? error.Message
                 : "priv-key and pub-key must each have one PEM key of the kind that this sign-method uses";
             throw new AuthException($"auth: invalid key for {method}: {reason}");
         }

@@ -225,7 +225,8 @@ public sealed partial class Backend : IDisposable
         try
         {
             return view.Committed.Bucket(Buckets.Meta) is { } meta && meta.TryGet(key, out ReadOnlySpan<byte> value)
-                ? value.ToArray() : [];
+                ? value.ToArray()
+                : [];
         }
         finally
         {
@@ -345,7 +346,8 @@ public sealed partial class Backend : IDisposable
             _frozen = null;
             _current = new Batch();
             Reopen();
-            _consistentIndex = IsPlanted(Bug.IndexOfSnapshotIsForgotten) ? _consistentIndex
+            _consistentIndex = IsPlanted(Bug.IndexOfSnapshotIsForgotten)
+                ? _consistentIndex
                 : MetaKeys.Decode(ReadMeta(MetaKeys.ConsistentIndex));
             _term = MetaKeys.Decode(ReadMeta(MetaKeys.Term));
         }

@@ -14,6 +14,8 @@ internal sealed class Batch
     /// the number of objects and references.
     /// </summary>
     private const int ChunkSize = 64 * 1024;
+
+    /// <summary>The size in bytes of the largest row that is copied into a chunk.</summary>
     private const int MaxCopied = ChunkSize / 16;
 
     private byte[][] _chunks = new byte[8][];

@@ -13,11 +13,12 @@ namespace Quorate.Mvcc.Indexing;
 /// </remarks>
 internal sealed unsafe class IndexLoader : IDisposable
 {
-    /// <summary>
-    /// <c>FewKeys</c>: smaller groups are sorted by comparing whole keys. <c>MaxSplits</c>: after this many divisions by the next
-    /// eight bytes, a group of any size is sorted in that way.
-    /// </summary>
+    /// <summary>Smaller groups are sorted by comparing whole keys.</summary>
     private const int FewKeys = 24;
+
+    /// <summary>
+    /// After this many divisions by the next eight bytes, a group of any size is sorted by comparing whole keys.
+    /// </summary>
     private const int MaxSplits = 64;
 
     /// <summary>The bits of a slot that have a place plus one. The others are those of the key's hash.</summary>

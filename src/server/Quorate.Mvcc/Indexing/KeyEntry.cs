@@ -48,8 +48,15 @@ internal readonly struct KeyEntry
     public bool Contains(long main) => _history?.Contains(main) ?? _run!.RevisionAt(_index).Main == main;
 
     /// <inheritdoc cref="KeyHistory.KeptByCompaction"/>
-    public Revision? KeptByCompaction(long at) =>
-        _history is not null ? _history.KeptByCompaction(at) : TryGet(at, out Revision only) ? only : null;
+    public Revision? KeptByCompaction(long at)
+    {
+        if (_history is not null)
+        {
+            return _history.KeptByCompaction(at);
+        }
+
+        return TryGet(at, out Revision only) ? only : null;
+    }
 
     public void CopyKey(Span<byte> target)
     {

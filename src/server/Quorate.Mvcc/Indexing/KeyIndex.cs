@@ -16,12 +16,13 @@ internal sealed class KeyIndex
     /// <summary>The default number of histories from which on it is worthwhile to pack some.</summary>
     public const int LeastChanged = 8192;
 
-    /// <summary>
-    /// The number of changes between two steps of packing, and the number of histories that a step visits and packs at most. A
-    /// step takes a few hundred microseconds.
-    /// </summary>
+    /// <summary>The number of changes between two steps of packing. A step takes a few hundred microseconds.</summary>
     private const int ChangesPerStep = 64;
+
+    /// <summary>The maximum number of histories that a step visits.</summary>
     private const int MaxSeen = 4096;
+
+    /// <summary>The maximum number of histories that a step packs.</summary>
     private const int MaxPacked = 1024;
 
     private readonly int _leastChanged;

@@ -16,9 +16,15 @@ internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long sinc
     /// <summary>The number of keys that exist at the revision of the view.</summary>
     public long Live => changed.Surplus + packed.Count;
 
-    public KeyEntry? Find(ReadOnlySpan<byte> key) => changed.Find(key) is { } history ? new KeyEntry(history)
-        : packed.TryFind(key, out PackedRun? run, out int index) ? new KeyEntry(run!, index)
-        : null;
+    public KeyEntry? Find(ReadOnlySpan<byte> key)
+    {
+        if (changed.Find(key) is { } history)
+        {
+            return new KeyEntry(history);
+        }
+
+        return packed.TryFind(key, out PackedRun? run, out int index) ? new KeyEntry(run!, index) : null;
+    }
 
     /// <summary>
     /// Returns the number of live keys in a range without visiting each key. The revision must be that of the view.

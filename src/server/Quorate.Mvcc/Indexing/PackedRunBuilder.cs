@@ -6,8 +6,10 @@ namespace Quorate.Mvcc.Indexing;
 /// <param name="length">The intended number of keys per run.</param>
 internal sealed class PackedRunBuilder(int length)
 {
-    /// <summary>The maximum number of keys in a run, and the maximum total size of its keys in bytes.</summary>
+    /// <summary>The maximum number of keys in a run.</summary>
     public const int MaxKeys = 2048;
+
+    /// <summary>The maximum total size of the keys of a run, in bytes.</summary>
     public const int MaxBytes = 1024 * 1024;
 
     private readonly List<PackedRun> _runs = [];

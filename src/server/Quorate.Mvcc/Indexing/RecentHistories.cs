@@ -17,7 +17,8 @@ internal sealed class RecentHistories
 
     public KeyHistory? Find(ReadOnlySpan<byte> key) =>
         _slots[SlotOf(key)] is ({ } history, long generation) && generation == _generation && key.SequenceEqual(history.Key)
-            ? history : null;
+            ? history
+            : null;
 
     public KeyHistory Add(KeyHistory history)
     {

@@ -141,8 +141,13 @@ internal sealed unsafe class StoredIndex : IDisposable
             Revisions.Add(new Revision(_previousMain, (int)(sub / 2), (sub & 1) != 0));
         }
 
-        (Created, Version) = Revisions.Count == 0 ? throw Malformed()
-            : Revisions[^1].IsTombstone ? (0, 0)
+        if (Revisions.Count == 0)
+        {
+            throw Malformed();
+        }
+
+        (Created, Version) = Revisions[^1].IsTombstone
+            ? (0, 0)
             : (_previousMain - StoredIndexFormat.UnZigZag(Number()), (long)Number());
         Lease = (head & 1) != 0 ? (long)Number() : 0;
         return true;
@@ -191,7 +196,8 @@ internal sealed unsafe class StoredIndex : IDisposable
     }
 
     private ReadOnlySpan<byte> At(long position, int length) => length >= 0 && length <= _length - position
-        ? new ReadOnlySpan<byte>(_content + position, length) : throw Malformed();
+        ? new ReadOnlySpan<byte>(_content + position, length)
+        : throw Malformed();
 
     private ulong Number()
     {

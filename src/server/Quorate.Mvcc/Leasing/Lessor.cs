@@ -7,8 +7,8 @@ using Quorate.Storage.Schema;
 namespace Quorate.Mvcc.Leasing;
 
 /// <summary>
-/// Manages leases (spec 02 §11). The set of leases is replicated. Their expiry times are not: only the leader measures them, with
-/// its own clock, and a new leader starts all of them again. It is thread-safe.
+/// Manages leases (spec 02 §11). The set of leases is replicated. Their expiry times are not: only the leader measures them,
+/// with its own clock, and a new leader starts all of them again. It is thread-safe.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Lessor : IKeyLeases
@@ -414,8 +414,7 @@ public sealed class Lessor : IKeyLeases
             {
                 ID = lease.Id,
                 TTL = lease.Ttl,
-                RemainingTTL = StoresCheckpoints ? lease.RemainingTtl
-                : 0
+                RemainingTTL = StoresCheckpoints ? lease.RemainingTtl : 0,
             }.ToByteArray());
 
     private sealed class LeaseState(long id, long ttl)

@@ -17,11 +17,10 @@ internal sealed class CatchUp(WatchHub hub, Keyspace keyspace)
     /// <summary>Every fourth step serves the watchers that lag most. Otherwise they might never be served.</summary>
     private const int StepsPerLast = 4;
 
-    /// <summary>
-    /// <c>s_maxWork</c>: after this much work, catching up pauses. <c>s_maxSending</c>: the longest wait for clients after a
-    /// step.
-    /// </summary>
+    /// <summary>After this much work, catching up pauses.</summary>
     private static readonly TimeSpan s_maxWork = TimeSpan.FromMilliseconds(2);
+
+    /// <summary>The longest wait for clients after a step.</summary>
     private static readonly TimeSpan s_maxSending = TimeSpan.FromMilliseconds(20);
 
     /// <summary>

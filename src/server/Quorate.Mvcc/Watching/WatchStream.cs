@@ -13,10 +13,12 @@ namespace Quorate.Mvcc.Watching;
 public sealed class WatchStream : IDisposable
 {
     /// <summary>
-    /// Limits of the queue. The first is a number of revisions, not of responses, because a single change can concern thousands
-    /// of watches of the stream.
+    /// The limit of the queue. It counts revisions, not responses, because a single change can concern thousands of watches of
+    /// the stream.
     /// </summary>
     private const int MaxRevisions = 128;
+
+    /// <summary>The number of responses at which the queue is full, however few revisions they belong to.</summary>
     private const int MaxAnswers = 16 * 1024;
 
     private readonly WatchHub _hub;
@@ -58,9 +60,10 @@ public sealed class WatchStream : IDisposable
     }
 
     /// <summary>Whether the queue has no room for the events of a revision.</summary>
-    internal bool IsFullFor(long revision) => _output.Count > 0 && (_queuedBytes >= _hub.Memory.Allowance
-        || (_output.Count >= MaxRevisions && (_output.Count >= MaxAnswers
-        || revision - _output.Peek().Revision >= MaxRevisions)));
+    internal bool IsFullFor(long revision) => _output.Count > 0
+        && (_queuedBytes >= _hub.Memory.Allowance
+            || _output.Count >= MaxAnswers
+            || (_output.Count >= MaxRevisions && revision - _output.Peek().Revision >= MaxRevisions));
 
     /// <summary>The number of watches, including those that a compaction has cancelled.</summary>
     public int Count

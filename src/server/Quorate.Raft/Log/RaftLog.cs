@@ -92,10 +92,15 @@ public sealed class RaftLog
     public bool HasUnsent => _handedOut < LastIndex || (PendingSnapshot is not null && !PendingSnapshotHandedOut);
 
     /// <summary>The term of an entry; null below <see cref="CompactedIndex"/> and above <see cref="LastIndex"/>.</summary>
-    public ulong? TermAt(ulong index) =>
-        index == CompactedIndex ? CompactedTerm
-        : index < CompactedIndex || index > LastIndex ? null
-        : _entries[(int)(index - FirstIndex)].Term;
+    public ulong? TermAt(ulong index)
+    {
+        if (index == CompactedIndex)
+        {
+            return CompactedTerm;
+        }
+
+        return index < CompactedIndex || index > LastIndex ? null : _entries[(int)(index - FirstIndex)].Term;
+    }
 
     public Entry this[ulong index] => _entries[(int)(index - FirstIndex)];
 

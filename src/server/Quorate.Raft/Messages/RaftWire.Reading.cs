@@ -260,7 +260,8 @@ public static partial class RaftWire
             }
 
             ulong tag = ReadVarint();
-            Number = tag >> 3 is > 0 and < (1 << 29) ? (int)(tag >> 3)
+            Number = tag >> 3 is > 0 and < (1 << 29)
+                ? (int)(tag >> 3)
                 : throw new FormatException($"raft message: illegal tag {tag}");
             _wireType = (int)(tag & 7);
             return true;

@@ -32,8 +32,12 @@ public sealed record Configuration(
     /// <summary>
     /// Returns the configuration after a change. Throws <see cref="RaftFatalException"/> if the change is not allowed.
     /// </summary>
-    public Configuration Apply(ConfChangeV2 change) =>
-        change.LeavesJoint ? LeaveJoint() : change.EntersJoint ? EnterJoint(change) : Simple(change);
+    public Configuration Apply(ConfChangeV2 change) => change switch
+    {
+        { LeavesJoint: true } => LeaveJoint(),
+        { EntersJoint: true } => EnterJoint(change),
+        _ => Simple(change),
+    };
 
     /// <summary>Changes at most one voter. The result takes effect at once, without a joint configuration.</summary>
     public Configuration Simple(ConfChangeV2 change)

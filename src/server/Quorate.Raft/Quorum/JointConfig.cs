@@ -24,9 +24,10 @@ public sealed class JointConfig(MajorityConfig incoming, MajorityConfig outgoing
     public ulong CommittedIndex(Func<ulong, ulong> acknowledged) =>
         Math.Min(incoming.CommittedIndex(acknowledged), outgoing.CommittedIndex(acknowledged));
 
-    public VoteResult Vote(IReadOnlyDictionary<ulong, bool> votes)
+    public VoteResult Vote(IReadOnlyDictionary<ulong, bool> votes) => (incoming.Vote(votes), outgoing.Vote(votes)) switch
     {
-        VoteResult one = incoming.Vote(votes), other = outgoing.Vote(votes);
-        return one == other ? one : one == VoteResult.Lost || other == VoteResult.Lost ? VoteResult.Lost : VoteResult.Pending;
-    }
+        (VoteResult.Won, VoteResult.Won) => VoteResult.Won,
+        (VoteResult.Lost, _) or (_, VoteResult.Lost) => VoteResult.Lost,
+        _ => VoteResult.Pending,
+    };
 }

@@ -55,6 +55,11 @@ public sealed class MajorityConfig(IEnumerable<ulong> voters)
         }
 
         int majority = (_voters.Length / 2) + 1;
-        return yes >= majority ? VoteResult.Won : yes + missing >= majority ? VoteResult.Pending : VoteResult.Lost;
+        if (yes >= majority)
+        {
+            return VoteResult.Won;
+        }
+
+        return yes + missing >= majority ? VoteResult.Pending : VoteResult.Lost;
     }
 }

@@ -3,9 +3,9 @@ using System.Diagnostics.CodeAnalysis;
 namespace Quorate.Raft.Verification;
 
 /// <summary>
-/// Bugs that the simulator enables on purpose, to prove that it detects them. tests/server/Quorate.Simulation/Bugs describes each one.
-/// They can be enabled only through the .NET runtime configuration of a process, not by a flag, an environment variable or a
-/// file. Published programs are compiled without them.
+/// Bugs that the simulator enables on purpose, to prove that it detects them. tests/server/Quorate.Simulation/Bugs describes
+/// each one. They can be enabled only through the .NET runtime configuration of a process, not by a flag, an environment variable
+/// or a file. Published programs are compiled without them.
 /// </summary>
 internal static class Planted
 {

@@ -66,7 +66,8 @@ public static class BoltCheck
                     $"key[{index}]=(hex){Convert.ToHexStringLower(of)} on {kind} page({page.Id})";
                 if (index == 0 && key.SequenceCompareTo(least) < 0)
                 {
-                    Add(faults, $"the first {Name(key)} needs to be >= the key in the ancestor ({Convert.ToHexStringLower(least)}). Stack: {Stack()}");
+                    Add(faults, $"the first {Name(key)} needs to be >= the key in the ancestor "
+                        + $"({Convert.ToHexStringLower(least)}). Stack: {Stack()}");
                 }
 
                 if (index > 0 && key.SequenceCompareTo(page.Key(index - 1)) is var order and <= 0)
@@ -77,14 +78,14 @@ public static class BoltCheck
 
                 if (below is not null && key.SequenceCompareTo(below) >= 0)
                 {
-                    Add(faults, $"{Name(key)} needs to be < than key of the next element in ancestor (hex){Convert.ToHexStringLower(below)}. "
-                        + $"Pages stack: {Stack()}");
+                    Add(faults, $"{Name(key)} needs to be < than key of the next element in ancestor "
+                        + $"(hex){Convert.ToHexStringLower(below)}. Pages stack: {Stack()}");
                 }
 
                 if (!page.IsLeaf)
                 {
-                    Check(transaction.PageAt(page.Child(index)), key, index + 1 < page.Count ? page.Key(index + 1).ToArray()
-                        : below);
+                    Page child = transaction.PageAt(page.Child(index));
+                    Check(child, key, index + 1 < page.Count ? page.Key(index + 1).ToArray() : below);
                 }
             }
 

@@ -73,12 +73,12 @@ public sealed unsafe partial class BoltDatabase
     private BoltMeta ReadMeta()
     {
         var buffer = new byte[BoltMeta.SizeWithMarks];
-        string firstFault = "file size too small";
+        string firstError = "file size too small";
         BoltMeta? first = null, second = null;
         IOException? cause = null;
         if (TryRead(_file, BoltMeta.Offset, buffer, ref cause))
         {
-            first = BoltMeta.TryRead(buffer, out firstFault);
+            first = BoltMeta.TryRead(buffer, out firstError);
         }
 
         if (first is { } known)
@@ -95,11 +95,16 @@ public sealed unsafe partial class BoltDatabase
 
         if (first is null && second is null)
         {
-            throw new BoltException($"{cause?.Message ?? firstFault}: {Path} at offset {BoltMeta.Offset}: neither of the two meta pages is valid", cause);
+            throw new BoltException($"{cause?.Message ?? firstError}: {Path} at offset {BoltMeta.Offset}: "
+                + "neither of the two meta pages is valid", cause);
         }
 
-        return first is { } one && second is { } other ? (one.Transaction >= other.Transaction ? one : other)
-            : first ?? second!.Value;
+        if (first is { } one && second is { } other)
+        {
+            return one.Transaction >= other.Transaction ? one : other;
+        }
+
+        return first ?? second!.Value;
     }
 
     private BoltMeta? ReadSecondMeta(int pageSize, byte[] buffer)

@@ -26,7 +26,9 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     private readonly FreePages _free = new();
     private readonly PageChecksums _seals = new();
 
-    /// <summary>Mappings that the file has outgrown, oldest first, each with the first transaction that does not use it.</summary>
+    /// <summary>
+    /// Mappings that the file has outgrown, oldest first, each with the first transaction that does not use it.
+    /// </summary>
     private readonly Queue<(IFileMapping Mapping, ulong Until)> _oldMappings = [];
 
     private FreePageSearch? _search;
@@ -47,7 +49,8 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         long needed = (long)_meta.HighWater * PageSize;
         if (_fileLength < needed)
         {
-            throw new BoltException($"{Path}: the file has {_fileLength} bytes, its {_meta.HighWater} pages need {needed}: it was cut off");
+            throw new BoltException(
+                $"{Path}: the file has {_fileLength} bytes, its {_meta.HighWater} pages need {needed}: it was cut off");
         }
 
         _seals.AreComplete = _meta.IsSealed;
@@ -182,18 +185,21 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     {
         if (_options.ReadOnly || _isWriting)
         {
-            throw new InvalidOperationException(_options.ReadOnly ? "the database is open for reading only"
+            throw new InvalidOperationException(_options.ReadOnly
+                ? "the database is open for reading only"
                 : "a write transaction is open already");
         }
 
         if (_hasFailed)
         {
-            throw new BoltException($"{Path}: an earlier commit failed, and what the disk has of it is not known: open the database again");
+            throw new BoltException(
+                $"{Path}: an earlier commit failed, and what the disk has of it is not known: open the database again");
         }
 
         if (_file.Length < _fileLength)
         {
-            throw new BoltException($"{Path}: the file has {_file.Length} bytes, {_fileLength} expected: somebody else cut it off");
+            throw new BoltException(
+                $"{Path}: the file has {_file.Length} bytes, {_fileLength} expected: somebody else cut it off");
         }
 
         _isWriting = true;

@@ -22,7 +22,8 @@ public sealed class BoltFinder(BoltBucket bucket)
         // Revisions are consecutive until a compaction. So the distance from the leaf's first key is a good guess for the index.
         ulong guess = _parent.Count == 0 ? 0 : PrefixOf(key) - PrefixOf(_parent.Key(_child));
         (int index, bool exact) = guess < (ulong)_leaf.Count && _leaf.Key((int)guess).SequenceEqual(key)
-            ? ((int)guess, true) : _leaf.Find(key);
+            ? ((int)guess, true)
+            : _leaf.Find(key);
         value = exact ? _leaf.Value(index) : default;
         return exact;
     }

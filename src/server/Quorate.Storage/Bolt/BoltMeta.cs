@@ -85,13 +85,15 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
             BinaryPrimitives.ReadUInt64LittleEndian(bytes[48..]))
         {
             IsSealed = bytes.Length >= SizeWithMarks
-                && BinaryPrimitives.ReadUInt64LittleEndian(bytes[Size..]) == (
-                SealedMark ^ BinaryPrimitives.ReadUInt64LittleEndian(bytes[56..])),
+                && BinaryPrimitives.ReadUInt64LittleEndian(bytes[Size..])
+                    == (SealedMark ^ BinaryPrimitives.ReadUInt64LittleEndian(bytes[56..])),
             StoredIndexId = bytes.Length >= SizeWithMarks
                 && BinaryPrimitives.ReadUInt64LittleEndian(bytes[CheckOffset..]) == Checksum(bytes[56..CheckOffset])
-                ? BinaryPrimitives.ReadUInt128LittleEndian(bytes[IdOffset..]) : 0,
+                ? BinaryPrimitives.ReadUInt128LittleEndian(bytes[IdOffset..])
+                : 0,
             FreeCount = bytes.Length >= SizeWithMarks
-                ? Math.Min(BinaryPrimitives.ReadUInt64LittleEndian(bytes[FreeOffset..]), highWater) : 0,
+                ? Math.Min(BinaryPrimitives.ReadUInt64LittleEndian(bytes[FreeOffset..]), highWater)
+                : 0,
         };
     }
 

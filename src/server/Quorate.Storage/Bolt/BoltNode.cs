@@ -107,10 +107,12 @@ internal sealed class BoltNode(bool isLeaf, ulong pageId, ulong pages)
 
         public BoltNode? Child { get; set; }
 
-        public readonly ReadOnlySpan<byte> Key => _keyArray is not null ? _keyArray
+        public readonly ReadOnlySpan<byte> Key => _keyArray is not null
+            ? _keyArray
             : new ReadOnlySpan<byte>(_keyPointer, _keyLength);
 
-        public readonly ReadOnlySpan<byte> Value => _valueArray is not null ? _valueArray.AsSpan(_valueOffset, _valueLength)
+        public readonly ReadOnlySpan<byte> Value => _valueArray is not null
+            ? _valueArray.AsSpan(_valueOffset, _valueLength)
             : new ReadOnlySpan<byte>(_valuePointer, _valueLength);
 
         public readonly int Size => Page.ElementSize + _keyLength + _valueLength;

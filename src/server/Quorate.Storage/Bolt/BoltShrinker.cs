@@ -13,18 +13,19 @@ public sealed class BoltShrinker(BoltDatabase database)
     /// <summary>One page in this many may stay free.</summary>
     internal const int FreeShare = 8;
 
-    /// <summary>
-    /// A plan covers this many pages at the end of the file, or one in <c>PlansPerFile</c> if that is more. Each plan reads all
-    /// branches, so the number of plans must not grow with the file.
-    /// </summary>
+    /// <summary>The minimum number of pages at the end of the file that a plan covers.</summary>
     private const int PagesPerPlan = 16_384;
-    private const int PlansPerFile = 32;
 
     /// <summary>
-    /// <c>Slack</c>: further free pages that are needed before another attempt after one that failed. <c>Progress</c>: a plan
-    /// that shortened the file by fewer pages than this counts as fruitless.
+    /// A plan covers at least one in this many pages of the file. Each plan reads all branches, so the number of plans must not
+    /// grow with the file.
     /// </summary>
+    private const int PlansPerFile = 32;
+
+    /// <summary>The further free pages that are needed before another attempt after one that failed.</summary>
     private const long Slack = 1024;
+
+    /// <summary>A plan that shortened the file by fewer pages than this counts as fruitless.</summary>
     private const long Progress = 64;
 
     /// <summary>

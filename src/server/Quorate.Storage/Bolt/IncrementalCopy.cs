@@ -25,8 +25,10 @@ public sealed class IncrementalCopy : IDisposable
     private readonly BoltDatabase _database;
     private readonly ConcurrentQueue<PageChanges> _commits = new();
 
-    /// <summary>The first pages of the nodes that were not read yet, and of those that the target may still lack.</summary>
+    /// <summary>The first pages of the nodes that were not read yet.</summary>
     private BitArray _unread = new(0);
+
+    /// <summary>The first pages of the nodes that the target may still lack.</summary>
     private BitArray _unconfirmed = new(0);
 
     /// <summary>The state to which the two sets apply; null before the first part.</summary>

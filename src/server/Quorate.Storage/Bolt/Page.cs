@@ -49,9 +49,12 @@ internal readonly unsafe struct Page
     /// <summary>
     /// The number of bytes in use, up to the end of the last element's data. The data is stored in the order of the elements.
     /// </summary>
-    public long UsedLength => Count == 0 ? HeaderSize
-        : IsLeaf ? End(Value(Count - 1))
-        : End(Key(Count - 1));
+    public long UsedLength => Count switch
+    {
+        0 => HeaderSize,
+        int count when IsLeaf => End(Value(count - 1)),
+        int count => End(Key(count - 1)),
+    };
 
     public bool IsLeaf => Kind == PageKind.Leaf;
 

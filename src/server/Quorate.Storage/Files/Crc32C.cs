@@ -8,8 +8,8 @@ using System.Runtime.Intrinsics.X86;
 namespace Quorate.Storage.Files;
 
 /// <summary>
-/// CRC-32 with Castagnoli's polynomial, which etcd uses for all its files. The initial value and the final XOR are all ones (spec
-/// 05).
+/// CRC-32 with Castagnoli's polynomial, which etcd uses for all its files. The initial value and the final XOR are all ones
+/// (spec 05).
 /// </summary>
 /// <remarks>
 /// A native executable learns only when it runs whether the processor has the CRC instruction. <see cref="BitOperations"/> would

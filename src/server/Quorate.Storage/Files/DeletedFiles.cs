@@ -56,7 +56,8 @@ internal static class DeletedFiles
         try
         {
             return OperatingSystem.IsLinux() && new FileInfo(path) is { Exists: true, Length: > Small }
-                ? Posix.Open(path, OpenMode.ReadWrite) : null;
+                ? Posix.Open(path, OpenMode.ReadWrite)
+                : null;
         }
         catch (IOException)
         {

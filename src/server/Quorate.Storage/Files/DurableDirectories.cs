@@ -40,7 +40,10 @@ public static class DurableDirectories
         }
     }
 
-    private static string ParentOf(string path) =>
-        path.TrimEnd('/') is var trimmed && trimmed.LastIndexOf('/') is var slash && slash > 0 ? trimmed[..slash] : slash == 0
-            ? "/" : ".";
+    private static string ParentOf(string path) => path.TrimEnd('/').LastIndexOf('/') switch
+    {
+        < 0 => ".",
+        0 => "/",
+        int slash => path[..slash],
+    };
 }

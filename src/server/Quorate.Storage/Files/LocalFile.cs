@@ -5,7 +5,8 @@ namespace Quorate.Storage.Files;
 /// <summary>A file in the file system of the operating system.</summary>
 internal sealed class LocalFile(string path, OpenMode mode) : IFile
 {
-    private readonly SafeFileHandle _handle = OperatingSystem.IsLinux() ? Posix.Open(path, mode)
+    private readonly SafeFileHandle _handle = OperatingSystem.IsLinux()
+        ? Posix.Open(path, mode)
         : FileErrors.Run("open", path, () => OpenPortably(path, mode));
     private readonly List<LockKind> _locks = [];
     private int _isDisposed;

@@ -41,7 +41,8 @@ internal static unsafe partial class Posix
         // The first number is the size of all mappings, in pages.
         const string Statistics = "/proc/self/statm";
         long taken = File.Exists(Statistics) && long.TryParse(File.ReadAllText(Statistics).Split(' ')[0], out long pages)
-            ? pages * Environment.SystemPageSize : 0;
+            ? pages * Environment.SystemPageSize
+            : 0;
         return Math.Max((long)softAndHard[0] - taken, 0);
     }
 
@@ -108,7 +109,8 @@ internal static unsafe partial class Posix
         const int EmptyPath = 0x1000;
         const uint Links = 0x4;
         return statx(handle, "", EmptyPath, Links, out FileStatus status) == 0 && (status.Known & Links) != 0
-            ? status.Links : null;
+            ? status.Links
+            : null;
     }
 
     /// <summary>Whether a file is open or mapped other than through this handle; null if Linux does not say.</summary>

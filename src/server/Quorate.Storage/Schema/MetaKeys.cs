@@ -24,5 +24,6 @@ public static class MetaKeys
 
     /// <summary>Decodes eight bytes, big-endian. Returns 0 for any other length.</summary>
     public static ulong Decode(ReadOnlySpan<byte> bytes) => bytes.Length == sizeof(ulong)
-        ? BinaryPrimitives.ReadUInt64BigEndian(bytes) : 0;
+        ? BinaryPrimitives.ReadUInt64BigEndian(bytes)
+        : 0;
 }

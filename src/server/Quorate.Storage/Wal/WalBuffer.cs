@@ -7,11 +7,13 @@ namespace Quorate.Storage.Wal;
 /// <summary>Encodes records with a running checksum, so that one write can store many of them (spec 05 §2.1 to §2.3).</summary>
 internal sealed class WalBuffer
 {
+    /// <summary>The maximum size of a varint of 32 bits, in bytes.</summary>
+    private const int MaxNumber = 5;
+
     /// <summary>
     /// The maximum size of a record's header in bytes: the length of the frame, the type, the checksum and the length of the
     /// data.
     /// </summary>
-    private const int MaxNumber = 5;
     private const int MaxHeader = 8 + 2 + (1 + MaxNumber) + (1 + MaxNumber);
 
     private byte[] _bytes = new byte[64 * 1024];

@@ -117,7 +117,8 @@ internal sealed class WalReader(IFile file, bool isLast, uint checksum, long sta
         }
         catch (IOException error)
         {
-            throw new WalException($"the log cannot be read: {error.Message}: {file.Path} between offset {offset} and {offset + target.Length}", error);
+            throw new WalException($"the log cannot be read: {error.Message}: "
+                + $"{file.Path} between offset {offset} and {offset + target.Length}", error);
         }
     }
 
@@ -186,7 +187,8 @@ internal sealed class WalReader(IFile file, bool isLast, uint checksum, long sta
         try
         {
             return FindBatch(buffer.AsMemory(0, ReadFile(Offset + FrameHeader, buffer.AsSpan(0, length)))) is { } found
-                ? Offset + found : null;
+                ? Offset + found
+                : null;
         }
         finally
         {

@@ -205,7 +205,8 @@ public sealed partial class WriteAheadLog
         {
             if (all[i].Sequence != all[i - 1].Sequence + 1)
             {
-                throw new WalException($"wal: file sequence numbers (starting from {i}) do not increase continuously: {directory}/{all[i]}");
+                throw new WalException(
+                    $"wal: file sequence numbers (starting from {i}) do not increase continuously: {directory}/{all[i]}");
             }
         }
 
@@ -354,7 +355,8 @@ public sealed partial class WriteAheadLog
             if (position > (ulong)Entries.Count)
             {
                 throw new WalException($"wal: slice bounds out of range, snapshot[Index: {from.Index}, Term: {from.Term}], "
-                    + $"current entry[Index: {entry.Index}, Term: {entry.Term}], len(ents): {Entries.Count}: {path} before offset {offset}");
+                    + $"current entry[Index: {entry.Index}, Term: {entry.Term}], len(ents): {Entries.Count}: "
+                    + $"{path} before offset {offset}");
             }
 
             // An entry replaces an earlier record of the same index and all entries after it.

@@ -14,11 +14,13 @@ public sealed partial class WriteAheadLog : IDisposable
     /// <summary>The default size of a segment in bytes.</summary>
     public const long SegmentSize = 64_000_000;
 
-    /// <summary>
-    /// Zeros are written ahead for this many batches, but not more than this many bytes. For larger batches than an eighth of
-    /// that, writing every byte twice would cost more than it saves.
-    /// </summary>
+    /// <summary>Zeros are written ahead for this many batches.</summary>
     private const int BatchesAhead = 32;
+
+    /// <summary>
+    /// The maximum number of zeros that are written ahead. For batches larger than an eighth of this, writing every byte twice
+    /// would cost more than it saves.
+    /// </summary>
     private const int MaxAhead = 512 * 1024;
 
     private readonly IFileSystem _files;
@@ -195,7 +197,8 @@ public sealed partial class WriteAheadLog : IDisposable
     /// The number of zeros to write after a batch. The first write to a reserved block changes the file's metadata, which the
     /// sync has to write as well, and that doubles its time. With zeros ahead, one sync pays this for many.
     /// </summary>
-    private int ZerosAfter(int batch) => _offset + batch <= _filled || batch > MaxAhead / 8 || UnsafeNoSync ? 0
+    private int ZerosAfter(int batch) => _offset + batch <= _filled || batch > MaxAhead / 8 || UnsafeNoSync
+        ? 0
         : (int)Math.Clamp(SegmentLimit - _offset - batch, 0, Math.Min(BatchesAhead * batch, MaxAhead));
 
     private void SyncCurrent()
