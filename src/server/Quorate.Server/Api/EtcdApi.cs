@@ -6,8 +6,10 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
+using Quorate.Server.Api.Endpoints;
 using Quorate.Server.Api.Gateway;
 using Quorate.Server.Api.Rpc;
+using Quorate.Server.Api.Services;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 
@@ -39,7 +41,8 @@ public sealed class EtcdApi
         context.Member.Keyspace.SlowReads.Reported += (age, isEnded) => context.Log(LogLevel.Warn, isEnded
             ? "ended a response whose client receives nothing: it kept the database from reusing free pages"
             : "a client receives a response slowly: the database reuses no free pages meanwhile", ("read-transaction-age", age));
-        _browser = context.Browser = BrowserApi.Create(context);
+        _browser = BrowserApi.Create(context);
+        context.HotPrefixes = _browser?.HotPrefixes;
         _gateway = context.Options.EnableGateway ? new Lazy<JsonGateway>(() => new JsonGateway(_services, context, metrics))
             : null;
     }

@@ -5,6 +5,7 @@ using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Server.Api;
+using Quorate.Server.Api.Endpoints;
 using Quorate.Server.Logging;
 using Quorate.Server.Peers;
 using Quorate.Server.Security;

@@ -8,7 +8,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 using Quorate.Replication;
 using Quorate.Replication.Applying;
-using Quorate.Server.Api;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage.Bolt;

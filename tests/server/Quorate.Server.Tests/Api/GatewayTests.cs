@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Protocol;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Gateway;
-using Quorate.Server.Api.Rpc;
+using Quorate.Server.Api.Services;
 
 namespace Quorate.Server.Tests.Api;
 

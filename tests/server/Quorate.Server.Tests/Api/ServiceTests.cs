@@ -5,7 +5,8 @@ using Quorate.Protocol.Elections;
 using Quorate.Protocol.Health;
 using Quorate.Protocol.Locks;
 using Quorate.Server.Api;
-using Quorate.Server.Api.Gateway;
+using Quorate.Server.Api.Calls;
+using Quorate.Server.Api.Services;
 using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;

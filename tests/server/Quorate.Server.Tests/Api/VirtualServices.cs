@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Gateway;
-using Quorate.Server.Api.Rpc;
+using Quorate.Server.Api.Services;
 
 namespace Quorate.Server.Tests.Api;
 

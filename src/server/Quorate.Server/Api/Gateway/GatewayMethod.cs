@@ -6,6 +6,7 @@ using Google.Protobuf.Reflection;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Http.Rpc;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Gateway;

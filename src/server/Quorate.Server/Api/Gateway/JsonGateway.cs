@@ -7,7 +7,8 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
-using Quorate.Server.Api.Rpc;
+using Quorate.Server.Api.Calls;
+using Quorate.Server.Api.Services;
 using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Gateway;
@@ -26,7 +27,7 @@ internal sealed class JsonGateway
     {
         _context = context;
         _metrics = metrics;
-        var binder = new Binder(services.Keys, context, metrics);
+        var binder = new Binder(services, context, metrics);
         services.Bind(binder);
         _methods = binder.Methods.ToFrozenDictionary(StringComparer.Ordinal);
     }
@@ -182,11 +183,15 @@ internal sealed class JsonGateway
     }
 
     /// <summary>Parses a Grpc-Timeout header; returns null for no limit.</summary>
-    private static TimeSpan? Timeout(string text) =>
-        !GrpcTimeout.TryParse(text, out TimeSpan timeout) ? throw new RpcException(
-            new Status(StatusCode.InvalidArgument, $"invalid grpc-timeout: {text}"))
-        : timeout == TimeSpan.Zero || timeout == TimeSpan.MaxValue ? null
-        : timeout;
+    private static TimeSpan? Timeout(string text)
+    {
+        if (!GrpcTimeout.TryParse(text, out TimeSpan timeout))
+        {
+            throw new RpcException(new Status(StatusCode.InvalidArgument, $"invalid grpc-timeout: {text}"));
+        }
+
+        return timeout == TimeSpan.Zero || timeout == TimeSpan.MaxValue ? null : timeout;
+    }
 
     private int HttpStatus(StatusCode code) => code switch
     {
@@ -207,14 +212,14 @@ internal sealed class JsonGateway
         _ => StatusCodes.Status500InternalServerError,
     };
 
-    private sealed class Binder(KvService keys, ServiceContext context, MemberMetrics metrics) : ServiceBinderBase
+    private sealed class Binder(GrpcServices services, ServiceContext context, MemberMetrics metrics) : ServiceBinderBase
     {
         public Dictionary<string, GatewayMethod> Methods { get; } = [];
 
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler) =>
             Add(method, series => method is Method<RangeRequest, RangeResponse> range
-                ? new RangeGatewayMethod(range, keys, context, series, metrics)
+                ? new RangeGatewayMethod(range, services.Keys, context, series, metrics)
                 : new UnaryGatewayMethod<TRequest, TResponse>(method, handler!, series, metrics));
 
         public override void AddMethod<TRequest, TResponse>(
@@ -227,8 +232,7 @@ internal sealed class JsonGateway
 
         private void Add(IMethod method, Func<MethodMetrics, GatewayMethod> create)
         {
-            if (!MemberMethods.IsKnown(method, context.Member.Options.CompatVersion)
-                || !GatewayRoutes.Paths.TryGetValue(method.FullName, out string[]? paths))
+            if (!services.Offers(method) || !GatewayRoutes.Paths.TryGetValue(method.FullName, out string[]? paths))
             {
                 return;
             }

@@ -6,6 +6,8 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
+using Quorate.Server.Api.Calls;
+using Quorate.Server.Api.Services;
 using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Gateway;

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Gateway;

@@ -3,6 +3,8 @@ using Grpc.Core;
 using Quorate.Http.Rpc;
 using Quorate.Mvcc;
 using Quorate.Protocol;
+using Quorate.Server.Api.Calls;
+using Quorate.Server.Api.Services;
 
 namespace Quorate.Server.Api.Rpc;
 

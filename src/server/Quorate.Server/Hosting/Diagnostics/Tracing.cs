@@ -2,7 +2,7 @@ using OpenTelemetry;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
-using Quorate.Server.Api;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Logging;
 using Quorate.Transport;
 using Quorate.Transport.Proxies;

@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 using Quorate.Server.Api;
-using Quorate.Server.Api.Gateway;
-using Quorate.Server.Api.Rpc;
+using Quorate.Server.Api.Calls;
+using Quorate.Server.Api.Services;
 using Quorate.Server.Tests.Api.Http2;
 using static Quorate.Server.Tests.Api.Calls;
 

@@ -6,7 +6,7 @@ using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>
 /// The queue that the Lock and Election services share: keys under a prefix, of which the oldest belongs to the owner (spec 03

@@ -5,7 +5,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Protocol.Wire;
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>
 /// The body of a range response, with gRPC's message prefix. The rows in the database are already encoded key-value pairs (spec

@@ -3,7 +3,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.Health;
 using Quorate.Server.Logging;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>gRPC's health service. It knows only the server as a whole, which has an empty name (spec 03 §9).</summary>
 internal sealed class HealthService(ServiceContext services) : Health.HealthBase

@@ -3,8 +3,9 @@ using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Protocol;
 using Quorate.Protocol.Locks;
+using Quorate.Server.Api.Calls;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>The Lock service (spec 03 §7.7). All its errors have the code Unknown.</summary>
 internal sealed class LockService(ServiceContext services) : Protocol.Locks.Lock.LockBase

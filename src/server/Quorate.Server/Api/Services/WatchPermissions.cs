@@ -4,7 +4,7 @@ using Quorate.Auth;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Watching;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>
 /// Ends open watches when their callers lose the permission to read the ranges. etcd checks it only when a watch is created, so a

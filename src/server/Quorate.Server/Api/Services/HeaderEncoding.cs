@@ -1,7 +1,7 @@
 using Quorate.Protocol.Wire;
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>Encodes the header of a response, which is its first field, without creating a message.</summary>
 internal readonly struct HeaderEncoding(IMember member, long revision)

@@ -1,8 +1,9 @@
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
+using Quorate.Server.Api.Calls;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>The gRPC services of a member. The same objects serve gRPC and the JSON gateway.</summary>
 internal sealed class GrpcServices(ServiceContext services)
@@ -14,6 +15,14 @@ internal sealed class GrpcServices(ServiceContext services)
     public WatchService Watches { get; } = new(services);
 
     public LeaseService Leases { get; } = new(services);
+
+    /// <summary>Whether a method exists in the version of etcd that this member acts as.</summary>
+    public bool Offers(IMethod method) => method.Name switch
+    {
+        "RangeStream" => services.Member.Options.CompatVersion >= new Version(3, 7),
+        "Downgrade" or "AuthStatus" => services.Member.Options.CompatVersion >= new Version(3, 5),
+        _ => true,
+    };
 
     /// <summary>Binds the methods of all services.</summary>
     public void Bind(ServiceBinderBase to)

@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http.Features;
 using Quorate.Http.Tls;
 using Quorate.Server.Logging;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Endpoints;
 
 /// <summary>
 /// Checks every plain HTTP request of a client before it is handled (spec 03 §8.6). The order of the checks matters.

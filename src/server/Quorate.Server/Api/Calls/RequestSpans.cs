@@ -5,7 +5,7 @@ using Grpc.Core;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Calls;
 
 /// <summary>Creates trace spans for requests, within the span of their call (spec 06 §16).</summary>
 internal static class RequestSpans

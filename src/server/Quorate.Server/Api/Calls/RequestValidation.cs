@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Quorate.Protocol;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Calls;
 
 /// <summary>Checks the form of requests before anything is proposed or read (spec 02 §3 to §5).</summary>
 internal static class RequestValidation

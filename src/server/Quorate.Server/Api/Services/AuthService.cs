@@ -3,7 +3,7 @@ using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Protocol;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>The Auth service: users, roles and tokens (spec 03 §6). Every call goes through the log.</summary>
 internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthBase

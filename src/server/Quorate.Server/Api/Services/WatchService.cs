@@ -4,9 +4,10 @@ using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Operations;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>
 /// The Watch service (spec 02 §7). One task handles the requests of a stream in order, another sends its events.

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 
-namespace Quorate.Server.Api.Gateway;
+namespace Quorate.Server.Api.Calls;
 
 /// <summary>Presents a JSON request to the services as a gRPC call.</summary>
 internal sealed class GatewayCall : ServerCallContext

@@ -5,6 +5,7 @@ using System.Text;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Quorate.Protocol;
+using Quorate.Server.Api.Endpoints;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Peers;

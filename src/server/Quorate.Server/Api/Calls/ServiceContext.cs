@@ -8,6 +8,8 @@ using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
+using Quorate.Server.Api.Calls;
+using Quorate.Server.Browser;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
@@ -31,7 +33,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     public ApiOptions Options => options;
 
     /// <summary>Counts reads to find the most frequently read keys; null if the console is off.</summary>
-    internal BrowserApi? Browser { get; set; }
+    internal HotPrefixes? HotPrefixes { get; set; }
 
     /// <summary>
     /// Number of running streams that end only when the client or the server ends them. Includes those with unsent data.
@@ -105,10 +107,12 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     /// Returns a metadata value of a call; null if it is missing. It avoids gRPC's metadata collection, which would be created
     /// from all headers for each call.
     /// </summary>
-    public static string? MetadataOf(ServerCallContext call, string name) =>
-        call is DirectCall direct ? direct.MetadataOf(name)
-        : call is Gateway.GatewayCall gateway ? gateway.MetadataOf(name)
-        : call.RequestHeaders.GetValue(name);
+    public static string? MetadataOf(ServerCallContext call, string name) => call switch
+    {
+        DirectCall direct => direct.MetadataOf(name),
+        GatewayCall gateway => gateway.MetadataOf(name),
+        _ => call.RequestHeaders.GetValue(name),
+    };
 
     public static HttpContext HttpOf(ServerCallContext call) =>
         call is DirectCall direct ? direct.Http : (HttpContext)call.UserState["__HttpContext"];
@@ -155,7 +159,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
 
     /// <summary>Returns the user name from the caller's certificate, if certificates identify users; otherwise null.</summary>
     public string? CertifiedNameOf(ServerCallContext call) =>
-        options.ClientCertAuth && call is not Gateway.GatewayCall && CertificateOf(call) is { } certificate
+        options.ClientCertAuth && call is not GatewayCall && CertificateOf(call) is { } certificate
             ? CommonName.Of(certificate)
             : null;
 

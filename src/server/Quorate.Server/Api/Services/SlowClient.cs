@@ -1,6 +1,6 @@
 using Grpc.Core;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>
 /// Sends a response that is read from the database as fast as the client receives it. If the client stops receiving, and the rest

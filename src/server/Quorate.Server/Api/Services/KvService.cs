@@ -1,29 +1,26 @@
 using System.Diagnostics;
+using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Http.Http2;
 using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
-/// <summary>The KV service: keys and values (spec 02 §3 to §6).</summary>
+/// <summary>
+/// The KV service: keys and values (spec 02 §3 to §6). Each request has one method, which gRPC and the JSON gateway both call.
+/// For Range it is <see cref="ReadAsync"/>, because each of them encodes the rows straight from the database's pages.
+/// </summary>
 internal sealed class KvService(ServiceContext services) : KV.KVBase
 {
     private const int FirstChunk = 10;
 
     private readonly Operations.Metrics.Histogram _rangeTimes = services.Member.Options.Metrics.RangeTimes(true);
     private readonly Operations.Metrics.Histogram _failedRangeTimes = services.Member.Options.Metrics.RangeTimes(false);
-
-    public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
-    {
-        using RangeResult result = await ReadAsync(request, context).ConfigureAwait(false);
-        RangeResponse response = result.ToResponse();
-        services.Fill(response.Header);
-        return response;
-    }
 
     public override async Task RangeStream(RangeRequest request, IServerStreamWriter<RangeStreamResponse> responseStream,
         ServerCallContext context)
@@ -52,7 +49,14 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             await client.SendAsync(responseStream.WriteAsync(new RangeStreamResponse { RangeResponse = response }, client.Token))
                 .ConfigureAwait(false);
             int limit = services.Member.Options.MaxRequestBytes;
-            chunk = size < limit / 2 ? Math.Max(chunk, chunk * 2) : size > limit * 2 ? Math.Max(chunk / 2, 1) : chunk;
+            if (size < limit / 2)
+            {
+                chunk = Math.Max(chunk, chunk * 2);
+            }
+            else if (size > limit * 2)
+            {
+                chunk = Math.Max(chunk / 2, 1);
+            }
         }
     }
 
@@ -67,7 +71,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
                 Protocol.KeyValues.KeyValue pair = Protocol.KeyValues.KeyValue.Parser.ParseFrom(result.Rows[result.Next].Span);
                 if (result.KeysOnly)
                 {
-                    pair.Value = Google.Protobuf.ByteString.Empty;
+                    pair.Value = ByteString.Empty;
                 }
 
                 size += result.Rows[result.Next].Length;
@@ -88,99 +92,41 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         return response;
     }
 
-    public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
+    public override Task<PutResponse> Put(PutRequest request, ServerCallContext context) =>
+        Put(request, context, callback: null)!;
+
+    public override Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context) =>
+        DeleteRange(request, context, callback: null)!;
+
+    public override Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context) =>
+        Txn(request, context, callback: null)!;
+
+    /// <inheritdoc cref="WriteHandler{TRequest, TResponse}"/>
+    public Task<PutResponse>? Put(PutRequest request, ServerCallContext context, WriteCallback? callback)
     {
         services.CheckCall(context);
         services.CheckQuota(Quota.CostOf(request));
         RequestValidation.Check(request);
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        PutResponse response = await services.ProposeAsync<PutResponse>(new InternalRaftRequest { Put = request }, caller,
-            context.CancellationToken)
-            .ConfigureAwait(false);
-        services.Fill(response.Header);
-        return response;
+        return Propose<PutResponse>(new InternalRaftRequest { Put = request }, context, callback);
     }
 
-    /// <summary>Checks a put. Returns null if the caller has to be authenticated first, which the normal handler does.</summary>
-    public InternalRaftRequest? Prepare(PutRequest request, ServerCallContext context)
-    {
-        if (services.Member.Auth.IsEnabled)
-        {
-            return null;
-        }
-
-        services.CheckCall(context);
-        services.CheckQuota(Quota.CostOf(request));
-        RequestValidation.Check(request);
-        return new InternalRaftRequest { Put = request };
-    }
-
-    /// <summary>
-    /// Checks a transaction. Returns null if it only reads or needs further checks, which the normal handler makes.
-    /// </summary>
-    public InternalRaftRequest? Prepare(TxnRequest request, ServerCallContext context)
-    {
-        if (services.Member.Auth.IsEnabled || RequestValidation.IsReadOnly(request)
-            || ProposalRules.MustCheck(services.Member, request))
-        {
-            return null;
-        }
-
-        services.CheckCall(context);
-        services.CheckQuota(Quota.CostOf(request));
-        RequestValidation.Check(request, services.Options.MaxTxnOperations);
-        return new InternalRaftRequest { Txn = request };
-    }
-
-    public override async Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
+    /// <inheritdoc cref="WriteHandler{TRequest, TResponse}"/>
+    public Task<DeleteRangeResponse>? DeleteRange(DeleteRangeRequest request, ServerCallContext context, WriteCallback? callback)
     {
         services.CheckCall(context);
         RequestValidation.Check(request);
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        DeleteRangeResponse response = await services
-            .ProposeAsync<DeleteRangeResponse>(new InternalRaftRequest { DeleteRange = request }, caller,
-                context.CancellationToken)
-            .ConfigureAwait(false);
-        services.Fill(response.Header);
-        return response;
+        return Propose<DeleteRangeResponse>(new InternalRaftRequest { DeleteRange = request }, context, callback);
     }
 
-    public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
+    /// <inheritdoc cref="WriteHandler{TRequest, TResponse}"/>
+    public Task<TxnResponse>? Txn(TxnRequest request, ServerCallContext context, WriteCallback? callback)
     {
         services.CheckCall(context);
         services.CheckQuota(Quota.CostOf(request));
         RequestValidation.Check(request, services.Options.MaxTxnOperations);
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        TxnResponse response;
-        if (RequestValidation.IsReadOnly(request))
-        {
-            if (!RequestValidation.IsSerializable(request))
-            {
-                await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-            }
-
-            services.Member.Auth.CheckTxn(caller, request, static _ => []);
-            long start = Stopwatch.GetTimestamp();
-            response = services.Member.Keyspace.ReadTxn(request);
-            services.Times.ReadTxns.ObserveSince(start);
-            services.Member.Options.Metrics.Ranges.Add(response.Responses.Count);
-            services.Member.Options.Metrics.Txns.Add(response.Responses.Count > 1 ? 1 : 0);
-            if (services.IsSlowRead(start, out TimeSpan took))
-            {
-                services.LogSlowRead("read-only txn ", took, RequestText.Of(request), Size(response));
-            }
-
-            CheckStillCurrent(caller);
-        }
-        else
-        {
-            response = await services.ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = request }, caller,
-                context.CancellationToken)
-                .ConfigureAwait(false);
-        }
-
-        services.Fill(response.Header);
-        return response;
+        return RequestValidation.IsReadOnly(request)
+            ? ReadTxnAsync(request, context)
+            : Propose<TxnResponse>(new InternalRaftRequest { Txn = request }, context, callback);
     }
 
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
@@ -188,10 +134,9 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         services.CheckCall(context);
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         services.Member.Auth.CheckAdmin(caller);
-        CompactionResponse response = await services
-            .ProposeAsync<CompactionResponse>(new InternalRaftRequest { Compaction = request }, caller,
-                context.CancellationToken)
-            .ConfigureAwait(false);
+        var proposal = new InternalRaftRequest { Compaction = request };
+        CompactionResponse response =
+            await services.ProposeAsync<CompactionResponse>(proposal, caller, context.CancellationToken).ConfigureAwait(false);
         services.Fill(response.Header);
         return response;
     }
@@ -220,13 +165,68 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         services.Member.Auth.CheckRange(caller, request.Key, request.RangeEnd);
         RangeResult result = Read(request);
         services.Times.Ranges.ObserveSince(start);
-        if (caller is not null && caller.Revision != services.Member.Auth.Revision)
+        if (IsOutdated(caller))
         {
             result.Dispose();
             throw EtcdErrors.AuthOldRevision;
         }
 
         return result;
+    }
+
+    /// <summary>Proposes a checked write. Returns null if the callback will receive the outcome.</summary>
+    private Task<TResponse>? Propose<TResponse>(InternalRaftRequest proposal, ServerCallContext context, WriteCallback? callback)
+        where TResponse : class, IMessage
+    {
+        if (callback is null || MayWaitBeforeProposing(proposal))
+        {
+            return ProposeAsync<TResponse>(proposal, context);
+        }
+
+        callback.Propose(proposal);
+        return null;
+    }
+
+    /// <summary>Authenticating the caller and checking the <see cref="ProposalRules"/> may both wait for the log.</summary>
+    private bool MayWaitBeforeProposing(InternalRaftRequest proposal) =>
+        services.Member.Auth.IsEnabled || (proposal.Txn is { } txn && ProposalRules.MustCheck(services.Member, txn));
+
+    private async Task<TResponse> ProposeAsync<TResponse>(InternalRaftRequest proposal, ServerCallContext context)
+        where TResponse : class, IMessage
+    {
+        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        TResponse response =
+            await services.ProposeAsync<TResponse>(proposal, caller, context.CancellationToken).ConfigureAwait(false);
+        services.FillHeader(response);
+        return response;
+    }
+
+    private async Task<TxnResponse> ReadTxnAsync(TxnRequest request, ServerCallContext context)
+    {
+        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        if (!RequestValidation.IsSerializable(request))
+        {
+            await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+        }
+
+        services.Member.Auth.CheckTxn(caller, request, static _ => []);
+        long start = Stopwatch.GetTimestamp();
+        TxnResponse response = services.Member.Keyspace.ReadTxn(request);
+        services.Times.ReadTxns.ObserveSince(start);
+        services.Member.Options.Metrics.Ranges.Add(response.Responses.Count);
+        services.Member.Options.Metrics.Txns.Add(response.Responses.Count > 1 ? 1 : 0);
+        if (services.IsSlowRead(start, out TimeSpan took))
+        {
+            services.LogSlowRead("read-only txn ", took, RequestText.Of(request), Describe(response));
+        }
+
+        if (IsOutdated(caller))
+        {
+            throw EtcdErrors.AuthOldRevision;
+        }
+
+        services.Fill(response.Header);
+        return response;
     }
 
     private RangeResult Read(RangeRequest request)
@@ -237,8 +237,8 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             RangeResult result = services.Member.Keyspace.Range(request);
             services.Member.Options.Metrics.Ranges.Add();
             _rangeTimes.ObserveSince(start);
-            services.Browser?.CountRead(request.Key.Span, result.Rows.Count == 0 ? 0
-                : result.Rows.Count * (long)result.Rows[0].Length);
+            services.HotPrefixes?.CountRead(request.Key.Span,
+                result.Rows.Count == 0 ? 0 : result.Rows.Count * (long)result.Rows[0].Length);
             if (services.IsSlowRead(start, out TimeSpan took))
             {
                 services.LogSlowRead("read-only range ", took, RequestText.OfCall(request),
@@ -254,15 +254,12 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         }
     }
 
-    private static string Size(TxnResponse response) =>
-        $"responses:<{string.Join(' ', response.Responses.Select(answer => $"range_response_count:{answer.ResponseRange.Kvs.Count}"))}> "
-        + $"size:{response.CalculateSize()}";
-
-    private void CheckStillCurrent(AuthInfo? caller)
+    private static string Describe(TxnResponse response)
     {
-        if (caller is not null && caller.Revision != services.Member.Auth.Revision)
-        {
-            throw EtcdErrors.AuthOldRevision;
-        }
+        IEnumerable<string> counts = response.Responses.Select(each => $"range_response_count:{each.ResponseRange.Kvs.Count}");
+        return $"responses:<{string.Join(' ', counts)}> size:{response.CalculateSize()}";
     }
+
+    /// <summary>Whether users or roles have changed since the caller was authenticated.</summary>
+    private bool IsOutdated(AuthInfo? caller) => caller is not null && caller.Revision != services.Member.Auth.Revision;
 }

@@ -1,6 +1,6 @@
 using Grpc.Core;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Server.Api.Calls;
 
 /// <summary>
 /// Translates exceptions of the services into the errors that clients receive. It wraps each method when the services are bound,

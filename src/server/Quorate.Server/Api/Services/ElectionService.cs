@@ -5,8 +5,9 @@ using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.KeyValues;
+using Quorate.Server.Api.Calls;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>The Election service (spec 03 §7.8). All its errors have the code Unknown.</summary>
 internal sealed class ElectionService(ServiceContext services) : Election.ElectionBase

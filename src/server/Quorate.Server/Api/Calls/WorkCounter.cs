@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Calls;
 
 /// <summary>
 /// Counts calls of the JSON gateway that the server waits for when it stops: those that are being handled, and those whose

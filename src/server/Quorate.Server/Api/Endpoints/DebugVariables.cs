@@ -4,7 +4,7 @@ using Quorate.Diagnostics.Metrics;
 using Quorate.Raft;
 using Quorate.Server.Hosting;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Endpoints;
 
 /// <summary>Creates the JSON of /debug/vars (spec 06 §14.3).</summary>
 internal static class DebugVariables

@@ -1,7 +1,7 @@
 using Quorate.Mvcc.Reading;
 using Quorate.Storage.Bolt;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>
 /// Reads the bytes of a database for a client that saves a snapshot. They come from the database while the client receives them,

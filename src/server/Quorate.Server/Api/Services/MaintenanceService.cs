@@ -13,7 +13,7 @@ using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>The Maintenance service (spec 03 §4).</summary>
 internal sealed class MaintenanceService(ServiceContext services, HealthService health) : Maintenance.MaintenanceBase

@@ -5,7 +5,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.Wire;
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>
 /// Encodes one WatchResponse (spec 01 §3). It copies the encoded events, which all watchers of a key share; only previous values

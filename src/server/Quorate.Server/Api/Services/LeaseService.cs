@@ -2,8 +2,9 @@ using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
+using Quorate.Server.Api.Calls;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>The Lease service (spec 02 §11).</summary>
 internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase

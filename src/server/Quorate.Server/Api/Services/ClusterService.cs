@@ -3,7 +3,7 @@ using Quorate.Protocol;
 using Quorate.Server.Hosting;
 using Quorate.Server.Membership;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>The Cluster service: membership (spec 03 §3). Its response headers contain no revision.</summary>
 internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterBase

@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
 using Quorate.Server.Browser;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Endpoints;
 
 /// <summary>
 /// What a member answers to browsers beside etcd's API: the console, and two routes with what the member recorded.
@@ -20,12 +20,11 @@ internal sealed class BrowserApi
         _history = new MemberHistory(services.Member);
     }
 
+    public HotPrefixes HotPrefixes => _history.Prefixes;
+
     /// <summary>Null if the server was started with --console=false.</summary>
     public static BrowserApi? Create(ServiceContext services) =>
         services.Options.Console == ConsoleMode.Off ? null : new BrowserApi(services);
-
-    /// <summary>Counts a range for the list of the prefixes that are read most.</summary>
-    public void CountRead(ReadOnlySpan<byte> key, long bytes) => _history.Prefixes.CountRead(key, bytes);
 
     /// <summary>Whether the path is one of these, and if so, the answer.</summary>
     public async Task<bool> TryHandleAsync(HttpContext context, string path)

@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Endpoints;
 
 /// <summary>Determines the website whose page made a browser send a request (RFC 6454; Fetch standard).</summary>
 internal static class BrowserOrigin

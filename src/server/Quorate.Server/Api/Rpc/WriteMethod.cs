@@ -1,0 +1,93 @@
+using Google.Protobuf;
+using Grpc.Core;
+using Quorate.Http.Rpc;
+using Quorate.Server.Api.Calls;
+using Quorate.Server.Api.Services;
+
+namespace Quorate.Server.Api.Rpc;
+
+/// <summary>
+/// The gRPC methods Put, DeleteRange and Txn. It offers <see cref="KvService"/> a callback for the response, which saves a task.
+/// </summary>
+internal sealed class WriteMethod<TRequest, TResponse>(
+    string path,
+    MessageReader<TRequest> reader,
+    WriteHandler<TRequest, TResponse> handler,
+    CallObserver observer,
+    ServiceContext context)
+    : MessageMethod<TRequest, TResponse>(path, reader, WithinSpan(handler), observer, isQuick: true)
+    where TRequest : class, IMessage
+    where TResponse : class, IMessage
+{
+    protected override void Begin(TRequest request, DirectCall call)
+    {
+        if (call.Span is not null)
+        {
+            // The span of a traced request follows a task, but not a callback.
+            base.Begin(request, call);
+            return;
+        }
+
+        try
+        {
+            if (handler(request, call, new Callback(this, call, context)) is { } response)
+            {
+                _ = RespondAsync(call, response);
+            }
+        }
+        catch (Exception error)
+        {
+            call.End(error);
+        }
+    }
+
+    private static UnaryServerMethod<TRequest, TResponse> WithinSpan(WriteHandler<TRequest, TResponse> handler) =>
+        (request, call) => RequestSpans.AroundAsync(request, () => handler(request, call, callback: null)!);
+
+    private async Task RespondAsync(DirectCall call, Task<TResponse> response)
+    {
+        try
+        {
+            Respond(call, await response.ConfigureAwait(false));
+        }
+        catch (Exception error)
+        {
+            call.End(error);
+        }
+    }
+
+    private void Respond(DirectCall call, TResponse response)
+    {
+        if (Answer(call, response) is { } rest)
+        {
+            _ = EndAfterAsync(rest, call);
+        }
+        else
+        {
+            call.End(Status.DefaultSuccess);
+        }
+    }
+
+    private static async Task EndAfterAsync(Task rest, DirectCall call)
+    {
+        try
+        {
+            await rest.ConfigureAwait(false);
+            call.End(Status.DefaultSuccess);
+        }
+        catch (Exception error)
+        {
+            call.End(error);
+        }
+    }
+
+    private sealed class Callback(WriteMethod<TRequest, TResponse> method, DirectCall call, ServiceContext context)
+        : WriteCallback(context, call.Start)
+    {
+        public override bool IsCancelled => call.IsCancelled;
+
+        protected override void Respond(IMessage response) => method.Respond(call, (TResponse)response);
+
+        protected override void Fail(Exception error) => call.End(error);
+    }
+}

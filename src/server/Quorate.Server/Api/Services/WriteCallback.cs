@@ -1,0 +1,55 @@
+using Google.Protobuf;
+using Quorate.Protocol;
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Api.Services;
+
+/// <summary>
+/// Receives the outcome of a write without a task, and often without a switch of threads. Its methods may run on the thread of
+/// the member's loop or of the applier, so they must not block.
+/// </summary>
+/// <param name="start">The timestamp at which the call began.</param>
+internal abstract class WriteCallback(ServiceContext services, long start) : IProposalCallback
+{
+    private InternalRaftRequest? _proposal;
+
+    public abstract bool IsCancelled { get; }
+
+    public void Propose(InternalRaftRequest proposal)
+    {
+        _proposal = proposal;
+        try
+        {
+            services.Member.Propose(proposal, this, CancellationToken.None);
+        }
+        catch (Exception error)
+        {
+            Done(null, error);
+        }
+    }
+
+    public void Done(object? response, Exception? error)
+    {
+        services.CountProposal(_proposal!, start, error);
+        if (response is null)
+        {
+            Fail(error!);
+            return;
+        }
+
+        try
+        {
+            var message = (IMessage)response;
+            services.FillHeader(message);
+            Respond(message);
+        }
+        catch (Exception unexpected)
+        {
+            Fail(unexpected);
+        }
+    }
+
+    protected abstract void Respond(IMessage response);
+
+    protected abstract void Fail(Exception error);
+}
