@@ -43,7 +43,8 @@ public sealed class EtcdApi
             : "a client receives a response slowly: the database reuses no free pages meanwhile", ("read-transaction-age", age));
         _browser = BrowserApi.Create(context);
         context.HotPrefixes = _browser?.HotPrefixes;
-        _gateway = context.Options.EnableGateway ? new Lazy<JsonGateway>(() => new JsonGateway(_services, context, metrics))
+        _gateway = context.Options.EnableGateway
+            ? new Lazy<JsonGateway>(() => new JsonGateway(_services, context, metrics))
             : null;
     }
 
@@ -71,8 +72,8 @@ public sealed class EtcdApi
         if (content != ListenerContent.Http)
         {
             _http2 = new Http2Server(application.Build(),
-                head => mayAnswerDirectly && CallHead.IsGrpc(head.Find("content-type")) ? _dispatcher.Find(head)
-                    : null, _context.Options.Http2);
+                head => mayAnswerDirectly && CallHead.IsGrpc(head.Find("content-type")) ? _dispatcher.Find(head) : null,
+                _context.Options.Http2);
         }
     }
 

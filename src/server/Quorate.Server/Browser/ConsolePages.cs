@@ -15,7 +15,7 @@ internal sealed class ConsolePages(IMember member, ConsoleMode mode)
 
     private readonly ConcurrentDictionary<string, ConsoleFile?> _files = new(StringComparer.Ordinal);
 
-    /// <summary>Whether the path is the console's, and if so, the answer.</summary>
+    /// <summary>Handles a request if its path belongs to the console; otherwise returns false.</summary>
     public async Task<bool> TryHandleAsync(HttpContext context, string path)
     {
         if (path == "/console")

@@ -14,8 +14,10 @@ namespace Quorate.Server.Browser;
 /// </summary>
 internal sealed class MemberHistory
 {
-    /// <summary>An hour of samples; a day of times.</summary>
+    /// <summary>An hour of samples.</summary>
     private const int MaxSamples = 361;
+
+    /// <summary>A day of revision times.</summary>
     private const int MaxTimes = 17_280;
 
     private static readonly TimeSpan s_step = TimeSpan.FromSeconds(5);

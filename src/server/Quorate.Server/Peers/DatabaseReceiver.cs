@@ -130,8 +130,8 @@ internal sealed class DatabaseReceiver
     {
         lock (_lock)
         {
-            if (_token is null || !CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(_token),
-                Encoding.UTF8.GetBytes(token)))
+            if (_token is null
+                || !CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(_token), Encoding.UTF8.GetBytes(token)))
             {
                 return null;
             }

@@ -13,8 +13,10 @@ internal sealed class OutgoingStream : IDisposable
     private const int QueueLength = 4096;
     private const int MaxUnflushed = 256 * 1024;
 
-    /// <summary>So many messages, with so many bytes of entries, are sent in about the time that waking a thread takes.</summary>
+    /// <summary>So many messages are sent in about the time that waking a thread takes.</summary>
     private const int FewMessages = 8;
+
+    /// <summary>The maximum size in bytes of the entries in a message that the calling thread sends itself.</summary>
     private const int MaxOnCaller = 64 * 1024;
 
     private static readonly TimeSpan s_heartbeatInterval = TimeSpan.FromSeconds(5.0 / 3);

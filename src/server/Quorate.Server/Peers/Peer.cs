@@ -379,7 +379,7 @@ internal sealed class Peer : IAsyncDisposable
 
     private void LogStream(string side, bool isAppendStream) =>
         _transport.Log.Info("established TCP streaming connection with remote peer",
-        ($"stream-{side}-type", NameOf(isAppendStream)), _transport.Log.Local, ("remote-peer-id", Id.ToString("x")));
+            ($"stream-{side}-type", NameOf(isAppendStream)), _transport.Log.Local, ("remote-peer-id", Id.ToString("x")));
 
     private static string NameOf(bool isAppendStream) => isAppendStream ? "stream MsgApp v2" : "stream Message";
 

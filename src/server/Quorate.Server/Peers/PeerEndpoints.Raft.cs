@@ -24,8 +24,8 @@ public sealed partial class PeerEndpoints
         catch (Exception error) when (error is FormatException or IOException)
         {
             transport.Metrics.PeerReceiveFailures(SenderOf(context)).Add();
-            await ErrorAsync(context, 400, error is FormatException ? "error unmarshalling raft message"
-                : "error reading raft message");
+            await ErrorAsync(context, 400,
+                error is FormatException ? "error unmarshalling raft message" : "error reading raft message");
             return;
         }
 
@@ -59,8 +59,8 @@ public sealed partial class PeerEndpoints
             return;
         }
 
-        if (parts.Length != 2 || !ulong.TryParse(parts[1], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture,
-            out ulong from))
+        if (parts.Length != 2
+            || !ulong.TryParse(parts[1], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong from))
         {
             await ErrorAsync(context, 404, "invalid from");
             return;
@@ -120,7 +120,9 @@ public sealed partial class PeerEndpoints
     }
 
     /// <summary>Returns the id that the sender has put into its request; 0 if there is none.</summary>
-    private static ulong SenderOf(HttpContext context) => ulong.TryParse(context.Request.Headers[PeerHeaders.ServerFrom]
-        .FirstOrDefault(),
-        NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id) ? id : 0;
+    private static ulong SenderOf(HttpContext context)
+    {
+        string? text = context.Request.Headers[PeerHeaders.ServerFrom].FirstOrDefault();
+        return ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id) ? id : 0;
+    }
 }

@@ -56,7 +56,8 @@ public sealed partial class PeerEndpoints
         }
         catch (Exception error) when (error is FormatException or EndOfStreamException)
         {
-            await ErrorAsync(context, 400, $"failed to decode raft message ({(error is EndOfStreamException ? "unexpected EOF" : error.Message)})");
+            string reason = error is EndOfStreamException ? "unexpected EOF" : error.Message;
+            await ErrorAsync(context, 400, $"failed to decode raft message ({reason})");
             return;
         }
 
@@ -69,8 +70,10 @@ public sealed partial class PeerEndpoints
         MemberMetrics metrics = transport.Metrics;
         long start = Stopwatch.GetTimestamp();
         (string, object?)[] what =
-            [transport.Log.Local, ("remote-snapshot-sender-id", message.From.ToString("x")),
-                ("incoming-snapshot-index", message.Snapshot.Metadata.Index)];
+        [
+            transport.Log.Local, ("remote-snapshot-sender-id", message.From.ToString("x")),
+            ("incoming-snapshot-index", message.Snapshot.Metadata.Index)
+        ];
         transport.Log.Info("receiving database snapshot", what);
         bool isSaved = false;
         metrics.SnapshotsArriving(message.From).Add(1);

@@ -13,15 +13,18 @@ namespace Quorate.Server.Peers;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class PeerEndpoints(IMember member, IPeerHandler handler, PeerTransport transport)
 {
-    /// <summary>
-    /// Quorate's extensions to etcd's peer protocol. A member that has lost its database requests another member's at the second
-    /// path, and receives it at the first. Otherwise, the first path does not exist.
-    /// </summary>
+    // The next four paths are Quorate's extensions to etcd's peer protocol.
+
+    /// <summary>Where a member that has lost its database receives another member's. Otherwise the path does not exist.</summary>
     internal const string DatabasePath = "/quorate/database";
+
+    /// <summary>Where a member that has lost its database requests another member's.</summary>
     internal const string DatabaseRequestPath = "/quorate/database/request";
 
-    /// <summary>Quorate's extensions for a <see cref="PreCopy"/>: some pages, and the snapshot with the last ones.</summary>
+    /// <summary>Receives some pages of a <see cref="PreCopy"/>.</summary>
     internal const string PagesPath = "/quorate/snapshot/pages";
+
+    /// <summary>Receives the snapshot with the last pages of a <see cref="PreCopy"/>.</summary>
     internal const string FinishPath = "/quorate/snapshot/finish";
 
     private const int MaxMessage = 64 * 1024 * 1024;
@@ -113,9 +116,9 @@ public sealed partial class PeerEndpoints(IMember member, IPeerHandler handler, 
             transport.Log.Warn("request cluster ID mismatch", transport.Log.Local,
                 ("local-member-cluster-id", transport.Identity.ClusterId.ToString("x")),
                 ("local-member-server-version", transport.Identity.Version),
-                    ("local-member-server-minimum-cluster-version", PeerHeaders.LowestCluster),
+                ("local-member-server-minimum-cluster-version", PeerHeaders.LowestCluster),
                 ("remote-peer-server-name", headers[PeerHeaders.ServerFrom].ToString()),
-                    ("remote-peer-server-version", server.ToString(2)),
+                ("remote-peer-server-version", server.ToString(2)),
                 ("remote-peer-server-minimum-cluster-version", lowest.ToString(2)),
                 ("remote-peer-cluster-id", headers[PeerHeaders.ClusterId].ToString()));
             await ErrorAsync(context, 412, "cluster ID mismatch");

@@ -19,8 +19,10 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
     private static readonly TimeSpan s_versionLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_downgradeLimit = TimeSpan.FromSeconds(10);
 
-    /// <summary>Time limits for requests to the leader that wait for a commit, and for the hash of a whole store.</summary>
+    /// <summary>The time limit for requests to the leader that wait for a commit.</summary>
     private static readonly TimeSpan s_commitLimit = TimeSpan.FromSeconds(15);
+
+    /// <summary>The time limit for the hash of a whole store.</summary>
     private static readonly TimeSpan s_hashLimit = TimeSpan.FromMinutes(30);
 
     /// <summary>The reason for each URL at which the last request has failed.</summary>

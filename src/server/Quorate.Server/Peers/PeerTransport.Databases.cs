@@ -16,11 +16,10 @@ namespace Quorate.Server.Peers;
 /// </summary>
 public sealed partial class PeerTransport
 {
-    /// <summary>
-    /// Time limits for a member to answer the request for its database, and to start sending it. They are short, because another
-    /// member may be faster.
-    /// </summary>
+    /// <summary>How long a member may take to answer the request for its database. Another member may be faster.</summary>
     private static readonly TimeSpan s_answerTime = TimeSpan.FromSeconds(3);
+
+    /// <summary>How long a member may take to start sending its database.</summary>
     private static readonly TimeSpan s_beginTime = TimeSpan.FromSeconds(10);
 
     private readonly DatabaseReceiver _receiver = new();

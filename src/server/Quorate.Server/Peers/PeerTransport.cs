@@ -217,9 +217,7 @@ public sealed partial class PeerTransport : IPeerTransport
     /// <summary>Whether a request has failed. .NET also reports a socket that epoll refuses as a lack of memory.</summary>
     internal static bool IsFailure(Exception error) =>
         error is HttpRequestException or IOException or OperationCanceledException or UriFormatException
-            or InvalidOperationException
-            or ObjectDisposedException or NotSupportedException
-            or OutOfMemoryException;
+            or InvalidOperationException or ObjectDisposedException or NotSupportedException or OutOfMemoryException;
 
     private void Add(ulong id, IReadOnlyList<string> urls, bool isRemote)
     {

@@ -23,8 +23,10 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     /// <summary>How long both sides keep an interrupted copy.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(15);
 
-    /// <summary>The bytes that are read in one transaction, and the bytes that the receiver syncs and confirms at once.</summary>
+    /// <summary>The number of bytes that are read in one transaction.</summary>
     private const int PartSize = 512 << 10;
+
+    /// <summary>The number of bytes that the receiver syncs and confirms at once.</summary>
     private const int RequestSize = 8 << 20;
 
     /// <summary>A copy in one piece is given up after this many times the size of the database: writes outpace it.</summary>

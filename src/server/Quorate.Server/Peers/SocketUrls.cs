@@ -41,8 +41,8 @@ internal sealed class SocketUrls
         _paths.TryGetValue(context.DnsEndPoint.Host, out string? path)
             ? ConnectAsync(path, context.InitialRequestMessage.RequestUri!.Scheme == Uri.UriSchemeHttps, cancellation)
             : toHosts?.Invoke(context, cancellation)
-                ?? ConnectAsync(new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }, context.DnsEndPoint,
-                cancellation);
+                ?? ConnectAsync(
+                    new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }, context.DnsEndPoint, cancellation);
 
     private async ValueTask<Stream> ConnectAsync(string path, bool isSecure, CancellationToken cancellation)
     {

@@ -38,11 +38,11 @@ internal sealed class WholeCopy(BoltReadTransaction database, Func<long> sizeInU
             {
                 await writing.WaitAsync(s_checkInterval, time, CancellationToken.None)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                if (FindFault(writing.IsCompleted ? TimeSpan.Zero : time.GetElapsedTime(start)) is { } fault)
+                if (FindAbortReason(writing.IsCompleted ? TimeSpan.Zero : time.GetElapsedTime(start)) is { } reason)
                 {
                     // The caller disposes the stream, so the pending write must end first.
                     await stuck.CancelAsync().ConfigureAwait(false);
-                    throw new IOException(fault);
+                    throw new IOException(reason);
                 }
             }
             while (!writing.IsCompleted);
@@ -59,7 +59,7 @@ internal sealed class WholeCopy(BoltReadTransaction database, Func<long> sizeInU
         }
     }
 
-    private string? FindFault(TimeSpan waited)
+    private string? FindAbortReason(TimeSpan waited)
     {
         long cost = sizeInUse() - _inUseBefore;
         if (cost > (capacity - _inUseBefore) / 2)

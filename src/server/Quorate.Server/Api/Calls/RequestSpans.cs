@@ -28,8 +28,8 @@ internal static class RequestSpans
 
         _ = ActivityContext.TryParse(call.MetadataOf("traceparent"), call.MetadataOf("tracestate"), isRemote: true,
             out ActivityContext parent);
-        Activity? before = Activity.Current, span = s_source.StartActivity(call.Method.TrimStart('/'), ActivityKind.Server,
-            parent);
+        Activity? before = Activity.Current;
+        Activity? span = s_source.StartActivity(call.Method.TrimStart('/'), ActivityKind.Server, parent);
         Activity.Current = before;
         return span;
     }
@@ -51,8 +51,7 @@ internal static class RequestSpans
 
         // Only failures of the server count as errors. A client's request for something that does not exist is none.
         if (status.StatusCode is StatusCode.Unknown or StatusCode.DeadlineExceeded or StatusCode.Unimplemented
-            or StatusCode.Internal
-            or StatusCode.Unavailable or StatusCode.DataLoss)
+            or StatusCode.Internal or StatusCode.Unavailable or StatusCode.DataLoss)
         {
             span.SetStatus(ActivityStatusCode.Error);
         }
@@ -63,9 +62,9 @@ internal static class RequestSpans
     /// </summary>
     public static Activity? Begin(IMessage request, bool isStreamed = false) => !IsTraced ? null : request switch
     {
-        RangeRequest range => Begin(isStreamed ? "range_streaming"
-            : "range", ("range_begin", range.Key), ("range_end", range.RangeEnd),
-            ("rev", range.Revision), ("limit", range.Limit), ("count_only", range.CountOnly), ("keys_only", range.KeysOnly)),
+        RangeRequest range => Begin(isStreamed ? "range_streaming" : "range",
+            ("range_begin", range.Key), ("range_end", range.RangeEnd), ("rev", range.Revision), ("limit", range.Limit),
+            ("count_only", range.CountOnly), ("keys_only", range.KeysOnly)),
         PutRequest put => Begin("put", ("key", put.Key)),
         DeleteRangeRequest delete => Begin("delete_range", ("range_begin", delete.Key), ("range_end", delete.RangeEnd)),
         TxnRequest txn => Begin(txn),
@@ -73,8 +72,8 @@ internal static class RequestSpans
         LeaseGrantRequest grant => Begin("lease_grant", ("id", grant.ID), ("ttl", grant.TTL)),
         LeaseRevokeRequest revoke => Begin("lease_revoke", ("id", revoke.ID)),
         LeaseKeepAliveRequest renewal => Begin("lease_renew", ("id", renewal.ID)),
-        WatchCreateRequest watch => Begin("watch", ("key", watch.Key), ("range_end", watch.RangeEnd),
-            ("start_rev", watch.StartRevision),
+        WatchCreateRequest watch => Begin("watch",
+            ("key", watch.Key), ("range_end", watch.RangeEnd), ("start_rev", watch.StartRevision),
             ("progress_notify", watch.ProgressNotify), ("prev_kv", watch.PrevKv), ("fragment", watch.Fragment)),
         _ => null,
     };
@@ -106,11 +105,11 @@ internal static class RequestSpans
             { RequestTxn: not null } => ("txn", ByteString.Empty, 0),
             _ => ("", ByteString.Empty, 0L),
         };
-        return Begin("txn", ("compare_first_key", txn.Compare.FirstOrDefault()?.Key ?? ByteString.Empty),
-            ("success_first_key", key),
-            ("success_first_type", type), ("success_first_lease", lease), ("compare_len", txn.Compare.Count),
-                ("success_len", txn.Success.Count),
-            ("failure_len", txn.Failure.Count), ("read_only", RequestValidation.IsReadOnly(txn)));
+        return Begin("txn",
+            ("compare_first_key", txn.Compare.FirstOrDefault()?.Key ?? ByteString.Empty),
+            ("success_first_key", key), ("success_first_type", type), ("success_first_lease", lease),
+            ("compare_len", txn.Compare.Count), ("success_len", txn.Success.Count), ("failure_len", txn.Failure.Count),
+            ("read_only", RequestValidation.IsReadOnly(txn)));
     }
 
     private static Activity? Begin(string name, params (string Key, object Value)[] tags) =>

@@ -187,8 +187,10 @@ internal static class RequestValidation
     {
         foreach ((ByteString start, ByteString end) in deletes)
         {
-            if (end.IsEmpty ? key == start : key.Span.SequenceCompareTo(start.Span) >= 0
-                && key.Span.SequenceCompareTo(end.Span) < 0)
+            bool isCovered = end.IsEmpty
+                ? key == start
+                : key.Span.SequenceCompareTo(start.Span) >= 0 && key.Span.SequenceCompareTo(end.Span) < 0;
+            if (isCovered)
             {
                 return true;
             }

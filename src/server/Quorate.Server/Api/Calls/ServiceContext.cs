@@ -193,8 +193,8 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
             }
             catch (EtcdException error)
             {
-                (error.Kind == EtcdErrorKind.TimedOut ? member.Options.Metrics.SlowReads
-                    : member.Options.Metrics.FailedReads).Add();
+                MemberMetrics metrics = member.Options.Metrics;
+                (error.Kind == EtcdErrorKind.TimedOut ? metrics.SlowReads : metrics.FailedReads).Add();
                 throw;
             }
         }
@@ -265,12 +265,15 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
         bool isOfKeys = call.Request is RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest;
         int operations = call.Request is PutRequest ? 1 : (call.Response as TxnResponse)?.Responses.Count ?? 0;
         long keys = (call.Response as DeleteRangeResponse)?.Deleted ?? call.Outcome.Keys;
-        Log(took > options.SlowCall ? LogLevel.Warn : LogLevel.Debug, "request stats", ("start time", DateTimeOffset.Now - took),
+        Log(took > options.SlowCall ? LogLevel.Warn : LogLevel.Debug, "request stats",
+            ("start time", DateTimeOffset.Now - took),
             ("time spent", took),
-            ("remote", call.Stream.RemoteEndPoint?.ToString() ?? ":0"), ("response type", call.Method),
-            ("request count", isOfKeys ? operations : -1), ("request size", isOfKeys
-                ? ((Google.Protobuf.IMessage)call.Request!).CalculateSize() : -1),
-            ("response count", isOfKeys ? keys : -1), ("response size", isOfKeys ? call.Outcome.Size : -1),
+            ("remote", call.Stream.RemoteEndPoint?.ToString() ?? ":0"),
+            ("response type", call.Method),
+            ("request count", isOfKeys ? operations : -1),
+            ("request size", isOfKeys ? ((Google.Protobuf.IMessage)call.Request!).CalculateSize() : -1),
+            ("response count", isOfKeys ? keys : -1),
+            ("response size", isOfKeys ? call.Outcome.Size : -1),
             ("request content", isOfKeys ? RequestText.OfCall((Google.Protobuf.IMessage)call.Request!) : ""));
     }
 
@@ -283,7 +286,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
         member.Options.Metrics.SlowApplies.Add();
         Log(LogLevel.Warn, "apply request took too long", ("took", GoDuration.Format(took)),
             ("expected-duration", GoDuration.Format(member.Options.WarningApplyDuration)), ("prefix", prefix),
-                ("request", request), ("response", response));
+            ("request", request), ("response", response));
     }
 
     /// <summary>Whether the client's deadline has passed. The tolerance covers timers that fire slightly early.</summary>

@@ -12,9 +12,10 @@ internal sealed class WorkCounter
     private long _progressAt;
 
     /// <param name="patience">How long a client may make no progress.</param>
-    public bool HasWork(TimeSpan patience) => Volatile.Read(ref _working) > 0
-        || (Volatile.Read(ref _sending) > 0 && Environment.TickCount64 - Volatile.Read(
-        ref _progressAt) < patience.TotalMilliseconds);
+    public bool HasWork(TimeSpan patience) =>
+        Volatile.Read(ref _working) > 0
+        || (Volatile.Read(ref _sending) > 0
+            && Environment.TickCount64 - Volatile.Read(ref _progressAt) < patience.TotalMilliseconds);
 
     /// <summary>Starts to count a call, until the result is disposed.</summary>
     public Call Begin() => new(this);

@@ -5,7 +5,7 @@ using Quorate.Server.Browser;
 namespace Quorate.Server.Api.Endpoints;
 
 /// <summary>
-/// What a member answers to browsers beside etcd's API: the console, and two routes with what the member recorded.
+/// Serves the console, and the two routes with the member's recorded load and revision times.
 /// </summary>
 internal sealed class BrowserApi
 {
@@ -26,7 +26,7 @@ internal sealed class BrowserApi
     public static BrowserApi? Create(ServiceContext services) =>
         services.Options.Console == ConsoleMode.Off ? null : new BrowserApi(services);
 
-    /// <summary>Whether the path is one of these, and if so, the answer.</summary>
+    /// <summary>Handles a request if its path is one of these; otherwise returns false.</summary>
     public async Task<bool> TryHandleAsync(HttpContext context, string path)
     {
         if (path is not ("/quorate/revisions" or "/quorate/load"))
@@ -52,13 +52,12 @@ internal sealed class BrowserApi
 
         context.Response.ContentType = "application/json";
         context.Response.Headers.CacheControl = "no-store";
-        await context.Response.BodyWriter.WriteAsync(path == "/quorate/load" ? _history.LoadJson(caller)
-            : _history.RevisionsJson(),
-            context.RequestAborted).ConfigureAwait(false);
+        ReadOnlyMemory<byte> json = path == "/quorate/load" ? _history.LoadJson(caller) : _history.RevisionsJson();
+        await context.Response.BodyWriter.WriteAsync(json, context.RequestAborted).ConfigureAwait(false);
         return true;
     }
 
-    /// <summary>Null for a request without a token that is good, and while authentication is off.</summary>
+    /// <summary>Returns null for a request without a valid token, and while authentication is off.</summary>
     private AuthInfo? CallerOf(HttpContext context)
     {
         try

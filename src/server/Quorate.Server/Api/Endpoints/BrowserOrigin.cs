@@ -19,15 +19,23 @@ internal static class BrowserOrigin
         // Browsers request images and scripts for another site's page without an Origin header.
         bool isForeign = request.Headers["Sec-Fetch-Site"].ToString() is "cross-site" or "same-site"
             && request.Headers["Sec-Fetch-Mode"] != "navigate";
-        return !isForeign ? "" : Uri.TryCreate(request.Headers.Referer, UriKind.Absolute, out Uri? page)
-            ? page.GetLeftPart(UriPartial.Authority) : "null";
+        if (!isForeign)
+        {
+            return "";
+        }
+
+        return Uri.TryCreate(request.Headers.Referer, UriKind.Absolute, out Uri? page)
+            ? page.GetLeftPart(UriPartial.Authority)
+            : "null";
     }
 
-    /// <summary>Whether the list contains an origin. Browsers omit the scheme's default port, but the list has to contain
-    /// it.</summary>
-    public static bool IsListed(string origin, IReadOnlyList<string> origins) => origins.Contains(origin)
+    /// <summary>
+    /// Whether the list contains an origin. Browsers omit the scheme's default port, but the list has to contain it.
+    /// </summary>
+    public static bool IsListed(string origin, IReadOnlyList<string> origins) =>
+        origins.Contains(origin)
         || (Uri.TryCreate(origin, UriKind.Absolute, out Uri? uri) && uri.IsDefaultPort
-        && origins.Contains($"{origin}:{uri.Port}"));
+            && origins.Contains($"{origin}:{uri.Port}"));
 
     /// <summary>Whether the page comes from this server itself.</summary>
     public static bool IsOwn(string origin, HttpRequest request) =>

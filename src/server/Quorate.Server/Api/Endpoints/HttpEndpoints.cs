@@ -112,14 +112,14 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
 
     private Task HealthAsync(HttpContext context) => OnlyGetAsync(context, async () =>
     {
-        string reason = await FaultAsync(context);
+        string reason = await FindUnhealthyReasonAsync(context);
         metrics.CountHealth(reason.Length == 0);
         if (reason.Length == 0)
         {
             context.Response.ContentType = "text/plain; charset=utf-8";
             bool hasReason = member.Options.CompatVersion >= new Version(3, 5);
-            await SendAsync(context, Encoding.UTF8.GetBytes(hasReason ? "{\"health\":\"true\",\"reason\":\"\"}"
-                : "{\"health\":\"true\"}"));
+            string json = hasReason ? "{\"health\":\"true\",\"reason\":\"\"}" : "{\"health\":\"true\"}";
+            await SendAsync(context, Encoding.UTF8.GetBytes(json));
             return;
         }
 
@@ -128,7 +128,7 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
         await TextAsync(context, 503, output + "\n");
     });
 
-    private async Task<string> FaultAsync(HttpContext context)
+    private async Task<string> FindUnhealthyReasonAsync(HttpContext context)
     {
         string?[] excluded = [.. context.Request.Query["exclude"]];
         foreach (AlarmMember alarm in member.Alarms)
@@ -175,10 +175,10 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
         bool failed = false;
         foreach (string check in checks.Where(check => single is null ? !excluded.Contains(check) : check == single))
         {
-            string? fault = await CheckAsync(check, isLiveness: checks == s_liveness, context.RequestAborted);
-            metrics.CountCheck(type, check, fault is null);
-            failed |= fault is not null;
-            lines.Append(fault is null ? $"[+]{check} ok\n" : $"[-]{check} failed: {fault}\n");
+            string? failure = await CheckAsync(check, isLiveness: checks == s_liveness, context.RequestAborted);
+            metrics.CountCheck(type, check, failure is null);
+            failed |= failure is not null;
+            lines.Append(failure is null ? $"[+]{check} ok\n" : $"[-]{check} failed: {failure}\n");
         }
 
         if (failed)

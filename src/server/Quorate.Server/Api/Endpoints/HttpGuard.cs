@@ -24,7 +24,8 @@ internal static class HttpGuard
         string host = context.Request.Host.Host.Trim('[', ']');
         if (!isTls && !services.Options.HostWhitelist.Contains("*") && !services.Options.HostWhitelist.Contains(host))
         {
-            services.Log(LogLevel.Warn, "rejecting HTTP request to prevent DNS rebinding attacks", ("host", context.Request.Host.Value));
+            services.Log(LogLevel.Warn, "rejecting HTTP request to prevent DNS rebinding attacks",
+                ("host", context.Request.Host.Value));
             await MisdirectedAsync(context, host);
             return false;
         }
@@ -40,14 +41,15 @@ internal static class HttpGuard
 
         IReadOnlyList<string> origins = services.Options.CorsOrigins;
         string origin = BrowserOrigin.Of(context.Request);
-        // The console of one member asks the others how they are.
-        bool isOpen = origins.Count == 0 || origins.Contains("*"), isListed = !isOpen && origin.Length > 0
-            && BrowserOrigin.IsListed(origin,
-                [.. origins, .. services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls)]);
+        bool isOpen = origins.Count == 0 || origins.Contains("*");
+
+        // The members' own URLs are allowed too, because the console of one member requests the status of the others.
+        bool isListed = !isOpen && origin.Length > 0 && BrowserOrigin.IsListed(
+            origin, [.. origins, .. services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls)]);
         if (!isOpen && origin.Length > 0 && !isListed && !BrowserOrigin.IsOwn(origin, context.Request)
             && context.Request.Method != "OPTIONS")
         {
-            // Refuse it whatever its form: a browser sends a simple POST or opens a WebSocket without asking the server first.
+            // Refuse every kind of request: browsers send a simple POST or open a WebSocket without a CORS preflight.
             services.Log(LogLevel.Warn, "rejecting a browser's request from another origin", ("origin", origin), ("path", path));
             await HttpEndpoints.TextAsync(context, StatusCodes.Status403Forbidden,
                 $"requests of pages from {origin} are not allowed here; --cors lists the origins that are\n");
@@ -64,7 +66,8 @@ internal static class HttpGuard
         return context.Request.Method != "OPTIONS";
     }
 
-    private static Task MisdirectedAsync(HttpContext context, string host) => HttpEndpoints.TextAsync(context, StatusCodes.Status421MisdirectedRequest, $"""
+    private static Task MisdirectedAsync(HttpContext context, string host) =>
+        HttpEndpoints.TextAsync(context, StatusCodes.Status421MisdirectedRequest, $"""
 
         etcd received your request, but the Host header was unrecognized.
 

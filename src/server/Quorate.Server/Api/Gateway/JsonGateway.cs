@@ -66,8 +66,7 @@ internal sealed class JsonGateway
         else if (http.Request.Method != "POST")
         {
             await PlainAsync(http, IsOldForm ? StatusCodes.Status405MethodNotAllowed : StatusCodes.Status501NotImplemented,
-                StatusCode.Unimplemented,
-                "Method Not Allowed");
+                StatusCode.Unimplemented, "Method Not Allowed");
         }
         else
         {
@@ -176,10 +175,10 @@ internal sealed class JsonGateway
     {
         http.Response.StatusCode = httpStatus;
         http.Response.ContentType = IsOldForm ? "text/plain; charset=utf-8" : "application/json";
-        return http.Response.WriteAsync(
-            IsOldForm ? message
-                : string.Create(CultureInfo.InvariantCulture,
-                    $"{{\"code\":{(int)code}, \"message\":\"{message}\"}}"), http.RequestAborted);
+        string body = IsOldForm
+            ? message
+            : string.Create(CultureInfo.InvariantCulture, $"{{\"code\":{(int)code}, \"message\":\"{message}\"}}");
+        return http.Response.WriteAsync(body, http.RequestAborted);
     }
 
     /// <summary>Parses a Grpc-Timeout header; returns null for no limit.</summary>

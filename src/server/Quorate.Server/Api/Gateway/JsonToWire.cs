@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
+using Quorate.Protocol.Wire;
 
 namespace Quorate.Server.Api.Gateway;
 
@@ -198,33 +199,17 @@ internal static class JsonToWire
 
     private static void Number(FieldDescriptor field, ulong value, ArrayBufferWriter<byte> output)
     {
-        Varint(((ulong)field.FieldNumber << 3) | (uint)WireFormat.WireType.Varint, output);
-        Varint(value, output);
+        WriteVarint(((ulong)field.FieldNumber << 3) | (uint)WireFormat.WireType.Varint, output);
+        WriteVarint(value, output);
     }
 
     private static void Bytes(FieldDescriptor field, ReadOnlySpan<byte> value, ArrayBufferWriter<byte> output)
     {
-        Varint(((ulong)field.FieldNumber << 3) | (uint)WireFormat.WireType.LengthDelimited, output);
-        Varint((ulong)value.Length, output);
+        WriteVarint(((ulong)field.FieldNumber << 3) | (uint)WireFormat.WireType.LengthDelimited, output);
+        WriteVarint((ulong)value.Length, output);
         output.Write(value);
     }
 
-    private static void Varint(ulong value, ArrayBufferWriter<byte> output)
-    {
-        const int Bits = 7;
-        const ulong More = 0x80;
-        while (value >= More)
-        {
-            Byte((byte)(value | More), output);
-            value >>= Bits;
-        }
-
-        Byte((byte)value, output);
-    }
-
-    private static void Byte(byte value, ArrayBufferWriter<byte> output)
-    {
-        output.GetSpan(1)[0] = value;
-        output.Advance(1);
-    }
+    private static void WriteVarint(ulong value, ArrayBufferWriter<byte> output) =>
+        output.Advance(Varint.Write(output.GetSpan(Varint.MaxSize), value));
 }

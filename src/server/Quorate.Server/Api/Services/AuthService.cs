@@ -12,16 +12,16 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     private const int MaxLogins = 10;
 
     public override Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context) =>
-        ProposeAsync(new InternalRaftRequest { AuthEnable = request }, context, static (AuthEnableResponse response) =>
-            response.Header);
+        ProposeAsync(new InternalRaftRequest { AuthEnable = request }, context,
+            static (AuthEnableResponse response) => response.Header);
 
     public override Task<AuthDisableResponse> AuthDisable(AuthDisableRequest request, ServerCallContext context) =>
-        ProposeAsync(new InternalRaftRequest { AuthDisable = request }, context, static (AuthDisableResponse response) =>
-            response.Header);
+        ProposeAsync(new InternalRaftRequest { AuthDisable = request }, context,
+            static (AuthDisableResponse response) => response.Header);
 
     public override Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context) =>
-        ProposeAsync(new InternalRaftRequest { AuthStatus = request }, context, static (AuthStatusResponse response) =>
-            response.Header);
+        ProposeAsync(new InternalRaftRequest { AuthStatus = request }, context,
+            static (AuthStatusResponse response) => response.Header);
 
     public override async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context)
     {
@@ -31,8 +31,8 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
         {
             await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
             VerifiedPassword? before = verified;
-            verified = await PasswordWork.RunAsync(() =>
-                services.Member.Auth.CheckPassword(request.Name, request.Password, before),
+            verified = await PasswordWork.RunAsync(
+                () => services.Member.Auth.CheckPassword(request.Name, request.Password, before),
                 context.CancellationToken).ConfigureAwait(false);
             var logged = new InternalAuthenticateRequest
             {
@@ -69,16 +69,16 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     }
 
     public override Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, ServerCallContext context) =>
-        ProposeAsync(new InternalRaftRequest { AuthUserGet = request }, context, static (AuthUserGetResponse response) =>
-            response.Header);
+        ProposeAsync(new InternalRaftRequest { AuthUserGet = request }, context,
+            static (AuthUserGetResponse response) => response.Header);
 
     public override Task<AuthUserListResponse> UserList(AuthUserListRequest request, ServerCallContext context) =>
-        ProposeAsync(new InternalRaftRequest { AuthUserList = request }, context, static (AuthUserListResponse response) =>
-            response.Header);
+        ProposeAsync(new InternalRaftRequest { AuthUserList = request }, context,
+            static (AuthUserListResponse response) => response.Header);
 
     public override Task<AuthUserDeleteResponse> UserDelete(AuthUserDeleteRequest request, ServerCallContext context) =>
-        ProposeAsync(new InternalRaftRequest { AuthUserDelete = request }, context, static (AuthUserDeleteResponse response) =>
-            response.Header);
+        ProposeAsync(new InternalRaftRequest { AuthUserDelete = request }, context,
+            static (AuthUserDeleteResponse response) => response.Header);
 
     public override async Task<AuthUserChangePasswordResponse> UserChangePassword(AuthUserChangePasswordRequest request,
         ServerCallContext context)

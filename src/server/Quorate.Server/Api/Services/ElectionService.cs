@@ -44,8 +44,7 @@ internal sealed class ElectionService(ServiceContext services) : Election.Electi
         return new LeaderResponse
         {
             Header = header,
-            Kv = owner
-            ?? throw new RpcException(new Status(StatusCode.Unknown, "election: no leader"))
+            Kv = owner ?? throw new RpcException(new Status(StatusCode.Unknown, "election: no leader"))
         };
     }
 
@@ -102,8 +101,8 @@ internal sealed class ElectionService(ServiceContext services) : Election.Electi
         });
         txn.Success.Add(new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = leader.Key } });
         RequestValidation.Check(txn, services.Options.MaxTxnOperations);
-        TxnResponse response = await services.ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller,
-            context.CancellationToken)
+        TxnResponse response = await services
+            .ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller, context.CancellationToken)
             .ConfigureAwait(false);
         return new ResignResponse { Header = services.Fill(response.Header) };
     }
@@ -117,8 +116,8 @@ internal sealed class ElectionService(ServiceContext services) : Election.Electi
         txn.Compare.Add(new Compare { Key = key, Target = Compare.Types.CompareTarget.Create, CreateRevision = 0 });
         txn.Success.Add(new RequestOp { RequestPut = put });
         txn.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = key } });
-        TxnResponse entered = await services.ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller,
-            context.CancellationToken)
+        TxnResponse entered = await services
+            .ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller, context.CancellationToken)
             .ConfigureAwait(false);
         long revision = entered.Header.Revision;
         if (!entered.Succeeded)
@@ -153,8 +152,8 @@ internal sealed class ElectionService(ServiceContext services) : Election.Electi
         var txn = new TxnRequest();
         txn.Compare.Add(new Compare { Key = put.Key, Target = Compare.Types.CompareTarget.Create, CreateRevision = revision });
         txn.Success.Add(new RequestOp { RequestPut = put });
-        TxnResponse response = await services.ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller,
-            context.CancellationToken)
+        TxnResponse response = await services
+            .ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller, context.CancellationToken)
             .ConfigureAwait(false);
         return response.Succeeded
             ? services.Fill(response.Header)

@@ -21,9 +21,10 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
             return;
         }
 
-        services.Log(isServing ? LogLevel.Info : LogLevel.Warn, "grpc service status changed",
-            [("service", ""), ("status", isServing ? "SERVING" : "NOT_SERVING"), .. isServing ? []
-                : ((string, object?)[])[("reason", reason)]]);
+        (string, object?)[] fields = isServing
+            ? [("service", ""), ("status", "SERVING")]
+            : [("service", ""), ("status", "NOT_SERVING"), ("reason", reason)];
+        services.Log(isServing ? LogLevel.Info : LogLevel.Warn, "grpc service status changed", fields);
     }
 
     /// <summary>Reports to clients that watch the server's health that it is stopping, so that they use another member.</summary>

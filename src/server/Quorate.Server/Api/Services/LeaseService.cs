@@ -24,8 +24,8 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         }
 
         LeaseGrantResponse response = await services
-            .ProposeAsync<LeaseGrantResponse>(new InternalRaftRequest { LeaseGrant = request }, caller,
-                context.CancellationToken).ConfigureAwait(false);
+            .ProposeAsync<LeaseGrantResponse>(new InternalRaftRequest { LeaseGrant = request }, caller, context.CancellationToken)
+            .ConfigureAwait(false);
         services.Fill(response.Header);
         return response;
     });
@@ -42,9 +42,9 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
             caller = caller with { Revision = services.Member.Auth.Revision };
         }
 
-        LeaseRevokeResponse response = await services
-            .ProposeAsync<LeaseRevokeResponse>(new InternalRaftRequest { LeaseRevoke = request }, caller,
-                context.CancellationToken).ConfigureAwait(false);
+        var proposal = new InternalRaftRequest { LeaseRevoke = request };
+        LeaseRevokeResponse response =
+            await services.ProposeAsync<LeaseRevokeResponse>(proposal, caller, context.CancellationToken).ConfigureAwait(false);
         services.Fill(response.Header);
         return response;
     });
@@ -71,9 +71,8 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
                 services.Member.Options.Metrics.LeasesRenewed.Add();
             }
 
-            await responseStream.WriteAsync(new LeaseKeepAliveResponse { Header = header, ID = id, TTL = ttl },
-                context.CancellationToken)
-                .ConfigureAwait(false);
+            var response = new LeaseKeepAliveResponse { Header = header, ID = id, TTL = ttl };
+            await responseStream.WriteAsync(response, context.CancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -82,8 +81,8 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     {
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         services.Member.Auth.CheckCaller(caller);
-        LeaseTimeToLiveResponse response = await services.Member.LeaseTimeToLiveAsync(request.ID, request.Keys,
-            context.CancellationToken)
+        LeaseTimeToLiveResponse response = await services.Member
+            .LeaseTimeToLiveAsync(request.ID, request.Keys, context.CancellationToken)
             .ConfigureAwait(false);
         if (request.Keys)
         {

@@ -17,9 +17,8 @@ internal sealed class LockQueue(ServiceContext services)
     private const long SessionTtl = 60;
 
     /// <summary>Returns the key of a candidate, which ends with its lease.</summary>
-    public static ByteString KeyOf(ByteString prefix, long lease) =>
-        ByteString.CopyFrom([.. prefix.Span,
-            .. Encoding.ASCII.GetBytes(lease < 0 ? $"-{(ulong)-lease:x}" : lease.ToString("x"))]);
+    public static ByteString KeyOf(ByteString prefix, long lease) => ByteString.CopyFrom(
+        [.. prefix.Span, .. Encoding.ASCII.GetBytes(lease < 0 ? $"-{(ulong)-lease:x}" : lease.ToString("x"))]);
 
     /// <summary>Returns the prefix of the keys that belong to a name. Names are bytes, not text.</summary>
     public static ByteString PrefixOf(ByteString name) => ByteString.CopyFrom([.. name.Span, (byte)'/']);
@@ -29,14 +28,12 @@ internal sealed class LockQueue(ServiceContext services)
     {
         try
         {
-            await services.Member.ProposeAsync(
-                new InternalRaftRequest
-                {
-                    DeleteRange = new DeleteRangeRequest { Key = key },
-                    Header = services.Member.Auth.HeaderOfRoot()
-                },
-                    CancellationToken.None)
-                .ConfigureAwait(false);
+            var delete = new InternalRaftRequest
+            {
+                DeleteRange = new DeleteRangeRequest { Key = key },
+                Header = services.Member.Auth.HeaderOfRoot(),
+            };
+            await services.Member.ProposeAsync(delete, CancellationToken.None).ConfigureAwait(false);
         }
         catch (EtcdException)
         {

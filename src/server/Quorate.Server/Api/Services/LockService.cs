@@ -27,9 +27,9 @@ internal sealed class LockService(ServiceContext services) : Protocol.Locks.Lock
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         var delete = new DeleteRangeRequest { Key = request.Key };
         RequestValidation.Check(delete);
-        DeleteRangeResponse response = await services
-            .ProposeAsync<DeleteRangeResponse>(new InternalRaftRequest { DeleteRange = delete }, caller,
-                context.CancellationToken).ConfigureAwait(false);
+        var proposal = new InternalRaftRequest { DeleteRange = delete };
+        DeleteRangeResponse response =
+            await services.ProposeAsync<DeleteRangeResponse>(proposal, caller, context.CancellationToken).ConfigureAwait(false);
         return new UnlockResponse { Header = services.Fill(response.Header) };
     }
 
@@ -40,8 +40,8 @@ internal sealed class LockService(ServiceContext services) : Protocol.Locks.Lock
         txn.Compare.Add(new Compare { Key = key, Target = Compare.Types.CompareTarget.Create, CreateRevision = 0 });
         txn.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = key, Lease = lease } });
         txn.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = key } });
-        TxnResponse entered = await services.ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller,
-            context.CancellationToken)
+        TxnResponse entered = await services
+            .ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller, context.CancellationToken)
             .ConfigureAwait(false);
         long revision = entered.Succeeded ? entered.Header.Revision
             : entered.Responses[0].ResponseRange.Kvs[0].CreateRevision;

@@ -41,8 +41,8 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
             await services.CheckAdminAsync(context).ConfigureAwait(false);
         }
 
-        AlarmResponse response = await services.ProposeAsync<AlarmResponse>(new InternalRaftRequest { Alarm = request }, null,
-            context.CancellationToken)
+        AlarmResponse response = await services
+            .ProposeAsync<AlarmResponse>(new InternalRaftRequest { Alarm = request }, null, context.CancellationToken)
             .ConfigureAwait(false);
         services.Fill(response.Header);
         return response;
@@ -154,8 +154,8 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         services.CheckCall(context, learnerMay: true);
         await services.CheckAdminAsync(context).ConfigureAwait(false);
         long start = Stopwatch.GetTimestamp();
-        using var database = new SnapshotSource(await services.Member.SnapshotAsync(context.CancellationToken)
-            .ConfigureAwait(false));
+        using var database = new SnapshotSource(
+            await services.Member.SnapshotAsync(context.CancellationToken).ConfigureAwait(false));
         using var client = new SlowClient(context.CancellationToken);
         using IDisposable sending = services.Member.Keyspace.SlowReads.Add(database, client.End);
         string version = services.Member.Options.CompatVersion >= new Version(3, 6) ? StorageVersion.Of(services.Member) : "";
@@ -233,8 +233,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         return new DowngradeResponse
         {
             Header = services.Header(),
-            Version = version.ToString(2)
-            + (services.Member.Options.CompatVersion < new Version(3, 6) ? ".0" : "")
+            Version = version.ToString(2) + (services.Member.Options.CompatVersion < new Version(3, 6) ? ".0" : "")
         };
     });
 

@@ -17,7 +17,7 @@ internal sealed class RangeBody : IBody
     private const byte MoreTag = 0x18;
     private const byte CountTag = 0x20;
 
-    /// <summary>Tags of the fields in a key-value pair.</summary>
+    // Tags of the fields in a key-value pair.
     private const byte KeyTag = 0x0a;
     private const byte CreatedTag = 0x10;
     private const byte ModifiedTag = 0x18;

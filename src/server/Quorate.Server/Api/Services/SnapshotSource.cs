@@ -25,7 +25,12 @@ internal sealed class SnapshotSource(BoltReadTransaction database) : ISlowRead, 
     {
         lock (_lock)
         {
-            return _copied is null ? ReadBlob() : _copied.TryDequeue(out byte[]? blob) ? blob : null;
+            if (_copied is null)
+            {
+                return ReadBlob();
+            }
+
+            return _copied.TryDequeue(out byte[]? blob) ? blob : null;
         }
     }
 

@@ -35,8 +35,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
             return responseStream.WriteAsync(frame, cancellation);
         }, context);
 
-    private async Task RunAsync(IAsyncStreamReader<WatchRequest> requestStream, Func<WatchFrame, bool, CancellationToken,
-        Task> write, ServerCallContext context)
+    private async Task RunAsync(IAsyncStreamReader<WatchRequest> requestStream,
+        Func<WatchFrame, bool, CancellationToken, Task> write, ServerCallContext context)
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken);
         using WatchStream stream = services.Member.Watches.Open();
