@@ -33,8 +33,8 @@ public sealed class CallTests : IAsyncDisposable
         byte[] message = Message(new PutRequest { Value = ByteString.CopyFrom(new byte[Size]) });
         await BeginAsync();
         int[] sent = new int[Calls];
-        long[] windows = [.. Enumerable.Repeat((long)Http2Connection.StreamWindow, Calls)];
-        long window = Http2Connection.ConnectionWindow;
+        long[] windows = [.. Enumerable.Repeat((long)ReceiveWindows.StreamWindow, Calls)];
+        long window = ReceiveWindows.ConnectionWindow;
         HashSet<uint> ended = [];
         for (uint call = 0; call < Calls; call++)
         {
@@ -91,8 +91,8 @@ public sealed class CallTests : IAsyncDisposable
         }
 
         await CallAsync(stream, Put, new PutRequest());
-        await UntilAsync(() => _calls.Running >= Http2Connection.MaxWork);
-        Assert.Equal(Http2Connection.MaxWork, _calls.Running);
+        await UntilAsync(() => _calls.Running >= CallLimit.MaxCalls);
+        Assert.Equal(CallLimit.MaxCalls, _calls.Running);
 
         // All are read as others end, and the last is answered.
         Task<string> last = EndOfAsync(stream);

@@ -198,7 +198,7 @@ internal abstract class CallStream(RequestHead head)
         // A message may be larger than the window. Reopen the window for the bytes that arrived, so that the client can send the
         // rest.
         int unread = _length - _refilled;
-        if (unread >= Http2Connection.StreamWindow / 4)
+        if (unread >= ReceiveWindows.StreamWindow / 4)
         {
             _refilled = _length;
             Refill(unread);

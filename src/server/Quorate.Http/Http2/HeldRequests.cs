@@ -51,7 +51,7 @@ internal sealed class HeldRequests(long limit)
         foreach (Http2Stream one in ended ?? [])
         {
             one.DropPart();
-            one.Connection.EndStalled(one);
+            one.Connection.Responses.Reject(one, Http2Error.EnhanceYourCalm);
         }
     }
 

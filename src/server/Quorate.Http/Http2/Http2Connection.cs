@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Net.Sockets;
-using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
@@ -9,74 +8,88 @@ using Quorate.Diagnostics.Threads;
 namespace Quorate.Http.Http2;
 
 /// <summary>
-/// The server side of an HTTP/2 connection (RFC 9113). gRPC calls are handled without ASP.NET: the thread that reads a call, or
-/// the one that completes its result, also writes the response. All other requests go to ASP.NET.
+/// The server side of an HTTP/2 connection (RFC 9113): the loop that reads frames, the frames that concern the whole connection,
+/// and its end. gRPC calls are handled without ASP.NET: the thread that reads a call, or the one that completes its result, also
+/// writes the response. All other requests go to ASP.NET.
 /// </summary>
-internal sealed partial class Http2Connection
+/// <remarks>
+/// A connection has one lock. This class, <see cref="RequestReceiver"/>, <see cref="ResponseWriter"/> and
+/// <see cref="FrameSender"/> take it. It guards <see cref="FrameWriter"/>, <see cref="StreamTable"/>,
+/// <see cref="ReceiveWindows"/>, <see cref="ResponseScheduler"/> and <see cref="CallLimit"/>, which never lock by themselves.
+/// </remarks>
+internal sealed class Http2Connection
 {
-    /// <summary>The flow-control windows for the client's data in bytes: per stream, and for the whole connection.</summary>
-    public const int StreamWindow = 1 << 20;
-    public const int ConnectionWindow = 4 << 20;
+    private static readonly TimeSpan s_lingerTime = TimeSpan.FromSeconds(1);
 
-    private const int DefaultWindow = 65_535;
-    private const int MaxFrame = 16_384;
-    private const int FrameHeader = 9;
-    private const int FirstInput = 4096;
-    private const int MaxInput = 64 * 1024;
-
-    /// <summary>
-    /// After this many frames without waiting, the connection queues behind the other work of the thread pool. Otherwise a client
-    /// that never stops sending would keep a thread for itself.
-    /// </summary>
-    private const int FramesPerTurn = 160;
-
-    private readonly IByteChannel _channel;
-    private readonly Http2Server _server;
-    private readonly ConnectionContext _context;
-    private byte[] _input = new byte[FirstInput];
-    private int _start;
-    private int _end;
-    private int _framesInTurn;
+    private readonly Lock _gate = new();
+    private readonly FrameWriter _writer = new();
+    private readonly KeepAliveTimer _keepAlive;
+    private readonly FrameReader _reader;
+    private readonly StreamTable _streams;
+    private readonly ResponseScheduler _scheduler;
+    private readonly FrameSender _sender;
     private bool _hasSettings;
 
     public Http2Connection(ConnectionContext context, IByteChannel channel, Http2Server server)
     {
-        _context = context;
-        _channel = channel;
-        _server = server;
-        _send = () => _ = SendAllAsync();
+        Context = context;
+        Server = server;
+        var windows = new ReceiveWindows(_writer);
+        _keepAlive = new KeepAliveTimer(server.Limits);
+        _reader = new FrameReader(channel, _keepAlive);
+        _streams = new StreamTable(server, _writer, windows, Calls);
+        _scheduler = new ResponseScheduler(_writer, _streams, Calls);
+        _sender = new FrameSender(_gate, _writer, _scheduler, channel, context);
+        Responses = new ResponseWriter(_gate, _writer, _streams, _scheduler, Calls, _sender);
+        Requests = new RequestReceiver(this, _gate, _writer, _streams, windows, _scheduler, _sender);
     }
 
-    public Http2Server Server => _server;
+    public Http2Server Server { get; }
 
-    public IFeatureCollection Features => _context.Features;
+    public ConnectionContext Context { get; }
 
-    public ConnectionContext Context => _context;
+    public IFeatureCollection Features => Context.Features;
 
-    private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
+    public CallLimit Calls { get; } = new();
+
+    public RequestReceiver Requests { get; }
+
+    public ResponseWriter Responses { get; }
 
     /// <summary>Handles requests until either side closes the connection.</summary>
     public async Task RunAsync()
     {
         using CancellationTokenRegistration closing =
-            Features.Get<IConnectionLifetimeNotificationFeature>()?.ConnectionClosedRequested
-            .Register(Shutdown) ?? default;
+            Features.Get<IConnectionLifetimeNotificationFeature>()?.ConnectionClosedRequested.Register(Shutdown) ?? default;
         Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(state => ((Http2Connection)state).CheckAlive(), this);
         bool isBroken = false;
         try
         {
-            bool isOpen = await ReceivePrefaceAsync().ConfigureAwait(false);
+            bool isOpen = await _reader.ReceivePrefaceAsync().ConfigureAwait(false);
+            if (isOpen)
+            {
+                // Send the settings before any response, because the client expects them first.
+                SendSettings();
+            }
+
             while (isOpen)
             {
-                bool isAll = ProcessFrames();
-                await WaitForRoomAsync().ConfigureAwait(false);
-                if (_framesInTurn == FramesPerTurn)
+                bool needsInput = ProcessFrames();
+                await _sender.WaitForRoomAsync().ConfigureAwait(false);
+                if (_reader.IsTurnOver)
                 {
-                    _framesInTurn = 0;
+                    _reader.BeginTurn();
                     await Task.Yield();
                 }
 
-                isOpen = isAll ? await ReceiveAsync().ConfigureAwait(false) : await WaitForWorkAsync().ConfigureAwait(false);
+                if (needsInput)
+                {
+                    isOpen = await _reader.ReceiveAsync().ConfigureAwait(false);
+                }
+                else
+                {
+                    await WaitForCallsAsync().ConfigureAwait(false);
+                }
             }
         }
         catch (Http2Exception error)
@@ -84,8 +97,8 @@ internal sealed partial class Http2Connection
             GoAway(error.Error, error.Message);
             isBroken = true;
         }
-        catch (Exception error) when (error is IOException or SocketException or ObjectDisposedException
-            or OperationCanceledException)
+        catch (Exception error)
+            when (error is IOException or SocketException or ObjectDisposedException or OperationCanceledException)
         {
             // The client has disconnected.
         }
@@ -95,55 +108,15 @@ internal sealed partial class Http2Connection
         }
     }
 
-    private async ValueTask<bool> ReceivePrefaceAsync()
+    /// <summary>Whether calls are in progress, or the client has read some of a waiting response recently.</summary>
+    public bool HasWork(TimeSpan patience)
     {
-        while (!HasPreface())
+        lock (_gate)
         {
-            if (!await ReceiveAsync().ConfigureAwait(false))
-            {
-                return false;
-            }
+            return Calls.Count > 0
+                || (_streams.Open.Any(stream => stream.Pending is not null)
+                    && Environment.TickCount64 - _sender.LastSentAt < patience.TotalMilliseconds);
         }
-
-        // Send the settings before any response, because the client expects them first.
-        SendSettings();
-        _start = Preface.Length;
-        return true;
-    }
-
-    /// <summary>
-    /// Whether the whole preface has arrived. Throws an <see cref="Http2Exception"/> as soon as the bytes differ from it (RFC
-    /// 9113 §3.4).
-    /// </summary>
-    private bool HasPreface()
-    {
-        int known = Math.Min(_end, Preface.Length);
-        return _input.AsSpan(0, known).SequenceEqual(Preface[..known])
-            ? known == Preface.Length
-            : throw new Http2Exception(Http2Error.Protocol, "the connection preface is wrong");
-    }
-
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<bool> ReceiveAsync()
-    {
-        if (_start > 0)
-        {
-            _input.AsSpan(_start, _end - _start).CopyTo(_input);
-            _end -= _start;
-            _start = 0;
-        }
-
-        if (_end == _input.Length)
-        {
-            Array.Resize(ref _input, Math.Min(_input.Length * 4, MaxInput));
-        }
-
-        ValueTask<int> receiving = _channel.ReceiveAsync(_input.AsMemory(_end));
-        _framesInTurn = receiving.IsCompleted ? _framesInTurn : 0;
-        int count = await receiving.ConfigureAwait(false);
-        _end += count;
-        _lastReceivedAt = Environment.TickCount64;
-        return count > 0;
     }
 
     /// <summary>
@@ -155,30 +128,16 @@ internal sealed partial class Http2Connection
         ThreadBatch.Begin();
         try
         {
-            while (_end - _start >= FrameHeader)
+            while (_reader.TryPeek(out Http2Frame frame))
             {
-                ReadOnlySpan<byte> frame = _input.AsSpan(_start, _end - _start);
-                int length = (frame[0] << 16) | (frame[1] << 8) | frame[2];
-                if (length > MaxFrame)
-                {
-                    throw new Http2Exception(Http2Error.FrameSize, "the frame is too large");
-                }
-
-                if (frame.Length < FrameHeader + length)
-                {
-                    break;
-                }
-
-                var type = (FrameType)frame[3];
-                uint stream = BinaryPrimitives.ReadUInt32BigEndian(frame[5..]) & int.MaxValue;
-                if (_framesInTurn == FramesPerTurn || (type == FrameType.Headers && stream > _lastStream && IsBusy))
+                bool isNewRequest = frame.Type == FrameType.Headers && frame.StreamId > Requests.LastStreamId;
+                if (_reader.IsTurnOver || (isNewRequest && Calls.IsReached))
                 {
                     return false;
                 }
 
-                Process(type, (FrameFlags)frame[4], stream, frame.Slice(FrameHeader, length));
-                _start += FrameHeader + length;
-                _framesInTurn++;
+                Process(frame);
+                _reader.Consume(frame);
             }
 
             return true;
@@ -189,73 +148,300 @@ internal sealed partial class Http2Connection
         }
     }
 
-    private void Process(FrameType type, FrameFlags flags, uint stream, ReadOnlySpan<byte> payload)
+    private void Process(in Http2Frame frame)
     {
-        if (_blockOf != 0 && (type != FrameType.Continuation || stream != _blockOf))
+        uint incomplete = Requests.IncompleteStream;
+        if (incomplete != 0 && (frame.Type != FrameType.Continuation || frame.StreamId != incomplete))
         {
             throw new Http2Exception(Http2Error.Protocol, "a header block is not whole");
         }
 
-        if (!_hasSettings && (type != FrameType.Settings || (flags & FrameFlags.Acknowledge) != 0))
+        if (!_hasSettings && (frame.Type != FrameType.Settings || frame.Has(FrameFlags.Acknowledge)))
         {
             throw new Http2Exception(Http2Error.Protocol, "the first frame must be SETTINGS");
         }
 
-        switch (type)
+        switch (frame.Type)
         {
             case FrameType.Data:
-                ReceiveData(flags, stream, payload);
+                Requests.ReceiveData(frame);
                 break;
             case FrameType.Headers:
-                ReceiveHeaders(flags, stream, payload);
-                break;
-            case FrameType.Continuation when _blockOf != 0:
-                AddToBlock(payload, (flags & FrameFlags.EndHeaders) != 0);
+            case FrameType.Continuation when incomplete != 0:
+                Requests.ReceiveHeaders(frame);
                 break;
             case FrameType.Priority:
-                CheckPriority(stream, payload);
+                Requests.ReceivePriority(frame);
                 break;
             case FrameType.Reset:
-                RequireLength(payload.Length == 4);
-                ReceiveReset(stream);
+                Requests.ReceiveReset(frame);
                 break;
             case FrameType.Settings:
-                RequireConnection(stream);
-                ReceiveSettings(flags, payload);
+                ReceiveSettings(frame);
                 _hasSettings = true;
                 break;
             case FrameType.Ping:
-                RequireConnection(stream);
-                RequireLength(payload.Length == 8);
-                ReceivePing(flags, payload);
+                ReceivePing(frame);
                 break;
             case FrameType.GoAway:
                 // The client opens no more streams, but it may finish those that are open.
-                RequireConnection(stream);
-                RequireLength(payload.Length >= 8);
+                frame.RequireConnection();
+                Http2Frame.RequireLength(frame.Payload.Length >= 8);
                 break;
             case FrameType.WindowUpdate:
-                RequireLength(payload.Length == 4);
-                ReceiveWindow(stream, BinaryPrimitives.ReadUInt32BigEndian(payload) & int.MaxValue);
+                Http2Frame.RequireLength(frame.Payload.Length == 4);
+                ReceiveWindowUpdate(frame.StreamId, Http2Frame.ReadUInt31(frame.Payload));
                 break;
             case FrameType.PushPromise or FrameType.Continuation:
-                throw new Http2Exception(Http2Error.Protocol, $"unexpected frame {type}");
+                throw new Http2Exception(Http2Error.Protocol, $"unexpected frame {frame.Type}");
         }
     }
 
-    private static void RequireLength(bool isRight)
+    /// <summary>Stops reading while the connection has too many calls in progress.</summary>
+    private async ValueTask WaitForCallsAsync()
     {
-        if (!isRight)
+        Task resumed;
+        lock (_gate)
         {
-            throw new Http2Exception(Http2Error.FrameSize, "the frame has a wrong length");
+            if (!Calls.IsReached)
+            {
+                return;
+            }
+
+            resumed = Calls.PauseAsync();
+        }
+
+        await resumed.ConfigureAwait(false);
+        _keepAlive.RecordActivity();
+    }
+
+    private void SendSettings()
+    {
+        ReadOnlySpan<(Http2Setting, uint)> settings =
+        [
+            (Http2Setting.MaxConcurrentStreams, (uint)Server.Limits.MaxStreams),
+            (Http2Setting.InitialWindowSize, ReceiveWindows.StreamWindow),
+            (Http2Setting.MaxHeaderListSize, HpackDecoder.MaxListSize),
+        ];
+        lock (_gate)
+        {
+            _writer.WriteSettings(settings);
+            _writer.WriteWindowUpdate(0, ReceiveWindows.ConnectionWindow - ResponseScheduler.DefaultWindow);
+        }
+
+        _sender.Send();
+    }
+
+    private void ReceiveSettings(in Http2Frame frame)
+    {
+        frame.RequireConnection();
+        ReadOnlySpan<byte> payload = frame.Payload;
+        if (frame.Has(FrameFlags.Acknowledge))
+        {
+            Http2Frame.RequireLength(payload.IsEmpty);
+            return;
+        }
+
+        Http2Frame.RequireLength(payload.Length % Http2Frame.SettingLength == 0);
+        lock (_gate)
+        {
+            for (; payload.Length > 0; payload = payload[Http2Frame.SettingLength..])
+            {
+                var key = (Http2Setting)BinaryPrimitives.ReadUInt16BigEndian(payload);
+                Apply(key, BinaryPrimitives.ReadUInt32BigEndian(payload[2..]));
+            }
+
+            _writer.WriteSettingsAcknowledgement();
+            _scheduler.FillOutput();
+        }
+
+        _sender.Send();
+    }
+
+    /// <summary>Applies a setting of the client (RFC 9113 §6.5.2). Unknown settings are ignored.</summary>
+    private void Apply(Http2Setting key, uint value)
+    {
+        const int LargestFrame = (1 << 24) - 1;
+        switch (key)
+        {
+            case Http2Setting.HeaderTableSize:
+                _writer.LimitHeaderTable(value);
+                break;
+            case Http2Setting.EnablePush when value > 1:
+            case Http2Setting.MaxFrameSize when value is < Http2Frame.MaxPayload or > LargestFrame:
+                throw new Http2Exception(Http2Error.Protocol, "a setting is out of range");
+            case Http2Setting.InitialWindowSize:
+                _scheduler.SetInitialWindow(value);
+                break;
         }
     }
 
-    private static void RequireConnection(uint stream)
+    private void ReceiveWindowUpdate(uint id, uint count)
     {
-        if (stream != 0)
+        if (id > 0 && Requests.IsIdle(id))
         {
-            throw new Http2Exception(Http2Error.Protocol, "the frame belongs to the connection and to no stream");
+            throw new Http2Exception(Http2Error.Protocol, "a window of no stream");
+        }
+
+        Http2Stream? invalid = null;
+        lock (_gate)
+        {
+            if (id == 0)
+            {
+                _scheduler.GrowConnectionWindow(count);
+            }
+            else if (_streams.Find(id) is { } stream && !_scheduler.GrowStreamWindow(stream, count))
+            {
+                invalid = stream;
+            }
+
+            _scheduler.FillOutput();
+        }
+
+        if (invalid is not null)
+        {
+            Responses.Reject(invalid, count == 0 ? Http2Error.Protocol : Http2Error.FlowControl);
+        }
+
+        _sender.Send();
+    }
+
+    private void ReceivePing(in Http2Frame frame)
+    {
+        frame.RequireConnection();
+        Http2Frame.RequireLength(frame.Payload.Length == 8);
+        if (frame.Has(FrameFlags.Acknowledge))
+        {
+            return;
+        }
+
+        lock (_gate)
+        {
+            _keepAlive.CountClientPing(hasOpenStreams: _streams.Open.Count > 0, _writer.HasRespondedSincePing);
+            _writer.WritePingAcknowledgement(frame.Payload);
+        }
+
+        _sender.Send();
+    }
+
+    /// <summary>Pings a silent client, and closes the connection if it does not answer in time. Called every second.</summary>
+    private void CheckAlive()
+    {
+        if (Calls.IsPaused)
+        {
+            // The connection is not being read at the moment, so an answer could not be noticed.
+            return;
+        }
+
+        long now = Environment.TickCount64;
+        switch (_keepAlive.Check(now))
+        {
+            case KeepAliveTimer.Step.Disconnect:
+                Context.Abort();
+                break;
+            case KeepAliveTimer.Step.SendPing:
+                lock (_gate)
+                {
+                    _writer.WritePing(now);
+                }
+
+                _sender.Send();
+                break;
+        }
+    }
+
+    /// <summary>Tells the client to open no more streams. After an error, the connection is closed as well.</summary>
+    private void GoAway(Http2Error error, string reason)
+    {
+        lock (_gate)
+        {
+            if (_streams.IsClosing && error == Http2Error.None)
+            {
+                return;
+            }
+
+            _streams.IsClosing = true;
+            _writer.WriteGoAway(Requests.LastStreamId, error, reason);
+        }
+
+        _sender.Send();
+    }
+
+    /// <summary>
+    /// Called when the server shuts down. Accepts no more calls, and ends calls that have no end of their own, so that their
+    /// clients connect to another member.
+    /// </summary>
+    private void Shutdown()
+    {
+        GoAway(Http2Error.None, "");
+        Http2Stream[] streams;
+        lock (_gate)
+        {
+            streams = [.. _streams.Open];
+        }
+
+        foreach (Http2Stream stream in streams)
+        {
+            stream.Head.Direct?.Shutdown(stream);
+        }
+    }
+
+    private async Task CloseAsync(bool isBroken)
+    {
+        Http2Stream[] streams;
+        lock (_gate)
+        {
+            streams = _streams.CloseAll();
+        }
+
+        foreach (Http2Stream stream in streams)
+        {
+            stream.Abort();
+        }
+
+        if (isBroken)
+        {
+            await LingerAsync().ConfigureAwait(false);
+        }
+
+        await _sender.WaitUntilSentAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Reads and discards what the client still sends, for up to a second. If the socket were closed with unread data, the
+    /// operating system would reset the connection, and the client might never see the reason.
+    /// </summary>
+    private async Task LingerAsync()
+    {
+        Task limit = Task.Delay(s_lingerTime);
+        try
+        {
+            if (await Task.WhenAny(_sender.WaitUntilSentAsync(), limit).ConfigureAwait(false) != limit)
+            {
+                await _sender.CloseAsync().ConfigureAwait(false);
+                while (true)
+                {
+                    Task<int> receiving = _reader.DiscardAsync().AsTask();
+                    if (await Task.WhenAny(receiving, limit).ConfigureAwait(false) == limit)
+                    {
+                        Context.Abort();
+                        await ((Task)receiving).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                        return;
+                    }
+
+                    if (await receiving.ConfigureAwait(false) == 0)
+                    {
+                        return;
+                    }
+                }
+            }
+
+            Context.Abort();
+        }
+        catch (Exception error)
+            when (error is IOException or SocketException or OperationCanceledException or InvalidOperationException)
+        {
+            // The client has disconnected.
         }
     }
 }

@@ -21,7 +21,7 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     public long SendWindow { get; set; } = sendWindow;
 
     /// <summary>The number of bytes that the client may still send.</summary>
-    public long ReceiveWindow { get; set; } = Http2Connection.StreamWindow;
+    public long ReceiveWindow { get; set; } = ReceiveWindows.StreamWindow;
 
     /// <summary>The number of bytes that have arrived but were not yet read.</summary>
     public long Unread { get; set; }
@@ -91,28 +91,29 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
 
     public override HttpContext CreateContext() => HttpExchange.ContextOf(this);
 
-    public override bool TryRespond(ReadOnlySpan<byte> message) => connection.TryRespond(this, message);
+    public override bool TryRespond(ReadOnlySpan<byte> message) => connection.Responses.TryRespond(this, message);
 
     public override Task RespondAsync(IBody message, CancellationToken cancellation) =>
-        connection.SendAsync(this, message, isLast: true, cancellation);
+        connection.Responses.SendAsync(this, message, isLast: true, cancellation);
 
-    public override bool TrySend(ReadOnlySpan<byte> message, bool hasMore) => connection.TrySend(this, message, hasMore);
+    public override bool TrySend(ReadOnlySpan<byte> message, bool hasMore) =>
+        connection.Responses.TrySend(this, message, hasMore);
 
     public override Task SendAsync(IBody message, CancellationToken cancellation) =>
-        connection.SendAsync(this, message, isLast: false, cancellation);
+        connection.Responses.SendAsync(this, message, isLast: false, cancellation);
 
-    public override void End() => connection.End(this);
+    public override void End() => connection.Responses.End(this);
 
     public override void End(int status, IEnumerable<KeyValuePair<string, string>> fields) =>
-        connection.SendFields(this, IsBegun ? null : status, fields, isLast: true);
+        connection.Responses.SendFields(this, IsBegun ? null : status, fields, isLast: true);
 
-    public override void BreakOff() => connection.Reset(this, Http2Error.EnhanceYourCalm);
+    public override void BreakOff() => connection.Responses.Reset(this, Http2Error.EnhanceYourCalm);
 
-    public override void Refill(int count) => connection.Refill(this, count);
+    public override void Refill(int count) => connection.Requests.Refill(this, count);
 
-    public override Task WaitUntilSentAsync() => connection.WaitUntilSentAsync();
+    public override Task WaitUntilSentAsync() => connection.Responses.WaitUntilSentAsync();
 
-    protected override void BeginWork() => connection.BeginWork(this);
+    protected override void BeginWork() => connection.Calls.Begin(this);
 
     protected override void Hold(int count) => connection.Server.Held.Add(this, count);
 

@@ -9,8 +9,7 @@ namespace Quorate.Http.Http2;
 
 /// <summary>Represents a request to ASP.NET, for all requests that are not gRPC calls.</summary>
 internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeature, IHttpResponseTrailersFeature,
-    IHttpRequestLifetimeFeature,
-    IHttpResetFeature, IRequestBodyPipeFeature
+    IHttpRequestLifetimeFeature, IHttpResetFeature, IRequestBodyPipeFeature
 {
     private readonly Http2Stream _stream;
     private readonly RequestDelegate _handler;
@@ -72,8 +71,7 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
     public void Reset(int errorCode)
     {
         _isComplete = true;
-        _stream.Connection.Reset(_stream, (Http2Error)errorCode);
-        _stream.Abort();
+        _stream.Connection.Responses.Reject(_stream, (Http2Error)errorCode);
     }
 
     public void OnStarting(Func<object, Task> callback, object state) => _starting.Add((callback, state));
@@ -95,7 +93,7 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
         await CallAsync(_starting).ConfigureAwait(false);
         HasStarted = true;
         _isComplete = HasNoBody;
-        _stream.Connection.SendFields(_stream, StatusCode, Head(), isLast: _isComplete);
+        _stream.Connection.Responses.SendFields(_stream, StatusCode, Head(), isLast: _isComplete);
     }
 
     public async Task CompleteAsync()
@@ -109,7 +107,7 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
         {
             _isComplete = HasStarted = true;
             await CallAsync(_starting).ConfigureAwait(false);
-            _stream.Connection.SendFields(_stream, StatusCode, Head(), isLast: true);
+            _stream.Connection.Responses.SendFields(_stream, StatusCode, Head(), isLast: true);
             return;
         }
 
@@ -122,11 +120,11 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
         _isComplete = true;
         if (Trailers.Count > 0)
         {
-            _stream.Connection.SendFields(_stream, null, Flat(Trailers), isLast: true);
+            _stream.Connection.Responses.SendFields(_stream, null, Flat(Trailers), isLast: true);
         }
         else
         {
-            _stream.Connection.EndBody(_stream);
+            _stream.Connection.Responses.EndBody(_stream);
         }
     }
 

@@ -13,7 +13,7 @@ internal sealed class PendingBody(IBody body, bool isLast)
     public bool HasBegun => Left < body.Size;
 
     /// <summary>The exception that was thrown while the body was read; null if there was none.</summary>
-    public Exception? Fault { get; set; }
+    public Exception? Error { get; set; }
 
     /// <summary>Completed when the body is sent; null if nobody waits for that.</summary>
     public TaskCompletionSource? Done { get; set; }

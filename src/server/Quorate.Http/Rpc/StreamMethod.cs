@@ -68,7 +68,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
     {
         try
         {
-            await handler(requests, new ResponseWriter(this, call), call).ConfigureAwait(false);
+            await handler(requests, new ResponseStream(this, call), call).ConfigureAwait(false);
             call.Stream.End();
             call.End(Status.DefaultSuccess);
         }
@@ -101,7 +101,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
         }
     }
 
-    private sealed class ResponseWriter(StreamMethod<TRequest, TResponse> method, DirectCall call)
+    private sealed class ResponseStream(StreamMethod<TRequest, TResponse> method, DirectCall call)
         : IServerStreamWriter<TResponse>
     {
         /// <summary>

@@ -1,0 +1,120 @@
+using System.Runtime.InteropServices;
+
+namespace Quorate.Http.Http2;
+
+/// <summary>
+/// Assembles header blocks from HEADERS and CONTINUATION frames, and decodes them (RFC 9113 §4.3). Only the reading thread uses
+/// it.
+/// </summary>
+internal sealed class HeaderBlockReader(Http2Server server)
+{
+    /// <summary>
+    /// The maximum size of a header block in bytes, over all its frames. A block may exceed the limit for header fields but must
+    /// still be decoded, because it can change the connection's table.
+    /// </summary>
+    private const int MaxBlock = 1 << 20;
+
+    private readonly HpackDecoder _decoder = new();
+    private readonly List<HeaderField> _fields = [];
+    private List<byte> _pieces = [];
+    private byte[] _lastBlock = [];
+    private RequestHead? _lastHead;
+
+    /// <summary>The stream whose block awaits a CONTINUATION frame; 0 if there is none.</summary>
+    public uint IncompleteStream { get; private set; }
+
+    /// <summary>Whether the current block is the end of its request.</summary>
+    public bool EndsStream { get; private set; }
+
+    /// <summary>Whether the current block makes its stream depend on itself, which is an error.</summary>
+    public bool DependsOnItself { get; private set; }
+
+    /// <summary>Adds a HEADERS or CONTINUATION frame. Returns true, and the block, if the frame completes the block.</summary>
+    /// <exception cref="Http2Exception">The frame is malformed, or the block is too large.</exception>
+    public bool TryComplete(in Http2Frame frame, out ReadOnlySpan<byte> block)
+    {
+        ReadOnlySpan<byte> piece = frame.Type == FrameType.Headers ? Begin(frame) : frame.Payload;
+        bool isLast = frame.Has(FrameFlags.EndHeaders);
+        if (isLast && IncompleteStream == 0)
+        {
+            // The usual case: the block is in one frame, so it need not be copied.
+            block = piece;
+            return true;
+        }
+
+        if (_pieces.Count + piece.Length > MaxBlock)
+        {
+            throw new Http2Exception(Http2Error.EnhanceYourCalm, "the header block is too large");
+        }
+
+        _pieces.AddRange(piece);
+        if (!isLast)
+        {
+            IncompleteStream = frame.StreamId;
+            block = default;
+            return false;
+        }
+
+        IncompleteStream = 0;
+        block = CollectionsMarshal.AsSpan(_pieces);
+        _pieces = [];
+        return true;
+    }
+
+    /// <summary>
+    /// Decodes the headers of a request. Calls of a client usually begin with the same bytes. As long as the table has not
+    /// changed, the previous result is reused.
+    /// </summary>
+    public RequestHead DecodeHead(ReadOnlySpan<byte> block)
+    {
+        if (_lastHead is not null && block.SequenceEqual(_lastBlock))
+        {
+            return _lastHead;
+        }
+
+        _fields.Clear();
+        long version = _decoder.Version;
+        bool fits = _decoder.Decode(block, _fields);
+        var head = new RequestHead(_fields, isTooLarge: !fits);
+        head.Direct = head.IsValid ? server.FindDirect(head) : null;
+        bool isRepeatable = _decoder.Version == version && fits;
+        _lastHead = isRepeatable ? head : null;
+        _lastBlock = isRepeatable ? block.ToArray() : [];
+        return head;
+    }
+
+    /// <summary>Decodes trailers, whose content is ignored. Returns false if they are too large or not allowed.</summary>
+    public bool DecodeTrailers(ReadOnlySpan<byte> block)
+    {
+        _fields.Clear();
+        long version = _decoder.Version;
+        bool fits = _decoder.Decode(block, _fields);
+        if (_decoder.Version != version)
+        {
+            _lastHead = null;
+        }
+
+        return fits && _fields.TrueForAll(field => !field.Name.StartsWith(':') && RequestHead.IsRegular(field));
+    }
+
+    /// <summary>Starts a block. Returns the part of the HEADERS frame that belongs to it.</summary>
+    private ReadOnlySpan<byte> Begin(in Http2Frame frame)
+    {
+        ReadOnlySpan<byte> piece = frame.WithoutPadding();
+        DependsOnItself = false;
+        if (frame.Has(FrameFlags.Priority))
+        {
+            Http2Frame.RequireLength(piece.Length >= Http2Frame.PriorityLength);
+            DependsOnItself = Http2Frame.ReadUInt31(piece) == frame.StreamId;
+            piece = piece[Http2Frame.PriorityLength..];
+        }
+
+        if (frame.StreamId % 2 == 0)
+        {
+            throw new Http2Exception(Http2Error.Protocol, "that stream is not for clients");
+        }
+
+        EndsStream = frame.Has(FrameFlags.EndStream);
+        return piece;
+    }
+}

@@ -1,0 +1,71 @@
+namespace Quorate.Http.Http2;
+
+/// <summary>Decides when to ping a silent client, and when a client pings too often (spec 03 §9).</summary>
+internal sealed class KeepAliveTimer(Http2Limits limits)
+{
+    private static readonly TimeSpan s_minIntervalWithoutCalls = TimeSpan.FromHours(2);
+
+    // The reading thread writes this time without a lock, and the check for silent clients reads it on a timer thread. An
+    // outdated value only delays a ping by a second.
+    private long _lastReceivedAt = Environment.TickCount64;
+
+    // Only the timer thread uses this field.
+    private long _pingSentAt;
+
+    // Only the reading thread uses these two fields.
+    private long? _lastClientPingAt;
+    private int _earlyPings;
+
+    /// <summary>What the connection must do after a <see cref="Check"/>.</summary>
+    public enum Step
+    {
+        Wait,
+        SendPing,
+        Disconnect,
+    }
+
+    /// <summary>Restarts the time for which the client has been silent.</summary>
+    public void RecordActivity() => _lastReceivedAt = Environment.TickCount64;
+
+    /// <summary>Checks whether the client has been silent for too long. Called every second.</summary>
+    /// <param name="now">The value of <see cref="Environment.TickCount64"/>.</param>
+    public Step Check(long now)
+    {
+        long receivedAt = Volatile.Read(ref _lastReceivedAt);
+        if (_pingSentAt > receivedAt)
+        {
+            return now - _pingSentAt > limits.KeepAliveTimeout.TotalMilliseconds ? Step.Disconnect : Step.Wait;
+        }
+
+        if (now - receivedAt > limits.KeepAliveInterval.TotalMilliseconds)
+        {
+            _pingSentAt = now;
+            return Step.SendPing;
+        }
+
+        return Step.Wait;
+    }
+
+    /// <summary>Counts a ping of the client.</summary>
+    /// <param name="hasResponded">
+    /// Whether a part of a response was written since the last ping. Clients ping to measure the speed of responses, so such
+    /// pings do not count as too frequent.
+    /// </param>
+    /// <exception cref="Http2Exception">This is the third ping that came too early.</exception>
+    public void CountClientPing(bool hasOpenStreams, bool hasResponded)
+    {
+        const int Forgiven = 2;
+        long now = Environment.TickCount64;
+        TimeSpan least = hasOpenStreams ? limits.KeepAliveMinTime : s_minIntervalWithoutCalls;
+        if (hasResponded)
+        {
+            _earlyPings = 0;
+        }
+        else if (_lastClientPingAt is { } last && now - last < least.TotalMilliseconds && ++_earlyPings > Forgiven)
+        {
+            throw new Http2Exception(Http2Error.EnhanceYourCalm, "too_many_pings");
+        }
+
+        _lastClientPingAt = now;
+    }
+}

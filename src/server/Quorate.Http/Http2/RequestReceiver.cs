@@ -1,0 +1,304 @@
+namespace Quorate.Http.Http2;
+
+/// <summary>
+/// Handles the frames that belong to a request: it opens streams, starts their calls, passes on their bodies, and rejects
+/// violations of the protocol (RFC 9113 §5.1, §8.1). The reading thread calls it, except for <see cref="Refill"/>. It takes the
+/// connection's lock for shared state, and never holds it while the method of a call runs.
+/// </summary>
+internal sealed class RequestReceiver(
+    Http2Connection connection,
+    Lock gate,
+    FrameWriter writer,
+    StreamTable streams,
+    ReceiveWindows windows,
+    ResponseScheduler scheduler,
+    FrameSender sender)
+{
+    private readonly HeaderBlockReader _headers = new(connection.Server);
+
+    /// <summary>The highest stream id that the client has used.</summary>
+    public uint LastStreamId { get; private set; }
+
+    /// <inheritdoc cref="HeaderBlockReader.IncompleteStream"/>
+    public uint IncompleteStream => _headers.IncompleteStream;
+
+    /// <summary>Whether the client has not opened a stream so far (RFC 9113 §5.1).</summary>
+    public bool IsIdle(uint id) => id > LastStreamId || id % 2 == 0;
+
+    /// <summary>Handles a HEADERS or CONTINUATION frame.</summary>
+    public void ReceiveHeaders(in Http2Frame frame)
+    {
+        if (!_headers.TryComplete(frame, out ReadOnlySpan<byte> block))
+        {
+            return;
+        }
+
+        if (frame.StreamId > LastStreamId)
+        {
+            ReceiveHead(frame.StreamId, block);
+        }
+        else
+        {
+            ReceiveTrailers(frame.StreamId, block);
+        }
+    }
+
+    public void ReceiveData(in Http2Frame frame)
+    {
+        int length = frame.Payload.Length;
+        ReadOnlySpan<byte> piece = frame.WithoutPadding();
+        bool isLast = frame.Has(FrameFlags.EndStream);
+        if (frame.StreamId == 0)
+        {
+            throw new Http2Exception(Http2Error.Protocol, "data of no stream");
+        }
+
+        if (Spend(frame.StreamId, length) is not { } stream)
+        {
+            CheckLate(frame.StreamId, isLast);
+            Refill(null, length);
+            return;
+        }
+
+        if (stream.HasEnded)
+        {
+            connection.Responses.Reject(stream, Http2Error.StreamClosed);
+            return;
+        }
+
+        stream.HasEnded = isLast;
+        Refill(stream, length - piece.Length);
+        ReceiveBody(stream, piece, isLast);
+    }
+
+    public void ReceiveReset(in Http2Frame frame)
+    {
+        Http2Frame.RequireLength(frame.Payload.Length == 4);
+        if (IsIdle(frame.StreamId))
+        {
+            throw new Http2Exception(Http2Error.Protocol, "a reset of no stream");
+        }
+
+        Http2Stream? stream;
+        lock (gate)
+        {
+            stream = streams.Cancel(frame.StreamId);
+        }
+
+        stream?.Abort();
+    }
+
+    /// <summary>Validates a priority frame. Its content is not used (RFC 9113 §5.3.2).</summary>
+    public void ReceivePriority(in Http2Frame frame)
+    {
+        if (frame.StreamId == 0)
+        {
+            throw new Http2Exception(Http2Error.Protocol, "a priority of no stream");
+        }
+
+        bool hasRightLength = frame.Payload.Length == Http2Frame.PriorityLength;
+        if (hasRightLength && Http2Frame.ReadUInt31(frame.Payload) != frame.StreamId)
+        {
+            return;
+        }
+
+        Http2Error error = hasRightLength ? Http2Error.Protocol : Http2Error.FrameSize;
+        if (Find(frame.StreamId) is not { } stream)
+        {
+            // There is no stream to reset, so the error ends the connection.
+            throw new Http2Exception(error, "the priority is wrong");
+        }
+
+        connection.Responses.Reject(stream, error);
+    }
+
+    /// <summary>Reopens the flow-control windows by the number of bytes that were read. Any thread may call this.</summary>
+    /// <param name="stream">Null for data that belongs to no open stream.</param>
+    public void Refill(Http2Stream? stream, int count)
+    {
+        if (count == 0)
+        {
+            return;
+        }
+
+        lock (gate)
+        {
+            if (stream is { IsClosed: true })
+            {
+                // Closing the stream has already returned its share of the connection's window.
+                return;
+            }
+
+            windows.RefillConnection(count);
+            if (stream is not null)
+            {
+                windows.RefillStream(stream, count);
+            }
+
+            if (writer.Length == 0)
+            {
+                return;
+            }
+        }
+
+        sender.Send();
+    }
+
+    private void ReceiveHead(uint id, ReadOnlySpan<byte> block)
+    {
+        RequestHead head = _headers.DecodeHead(block);
+        streams.Closed.Skip(LastStreamId, id);
+        LastStreamId = id;
+        if (!head.IsValid || _headers.DependsOnItself)
+        {
+            Refuse(id, Http2Error.Protocol);
+        }
+        else if (Open(id, head) is not { } stream)
+        {
+            Refuse(id, Http2Error.RefusedStream);
+        }
+        else
+        {
+            Begin(stream);
+        }
+    }
+
+    private void Begin(Http2Stream stream)
+    {
+        stream.HasEnded = _headers.EndsStream;
+        if (stream.Head.ExpectsContinue && !_headers.EndsStream)
+        {
+            const int Continue = 100;
+            connection.Responses.SendFields(stream, Continue, [], isLast: false);
+        }
+
+        if (stream.Head.Direct is not { } method)
+        {
+            stream.Exchange = new HttpExchange(stream, connection.Server.Handler);
+            connection.Calls.Begin(stream);
+            stream.Exchange.Start();
+        }
+        else if (method.IsStream)
+        {
+            connection.Calls.Begin(stream);
+            method.Start(stream, default);
+        }
+
+        if (_headers.EndsStream)
+        {
+            ReceiveBody(stream, default, isLast: true);
+        }
+    }
+
+    /// <summary>Handles trailers, whose content is ignored. Also detects a second block of headers, which is an error.</summary>
+    private void ReceiveTrailers(uint id, ReadOnlySpan<byte> block)
+    {
+        bool isValid = _headers.DecodeTrailers(block);
+        if (Find(id) is not { } stream)
+        {
+            CheckLate(id, _headers.EndsStream);
+        }
+        else if (stream.HasEnded)
+        {
+            connection.Responses.Reject(stream, Http2Error.StreamClosed);
+        }
+        else if (!_headers.EndsStream || !isValid)
+        {
+            connection.Responses.Reject(stream, Http2Error.Protocol);
+        }
+        else
+        {
+            stream.HasEnded = true;
+            ReceiveBody(stream, default, isLast: true);
+        }
+    }
+
+    private void ReceiveBody(Http2Stream stream, ReadOnlySpan<byte> piece, bool isLast)
+    {
+        stream.Received += piece.Length;
+        if (stream.Head.ContentLength is { } length && (stream.Received > length || (isLast && stream.Received != length)))
+        {
+            connection.Responses.Reject(stream, Http2Error.Protocol);
+        }
+        else if (stream.Exchange is { } exchange)
+        {
+            exchange.ReceiveBody(piece, isLast);
+        }
+        else
+        {
+            stream.Receive(stream.Head.Direct!, piece, isLast);
+        }
+    }
+
+    /// <summary>
+    /// Handles a frame for a stream that is not open. Either the client sent it before it knew that the stream was closed, or it
+    /// violates the protocol; then this throws (RFC 9113 §5.1).
+    /// </summary>
+    private void CheckLate(uint id, bool endsStream)
+    {
+        if (IsIdle(id) || streams.Closed.WasSkipped(id))
+        {
+            throw new Http2Exception(Http2Error.Protocol, "the stream is not open");
+        }
+
+        if (!streams.Closed.MayContinue(id))
+        {
+            throw new Http2Exception(Http2Error.StreamClosed, "the stream has ended");
+        }
+
+        if (endsStream)
+        {
+            streams.Closed.End(id);
+        }
+    }
+
+    /// <summary>Opens a stream. Returns null if the connection accepts no more streams.</summary>
+    private Http2Stream? Open(uint id, RequestHead head)
+    {
+        lock (gate)
+        {
+            if (!streams.HasRoom)
+            {
+                return null;
+            }
+
+            var stream = new Http2Stream(connection, id, head, scheduler.InitialWindow);
+            streams.Add(stream);
+            return stream;
+        }
+    }
+
+    private Http2Stream? Find(uint id)
+    {
+        lock (gate)
+        {
+            return streams.Find(id);
+        }
+    }
+
+    /// <summary>Subtracts received bytes from the windows. Returns their stream; null if it is not open.</summary>
+    private Http2Stream? Spend(uint id, int count)
+    {
+        lock (gate)
+        {
+            Http2Stream? stream = streams.Find(id);
+            windows.Spend(stream, count);
+            return stream;
+        }
+    }
+
+    /// <summary>Refuses a stream without opening it.</summary>
+    private void Refuse(uint id, Http2Error error)
+    {
+        lock (gate)
+        {
+            writer.WriteReset(id, error);
+            if (!_headers.EndsStream)
+            {
+                streams.Closed.Add(id);
+            }
+        }
+
+        sender.Send();
+    }
+}

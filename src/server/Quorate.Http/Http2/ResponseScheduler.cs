@@ -1,0 +1,159 @@
+namespace Quorate.Http.Http2;
+
+/// <summary>
+/// Flow control for responses (RFC 9113 §5.2). Whenever the output buffer has room, it copies a piece of each waiting response in
+/// turn. So no response blocks another, and a response whose client reads slowly uses no buffer. The caller must hold the
+/// connection's lock.
+/// </summary>
+internal sealed class ResponseScheduler(FrameWriter writer, StreamTable streams, CallLimit calls)
+{
+    /// <summary>The size of every window in bytes until it is changed (RFC 9113 §6.9.2).</summary>
+    public const int DefaultWindow = 65_535;
+
+    /// <summary>The size of the output buffer in bytes at which large responses wait.</summary>
+    private const int MaxUnsent = 64 * 1024;
+
+    /// <summary>Streams that have something to send and an open window. They take turns, one piece at a time.</summary>
+    private readonly Queue<Http2Stream> _ready = [];
+    private long _window = DefaultWindow;
+
+    /// <summary>The window of a new stream in bytes, as the client has set it.</summary>
+    public uint InitialWindow { get; private set; } = DefaultWindow;
+
+    /// <summary>Whether the output buffer takes more of a stream of responses.</summary>
+    public bool HasRoom => writer.Length < MaxUnsent;
+
+    /// <summary>Whether this many bytes fit into one frame and into both windows.</summary>
+    public bool Fits(Http2Stream stream, int length) =>
+        length <= Http2Frame.MaxPayload && length <= _window && length <= stream.SendWindow;
+
+    /// <summary>Adds a DATA frame, subtracts it from the windows, and returns the space for its payload.</summary>
+    public Span<byte> AddData(Http2Stream stream, int length)
+    {
+        Span<byte> payload = writer.AddData(stream.Id, length);
+        _window -= length;
+        stream.SendWindow -= length;
+        return payload;
+    }
+
+    /// <summary>Applies a WINDOW_UPDATE of the connection.</summary>
+    /// <exception cref="Http2Exception">The increment is 0, or the window becomes too large.</exception>
+    public void GrowConnectionWindow(uint count)
+    {
+        _window += count;
+        if (count == 0 || _window > int.MaxValue)
+        {
+            throw new Http2Exception(count == 0 ? Http2Error.Protocol : Http2Error.FlowControl, "the window is wrong");
+        }
+    }
+
+    /// <summary>Applies a WINDOW_UPDATE of a stream. Returns false if the increment is 0 or makes the window too large.</summary>
+    public bool GrowStreamWindow(Http2Stream stream, uint count)
+    {
+        stream.SendWindow += count;
+        Enqueue(stream);
+        return count > 0 && stream.SendWindow <= int.MaxValue;
+    }
+
+    /// <summary>Changes the initial window, and the windows of all open streams by the same amount.</summary>
+    /// <exception cref="Http2Exception">A window becomes too large.</exception>
+    public void SetInitialWindow(uint size)
+    {
+        RequireValidWindow(size);
+        foreach (Http2Stream stream in streams.Open)
+        {
+            stream.SendWindow += (long)size - InitialWindow;
+            RequireValidWindow(stream.SendWindow);
+            Enqueue(stream);
+        }
+
+        InitialWindow = size;
+    }
+
+    /// <summary>Queues a stream for sending if it has something to send and its flow-control window is open.</summary>
+    public void Enqueue(Http2Stream stream)
+    {
+        if (!stream.IsQueued && stream.Pending is { } pending && (stream.SendWindow > 0 || pending.Left == 0))
+        {
+            stream.IsQueued = true;
+            _ready.Enqueue(stream);
+        }
+    }
+
+    /// <summary>Copies pieces of the waiting responses into the output buffer, as far as there is room.</summary>
+    public void FillOutput()
+    {
+        while (HasRoom && _window > 0 && _ready.TryDequeue(out Http2Stream? stream))
+        {
+            stream.IsQueued = false;
+            if (stream.Pending is not { } pending)
+            {
+                continue;
+            }
+
+            // A single stream may use all the room at once.
+            int room = _ready.Count == 0 ? MaxUnsent - writer.Length : Http2Frame.MaxPayload;
+            long count = Math.Min(Math.Min(pending.Left, room), Math.Min(_window, stream.SendWindow));
+            try
+            {
+                for (int length; count > 0; count -= length)
+                {
+                    length = (int)Math.Min(count, Http2Frame.MaxPayload);
+                    Copy(stream, pending, length);
+                }
+            }
+            catch (Exception error)
+            {
+                // The body could not be read. Reset the stream, so that the client does not mistake the part for the whole.
+                pending.Error = error;
+                stream.Pending = null;
+                streams.Reset(stream, Http2Error.Internal);
+                pending.Done?.TrySetException(error);
+                continue;
+            }
+
+            if (pending.Left > 0)
+            {
+                Enqueue(stream);
+                continue;
+            }
+
+            stream.Pending = null;
+            if (pending.IsLast)
+            {
+                writer.WriteGrpcTrailers(stream.Id);
+                streams.Finish(stream);
+            }
+            else
+            {
+                calls.Update(stream);
+            }
+
+            pending.Done?.TrySetResult();
+        }
+    }
+
+    private static void RequireValidWindow(long size)
+    {
+        if (size > int.MaxValue)
+        {
+            throw new Http2Exception(Http2Error.FlowControl, "the window is too large");
+        }
+    }
+
+    private void Copy(Http2Stream stream, PendingBody pending, int length)
+    {
+        Span<byte> room = AddData(stream, length);
+        pending.Left -= length;
+        try
+        {
+            pending.Body.Fill(room);
+        }
+        catch
+        {
+            // Clear the space: the pooled buffer may still contain data of other clients.
+            room.Clear();
+            throw;
+        }
+    }
+}

@@ -1,0 +1,238 @@
+namespace Quorate.Http.Http2;
+
+/// <summary>
+/// Writes the responses of a connection. Any thread may call it: each method writes its frames under the connection's lock, and
+/// starts sending them after it has released the lock.
+/// </summary>
+internal sealed class ResponseWriter(
+    Lock gate, FrameWriter writer, StreamTable streams, ResponseScheduler scheduler, CallLimit calls, FrameSender sender)
+{
+    /// <inheritdoc cref="CallStream.TryRespond"/>
+    public bool TryRespond(Http2Stream stream, ReadOnlySpan<byte> message)
+    {
+        lock (gate)
+        {
+            if (stream.IsClosed)
+            {
+                calls.End(stream);
+                return true;
+            }
+
+            if (!scheduler.Fits(stream, message.Length))
+            {
+                return false;
+            }
+
+            BeginResponse(stream);
+            message.CopyTo(scheduler.AddData(stream, message.Length));
+            writer.WriteGrpcTrailers(stream.Id);
+            streams.Finish(stream);
+        }
+
+        sender.Send();
+        return true;
+    }
+
+    /// <inheritdoc cref="CallStream.TrySend"/>
+    public bool TrySend(Http2Stream stream, ReadOnlySpan<byte> message, bool hasMore)
+    {
+        lock (gate)
+        {
+            if (stream.IsClosed)
+            {
+                throw new OperationCanceledException("the call has ended");
+            }
+
+            BeginResponse(stream);
+            if (!scheduler.Fits(stream, message.Length) || !scheduler.HasRoom)
+            {
+                return false;
+            }
+
+            message.CopyTo(scheduler.AddData(stream, message.Length));
+        }
+
+        if (!hasMore)
+        {
+            sender.Send();
+        }
+
+        return true;
+    }
+
+    /// <summary>Sends a message body at the client's pace.</summary>
+    /// <param name="isLast">True if the body completes a successful response.</param>
+    /// <exception cref="OperationCanceledException">The call has ended or was cancelled.</exception>
+    public async Task SendAsync(Http2Stream stream, IBody body, bool isLast, CancellationToken cancellation)
+    {
+        var pending = new PendingBody(body, isLast);
+        Task? done = null;
+        lock (gate)
+        {
+            if (stream.IsClosed)
+            {
+                throw new OperationCanceledException("the call has ended");
+            }
+
+            BeginResponse(stream);
+            stream.Pending = pending;
+            scheduler.Enqueue(stream);
+            scheduler.FillOutput();
+            if (stream.Pending == pending)
+            {
+                pending.Done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+                done = pending.Done.Task;
+                calls.Update(stream);
+            }
+        }
+
+        sender.Send();
+        if (done is not null)
+        {
+            await WaitAsync(done, stream, pending, cancellation).ConfigureAwait(false);
+        }
+        else if (pending.Error is { } error)
+        {
+            throw error;
+        }
+    }
+
+    /// <summary>Ends a successful gRPC response.</summary>
+    public void End(Http2Stream stream)
+    {
+        lock (gate)
+        {
+            if (stream.IsClosed)
+            {
+                calls.End(stream);
+                return;
+            }
+
+            BeginResponse(stream);
+            writer.WriteGrpcTrailers(stream.Id);
+            streams.Finish(stream);
+        }
+
+        sender.Send();
+    }
+
+    /// <summary>Ends a response that has no trailers.</summary>
+    public void EndBody(Http2Stream stream)
+    {
+        lock (gate)
+        {
+            if (stream.IsClosed)
+            {
+                calls.End(stream);
+                return;
+            }
+
+            writer.WriteEndOfBody(stream.Id);
+            streams.Finish(stream);
+        }
+
+        sender.Send();
+    }
+
+    /// <summary>
+    /// Sends header fields: the headers of a response, its trailers, or both in one frame if there is no body. The last fields
+    /// end the stream.
+    /// </summary>
+    public void SendFields(Http2Stream stream, int? status, IEnumerable<KeyValuePair<string, string>> fields, bool isLast)
+    {
+        lock (gate)
+        {
+            if (stream.IsClosed || (isLast && stream.IsTorn))
+            {
+                Break(stream, Http2Error.Cancel);
+            }
+            else
+            {
+                WriteFields(stream, status, fields, isLast);
+            }
+        }
+
+        sender.Send();
+    }
+
+    /// <summary>Resets a stream, before or during its response.</summary>
+    public void Reset(Http2Stream stream, Http2Error error)
+    {
+        lock (gate)
+        {
+            Break(stream, error);
+        }
+
+        sender.Send();
+    }
+
+    /// <summary>Resets a stream and cancels its call.</summary>
+    public void Reject(Http2Stream stream, Http2Error error)
+    {
+        Reset(stream, error);
+        stream.Abort();
+    }
+
+    /// <inheritdoc cref="FrameSender.WaitUntilSentAsync"/>
+    public Task WaitUntilSentAsync() => sender.WaitUntilSentAsync();
+
+    private async Task WaitAsync(Task done, Http2Stream stream, PendingBody pending, CancellationToken cancellation)
+    {
+        await using CancellationTokenRegistration _ =
+            cancellation.UnsafeRegister(_ => CancelPending(stream, pending, cancellation), null);
+        await done.ConfigureAwait(false);
+    }
+
+    /// <summary>Removes a waiting response whose call was cancelled or has exceeded its deadline.</summary>
+    private void CancelPending(Http2Stream stream, PendingBody pending, CancellationToken cancellation)
+    {
+        lock (gate)
+        {
+            if (stream.Pending != pending)
+            {
+                return;
+            }
+
+            stream.Pending = null;
+            stream.IsTorn |= pending.HasBegun;
+            calls.Update(stream);
+        }
+
+        pending.Done!.TrySetCanceled(cancellation);
+    }
+
+    /// <summary>Writes the headers of a successful gRPC response if they were not sent yet.</summary>
+    private void BeginResponse(Http2Stream stream)
+    {
+        if (!stream.IsBegun)
+        {
+            stream.IsBegun = true;
+            writer.WriteGrpcHeaders(stream.Id, stream.ResponseHead);
+        }
+    }
+
+    private void WriteFields(Http2Stream stream, int? status, IEnumerable<KeyValuePair<string, string>> fields, bool isLast)
+    {
+        const int FirstFinal = 200;
+        stream.IsBegun |= status is null or >= FirstFinal;
+        writer.WriteFields(stream.Id, status, fields, endsStream: isLast);
+        if (isLast)
+        {
+            streams.Finish(stream);
+        }
+        else
+        {
+            calls.Update(stream);
+        }
+    }
+
+    private void Break(Http2Stream stream, Http2Error error)
+    {
+        if (!stream.IsClosed)
+        {
+            streams.Reset(stream, error);
+        }
+
+        calls.End(stream);
+    }
+}

@@ -1,0 +1,105 @@
+namespace Quorate.Http.Http2;
+
+/// <summary>
+/// The open streams of a connection, and the ways in which a stream closes (RFC 9113 §5.1). The caller must hold the connection's
+/// lock.
+/// </summary>
+internal sealed class StreamTable(Http2Server server, FrameWriter writer, ReceiveWindows windows, CallLimit calls)
+{
+    private readonly Dictionary<uint, Http2Stream> _open = [];
+    private readonly RapidResetGuard _resets = new();
+
+    public Dictionary<uint, Http2Stream>.ValueCollection Open => _open.Values;
+
+    public ClosedStreams Closed { get; } = new();
+
+    /// <summary>Whether the connection is ending, so that it accepts no more streams.</summary>
+    public bool IsClosing { get; set; }
+
+    /// <summary>Whether the client may open another stream.</summary>
+    public bool HasRoom => !IsClosing && _open.Count < server.Limits.MaxStreams;
+
+    public void Add(Http2Stream stream) => _open.Add(stream.Id, stream);
+
+    /// <summary>Returns a stream; null if it is not open.</summary>
+    public Http2Stream? Find(uint id) => _open.GetValueOrDefault(id);
+
+    /// <summary>Closes a stream whose response is complete.</summary>
+    public void Finish(Http2Stream stream)
+    {
+        _resets.CountFinished();
+        Close(stream, isReset: false);
+        calls.End(stream);
+    }
+
+    /// <summary>Closes an open stream with RST_STREAM.</summary>
+    public void Reset(Http2Stream stream, Http2Error error)
+    {
+        writer.WriteReset(stream.Id, error);
+        Close(stream, isReset: true);
+    }
+
+    /// <summary>Closes a stream that the client has reset. Returns the stream; null if it was not open.</summary>
+    /// <exception cref="Http2Exception">The client has cancelled too many calls.</exception>
+    public Http2Stream? Cancel(uint id)
+    {
+        if (!_open.TryGetValue(id, out Http2Stream? stream))
+        {
+            Closed.End(id);
+            return null;
+        }
+
+        if (stream.IsRunning && !stream.IsBegun)
+        {
+            _resets.CountCancelled();
+        }
+
+        stream.HasEnded = true;
+        Close(stream, isReset: false);
+        return stream;
+    }
+
+    /// <summary>Closes all streams because the connection has ended, and returns them.</summary>
+    public Http2Stream[] CloseAll()
+    {
+        Http2Stream[] streams = [.. _open.Values];
+        IsClosing = true;
+        foreach (Http2Stream stream in streams)
+        {
+            stream.HasEnded = true;
+            Close(stream, isReset: false);
+        }
+
+        return streams;
+    }
+
+    /// <summary>Closes a stream. If its request is incomplete, also tells the client to stop sending.</summary>
+    /// <param name="isReset">True if a reset was already sent to the client.</param>
+    private void Close(Http2Stream stream, bool isReset)
+    {
+        stream.IsClosed = true;
+        _open.Remove(stream.Id);
+        windows.RefillConnection(stream.Unread);
+        if (stream.Pending is { } pending)
+        {
+            stream.Pending = null;
+            pending.Done?.TrySetException(new OperationCanceledException("the call has ended"));
+        }
+
+        if (stream.HeldPlace is not null && server.Held.Remove(stream))
+        {
+            stream.DropPart();
+        }
+
+        if (!stream.HasEnded)
+        {
+            Closed.Add(stream.Id);
+            if (!isReset)
+            {
+                writer.WriteReset(stream.Id, Http2Error.None);
+            }
+        }
+
+        calls.Update(stream);
+    }
+}
