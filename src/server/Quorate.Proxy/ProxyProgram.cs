@@ -1,5 +1,7 @@
 using Quorate.CommandLine;
+using Quorate.Proxy.Commands;
 using Quorate.Proxy.Gateway;
+using Quorate.Proxy.Hosting;
 
 namespace Quorate.Proxy;
 

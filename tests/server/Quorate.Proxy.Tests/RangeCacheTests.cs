@@ -3,6 +3,7 @@ using Microsoft.Extensions.Time.Testing;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 using Quorate.Proxy.Api;
+using Quorate.Proxy.Metrics;
 
 namespace Quorate.Proxy.Tests;
 

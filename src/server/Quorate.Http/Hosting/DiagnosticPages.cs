@@ -56,9 +56,11 @@ internal static class DiagnosticPages
         Row(text, "collections",
             $"{GC.CollectionCount(0)} of generation 0, {GC.CollectionCount(1)} of 1, {GC.CollectionCount(2)} of 2");
         Row(text, "paused by them",
-            $"{GC.GetTotalPauseDuration().TotalMilliseconds:0} ms, {GC.GetGCMemoryInfo().PauseTimePercentage:0.00} % of the time");
+            $"{GC.GetTotalPauseDuration().TotalMilliseconds:0} ms, "
+            + $"{GC.GetGCMemoryInfo().PauseTimePercentage:0.00} % of the time");
         Row(text, "thread pool",
-            $"{ThreadPool.ThreadCount} threads, {ThreadPool.PendingWorkItemCount} items wait, {ThreadPool.CompletedWorkItemCount} are done");
+            $"{ThreadPool.ThreadCount} threads, {ThreadPool.PendingWorkItemCount} items wait, "
+            + $"{ThreadPool.CompletedWorkItemCount} are done");
         Row(text, "contended locks", Monitor.LockContentionCount.ToString(CultureInfo.InvariantCulture));
         return text.Append(CultureInfo.InvariantCulture, $"""
 
@@ -95,8 +97,8 @@ internal static class DiagnosticPages
         for (int index = 0; index < info.GenerationInfo.Length && index < names.Length; index++)
         {
             GCGenerationInfo generation = info.GenerationInfo[index];
-            Row(text, names[index],
-                $"{ByteSize.Format(generation.SizeAfterBytes)}, {ByteSize.Format(generation.FragmentationAfterBytes)} of it free");
+            string free = ByteSize.Format(generation.FragmentationAfterBytes);
+            Row(text, names[index], $"{ByteSize.Format(generation.SizeAfterBytes)}, {free} of it free");
         }
 
         return text.ToString();
@@ -104,18 +106,19 @@ internal static class DiagnosticPages
 
     private static async Task<string> ProfileAsync(HttpContext context)
     {
-        int seconds = int.TryParse(context.Request.Query["seconds"], NumberStyles.None, CultureInfo.InvariantCulture,
-            out int wanted)
-            ? Math.Clamp(wanted, 1, MaxSeconds) : DefaultSeconds;
+        string? parameter = context.Request.Query["seconds"];
+        int seconds = int.TryParse(parameter, NumberStyles.None, CultureInfo.InvariantCulture, out int wanted)
+            ? Math.Clamp(wanted, 1, MaxSeconds)
+            : DefaultSeconds;
         IReadOnlyDictionary<int, (string Name, double Seconds)> before = ThreadTimes.Read();
         long allocated = GC.GetTotalAllocatedBytes();
         await Task.Delay(TimeSpan.FromSeconds(seconds), context.RequestAborted).ConfigureAwait(false);
         var text = new StringBuilder();
         text.Append(CultureInfo.InvariantCulture,
             $"In {seconds} s; {ByteSize.Format((GC.GetTotalAllocatedBytes() - allocated) / seconds)} allocated per second\n\n");
-        Table(text, ThreadTimes.Read().Select(thread =>
-            (thread.Value.Name, thread.Value.Seconds - (before.TryGetValue(thread.Key, out (string, double Seconds) old)
-                ? old.Seconds : 0))), seconds);
+        IEnumerable<(string, double)> used = ThreadTimes.Read()
+            .Select(thread => (thread.Value.Name, thread.Value.Seconds - before.GetValueOrDefault(thread.Key).Seconds));
+        Table(text, used, seconds);
         return text.ToString();
     }
 

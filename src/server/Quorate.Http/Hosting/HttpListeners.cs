@@ -68,9 +68,11 @@ internal sealed class HttpListeners(ListenerSockets sockets)
         builder.Services.AddSingleton<IConnectionListenerFactory>(services =>
             new RetryingListenerFactory(services.GetRequiredService<SocketTransportFactory>()));
         builder.Services.AddSingleton<IConnectionListenerFactory>(services =>
-            new SplitListenerFactory(sockets, new SocketConnectionContextFactory(new SocketConnectionFactoryOptions(),
-                services.GetRequiredService<ILogger<SocketConnectionContextFactory>>()), _limit,
-                    givesSockets: takeHttp2 is not null));
+        {
+            var connections = new SocketConnectionContextFactory(
+                new SocketConnectionFactoryOptions(), services.GetRequiredService<ILogger<SocketConnectionContextFactory>>());
+            return new SplitListenerFactory(sockets, connections, _limit, givesSockets: takeHttp2 is not null);
+        });
         builder.WebHost.UseKestrelCore();
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
@@ -105,6 +107,13 @@ internal sealed class HttpListeners(ListenerSockets sockets)
         kestrel.Limits.KeepAliveTimeout = s_idleTime;
     }
 
+    private static HttpProtocols ProtocolsWithTls(ListenerKind kind) => kind switch
+    {
+        ListenerKind.Client or ListenerKind.ClientHttp => HttpProtocols.Http1AndHttp2,
+        ListenerKind.ClientGrpc => HttpProtocols.Http2,
+        _ => HttpProtocols.Http1,
+    };
+
     /// <summary>Listens on one address. The same port may be configured both with and without TLS.</summary>
     private static void Listen(KestrelServerOptions kestrel, EtcdUrl[] urls, ListenerKind kind, TlsGate gate,
         Action<ListenOptions>? takeHttp2)
@@ -135,9 +144,7 @@ internal sealed class HttpListeners(ListenerSockets sockets)
                 {
                     SplitSide.Http1 => HttpProtocols.Http1,
                     SplitSide.Http2 => HttpProtocols.Http2,
-                    _ => kind is ListenerKind.Client or ListenerKind.ClientHttp ? HttpProtocols.Http1AndHttp2
-                        : kind == ListenerKind.ClientGrpc ? HttpProtocols.Http2
-                        : HttpProtocols.Http1,
+                    _ => ProtocolsWithTls(kind),
                 };
                 endpoint.Use(next => connection =>
                 {

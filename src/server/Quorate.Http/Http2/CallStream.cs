@@ -233,8 +233,8 @@ internal abstract class CallStream(RequestHead head)
         lock (_partGate ??= new Lock())
         {
             int needed = _length + piece.Length;
-            long announced = _length >= PrefixLength ? LengthOf(_part) : _length == 0 && piece.Length >= PrefixLength
-                ? LengthOf(piece) : 0;
+            ReadOnlySpan<byte> start = _length == 0 ? piece : _part.AsSpan(0, _length);
+            long announced = start.Length >= PrefixLength ? LengthOf(start) : 0;
             length = Math.Max(needed, announced);
             if (_isDropped)
             {

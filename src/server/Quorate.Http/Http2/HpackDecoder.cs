@@ -23,19 +23,14 @@ internal sealed class HpackDecoder
         new(":status", "304"), new(":status", "400"), new(":status", "404"), new(":status", "500"), new("accept-charset", ""),
         new("accept-encoding", "gzip, deflate"), new("accept-language", ""), new("accept-ranges", ""), new("accept", ""),
         new("access-control-allow-origin", ""), new("age", ""), new("allow", ""), new("authorization", ""),
-            new("cache-control", ""),
-        new("content-disposition", ""), new("content-encoding", ""), new("content-language", ""), new("content-length", ""),
-        new("content-location", ""), new("content-range", ""), new("content-type", ""), new("cookie", ""), new("date", ""),
-            new("etag", ""),
-        new("expect", ""), new("expires", ""), new("from", ""), new("host", ""), new("if-match", ""),
-            new("if-modified-since", ""),
-        new("if-none-match", ""), new("if-range", ""), new("if-unmodified-since", ""), new("last-modified", ""), new("link", ""),
-        new("location", ""), new("max-forwards", ""), new("proxy-authenticate", ""), new("proxy-authorization", ""),
-            new("range", ""),
-        new("referer", ""), new("refresh", ""), new("retry-after", ""), new("server", ""), new("set-cookie", ""),
-        new("strict-transport-security", ""), new("transfer-encoding", ""), new("user-agent", ""), new("vary", ""),
-            new("via", ""),
-        new("www-authenticate", ""),
+        new("cache-control", ""), new("content-disposition", ""), new("content-encoding", ""), new("content-language", ""),
+        new("content-length", ""), new("content-location", ""), new("content-range", ""), new("content-type", ""),
+        new("cookie", ""), new("date", ""), new("etag", ""), new("expect", ""), new("expires", ""), new("from", ""),
+        new("host", ""), new("if-match", ""), new("if-modified-since", ""), new("if-none-match", ""), new("if-range", ""),
+        new("if-unmodified-since", ""), new("last-modified", ""), new("link", ""), new("location", ""), new("max-forwards", ""),
+        new("proxy-authenticate", ""), new("proxy-authorization", ""), new("range", ""), new("referer", ""), new("refresh", ""),
+        new("retry-after", ""), new("server", ""), new("set-cookie", ""), new("strict-transport-security", ""),
+        new("transfer-encoding", ""), new("user-agent", ""), new("vary", ""), new("via", ""), new("www-authenticate", ""),
     ];
 
     private readonly HeaderField[] _table = new HeaderField[MaxEntries];
@@ -94,11 +89,16 @@ internal sealed class HpackDecoder
         return new HeaderField(name, Text(ref block));
     }
 
-    private HeaderField Find(int index) =>
-        index > 0 && index <= s_static.Length ? s_static[index - 1]
-        : index > 0 && index - s_static.Length <= _count ? _table[(_newest - (index - s_static.Length - 1)
-        + MaxEntries) % MaxEntries]
-        : throw Broken("no such field");
+    private HeaderField Find(int index)
+    {
+        if (index <= 0 || index - s_static.Length > _count)
+        {
+            throw Broken("no such field");
+        }
+
+        int age = index - s_static.Length - 1;
+        return age < 0 ? s_static[index - 1] : _table[(_newest - age + MaxEntries) % MaxEntries];
+    }
 
     private void Add(HeaderField field)
     {

@@ -19,6 +19,9 @@ internal sealed record Http2Limits
     /// <summary>The time within which the client must answer a ping.</summary>
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.MaxValue;
 
+    /// <summary>The maximum size of incomplete requests of all connections together, in bytes.</summary>
+    public long MaxHeldBytes { get; init; } = HeldRequests.DefaultLimit;
+
     /// <summary>Converts the values of etcd's flags, with their special cases.</summary>
     /// <param name="streams">The maximum number of concurrent requests; 0 for no limit.</param>
     /// <param name="interval">0 disables pings. Values below one second count as one second.</param>
@@ -26,15 +29,13 @@ internal sealed record Http2Limits
     public static Http2Limits Of(long streams, TimeSpan minTime, TimeSpan interval, TimeSpan timeout)
     {
         bool hasPings = interval > TimeSpan.Zero && timeout > TimeSpan.Zero;
+        interval = interval < s_minInterval ? s_minInterval : interval;
         return new Http2Limits
         {
             MaxStreams = streams <= 0 ? int.MaxValue : (int)Math.Min(streams, int.MaxValue),
             KeepAliveMinTime = minTime,
-            KeepAliveInterval = !hasPings ? TimeSpan.MaxValue : interval < s_minInterval ? s_minInterval : interval,
-            KeepAliveTimeout = !hasPings ? TimeSpan.MaxValue : timeout,
+            KeepAliveInterval = hasPings ? interval : TimeSpan.MaxValue,
+            KeepAliveTimeout = hasPings ? timeout : TimeSpan.MaxValue,
         };
     }
-
-    /// <summary>The maximum size of incomplete requests of all connections together, in bytes.</summary>
-    public long MaxHeldBytes { get; init; } = HeldRequests.DefaultLimit;
 }

@@ -7,8 +7,8 @@ namespace Quorate.Http.Http2;
 internal sealed class RequestHead
 {
     /// <summary>Headers that concern an HTTP/1.1 connection and are not allowed in HTTP/2 (RFC 9113 §8.2.2).</summary>
-    private static readonly string[] s_ofConnections = ["connection", "proxy-connection", "keep-alive", "transfer-encoding",
-        "upgrade"];
+    private static readonly string[] s_ofConnections =
+        ["connection", "proxy-connection", "keep-alive", "transfer-encoding", "upgrade"];
 
     private static readonly SearchValues<char> s_invalidInNames = SearchValues.Create(
         [.. Enumerable.Range(0, 256).Select(code => (char)code)
@@ -48,10 +48,13 @@ internal sealed class RequestHead
         (Method, Path, Scheme) = (method ?? "", path ?? "", scheme ?? "");
 
         // Clients of etcd 3.4 send the endpoint including its scheme.
-        Authority = authority is null ? "" : authority[(authority.IndexOf("://", StringComparison.Ordinal) is var end and >= 0
-            ? end + 3 : 0)..];
-        IsValid &= Method.Length > 0 && (Method == "CONNECT" ? path is null && scheme is null && Authority.Length > 0
-            : Scheme.Length > 0 && Path.Length > 0);
+        authority ??= "";
+        int schemeEnd = authority.IndexOf("://", StringComparison.Ordinal);
+        Authority = schemeEnd < 0 ? authority : authority[(schemeEnd + 3)..];
+        bool hasTarget = Method == "CONNECT"
+            ? path is null && scheme is null && Authority.Length > 0
+            : Scheme.Length > 0 && Path.Length > 0;
+        IsValid &= Method.Length > 0 && hasTarget;
     }
 
     public bool IsValid { get; } = true;

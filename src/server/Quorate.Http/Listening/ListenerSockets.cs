@@ -45,8 +45,8 @@ internal sealed class ListenerSockets(bool reusesPort) : IDisposable
     private void Bind(EtcdUrl url)
     {
         EndPoint place = PlaceOf(url);
-        var socket = new Socket(place.AddressFamily, SocketType.Stream, place is IPEndPoint
-            ? ProtocolType.Tcp : ProtocolType.Unspecified);
+        ProtocolType protocol = place is IPEndPoint ? ProtocolType.Tcp : ProtocolType.Unspecified;
+        var socket = new Socket(place.AddressFamily, SocketType.Stream, protocol);
         try
         {
             if (place is IPEndPoint network)
@@ -73,7 +73,7 @@ internal sealed class ListenerSockets(bool reusesPort) : IDisposable
         {
             socket.Dispose();
             string address = url.Address.Replace("localhost", "127.0.0.1", StringComparison.Ordinal);
-            throw new IOException($"listen {(url.IsUnix ? "unix" : "tcp")} {address}: bind: {Reason(error)}", error);
+            throw new IOException($"listen {(url.IsUnix ? "unix" : "tcp")} {address}: bind: {DescribeBindError(error)}", error);
         }
     }
 
@@ -97,6 +97,15 @@ internal sealed class ListenerSockets(bool reusesPort) : IDisposable
     /// <summary>Converts an IPv4 address that is mapped to IPv6 back to IPv4.</summary>
     public static EndPoint? Plain(EndPoint? place) => place is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped
         ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port) : place;
+
+    /// <summary>Describes in etcd's words why listening on an address has failed.</summary>
+    public static string DescribeBindError(Exception error) => (error as SocketException)?.SocketErrorCode switch
+    {
+        SocketError.AddressAlreadyInUse => "address already in use",
+        SocketError.AddressNotAvailable => "cannot assign requested address",
+        SocketError.AccessDenied => "permission denied",
+        _ => error.Message,
+    };
 
     public void Dispose()
     {
@@ -144,13 +153,4 @@ internal sealed class ListenerSockets(bool reusesPort) : IDisposable
     }
 
     private static string KeyOf(EndPoint place) => place.ToString() ?? "";
-
-    private static string Reason(Exception error) => error is not SocketException { SocketErrorCode: var code }
-        ? error.Message : code switch
-        {
-            SocketError.AddressAlreadyInUse => "address already in use",
-            SocketError.AddressNotAvailable => "cannot assign requested address",
-            SocketError.AccessDenied => "permission denied",
-            _ => error.Message,
-        };
 }

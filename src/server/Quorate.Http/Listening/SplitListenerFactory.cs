@@ -15,8 +15,7 @@ namespace Quorate.Http.Listening;
 /// <param name="limit">The limit of concurrent connections, shared by all ports.</param>
 /// <param name="givesSockets">True if the HTTP/2 server uses the sockets directly instead of Kestrel's transport.</param>
 internal sealed class SplitListenerFactory(ListenerSockets sockets, SocketConnectionContextFactory connections,
-    ConnectionLimit limit,
-    bool givesSockets) : IConnectionListenerFactory, IConnectionListenerFactorySelector
+    ConnectionLimit limit, bool givesSockets) : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     private readonly ConcurrentDictionary<EndPoint, Splitter> _splitters = new();
 

@@ -12,8 +12,7 @@ internal sealed class CallHead
         string contentType = head.Find("content-type") ?? ContentType;
         IsCompressed = head.Find("grpc-encoding") == "gzip";
         Timeout = head.Find("grpc-timeout") is { } text && GrpcTimeout.TryParse(text, out TimeSpan timeout)
-            && timeout != TimeSpan.MaxValue
-            ? timeout : null;
+            && timeout != TimeSpan.MaxValue ? timeout : null;
         if (IsCompressed || contentType != ContentType)
         {
             var form = new KeyValuePair<string, string>("content-type", ResponseType(contentType));

@@ -65,8 +65,13 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
     {
         Status status = _observer.Started(this);
         Span = _observer.Trace(this);
-        return status.StatusCode != StatusCode.OK ? status
-            : _head.Timeout <= TimeSpan.Zero ? new Status(StatusCode.DeadlineExceeded, "context deadline exceeded")
+        if (status.StatusCode != StatusCode.OK)
+        {
+            return status;
+        }
+
+        return _head.Timeout <= TimeSpan.Zero
+            ? new Status(StatusCode.DeadlineExceeded, "context deadline exceeded")
             : Status.DefaultSuccess;
     }
 
@@ -90,9 +95,9 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
     public bool TrySend(ReadOnlySpan<byte> frame, bool hasMore) => !_head.IsCompressed && Stream.TrySend(frame, hasMore);
 
     /// <summary>Sends a message of a stream at the client's pace.</summary>
-    public Task SendAsync(IBody frame, CancellationToken cancellation) =>
-        Stream.SendAsync(_head.IsCompressed ? MessageCompression.Compress(frame) : frame, cancellation.CanBeCanceled
-            ? cancellation : CancellationToken);
+    public Task SendAsync(IBody frame, CancellationToken cancellation) => Stream.SendAsync(
+        _head.IsCompressed ? MessageCompression.Compress(frame) : frame,
+        cancellation.CanBeCanceled ? cancellation : CancellationToken);
 
     /// <summary>
     /// Ends the call. For an error, sends its status as trailers, or as the whole response if nothing was sent yet.
@@ -227,7 +232,7 @@ internal sealed class DirectCall : ServerCallContext, IDisposable
     private static byte[]? TryDecode(string text)
     {
         byte[] bytes = new byte[text.Length];
-        return Convert.TryFromBase64String(text.PadRight((text.Length + 3) / 4 * 4, '='), bytes, out int length) ? bytes[..length]
-            : null;
+        string padded = text.PadRight((text.Length + 3) / 4 * 4, '=');
+        return Convert.TryFromBase64String(padded, bytes, out int length) ? bytes[..length] : null;
     }
 }

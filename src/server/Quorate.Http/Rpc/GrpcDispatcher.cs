@@ -16,20 +16,38 @@ internal sealed class GrpcDispatcher(IReadOnlyDictionary<string, RpcMethod> meth
     /// <summary>Returns the method that handles a call. For an invalid call, it is one that sends an error.</summary>
     public DirectMethod Find(RequestHead head)
     {
-        string? contentType = head.Find("content-type"), timeout = head.Find("grpc-timeout"),
-            encoding = head.Find("grpc-encoding");
-        return !CallHead.IsGrpc(contentType) ? Refuse(StatusCode.InvalidArgument,
-                $"invalid gRPC request content-type \"{contentType}\"", StatusCodes.Status415UnsupportedMediaType)
-            : head.IsTooLarge ? Refuse(StatusCode.ResourceExhausted,
-                $"header list size larger than max ({HpackDecoder.MaxListSize} bytes)",
-                    StatusCodes.Status431RequestHeaderFieldsTooLarge)
-            : timeout is not null && GrpcTimeout.Fault(timeout) is { } fault ? Refuse(StatusCode.Internal,
-                $"malformed grpc-timeout: {fault}", StatusCodes.Status400BadRequest)
-            : !_methods.TryGetValue(head.Path, out RpcMethod? method) ? Refuse(StatusCode.Unimplemented, UnknownText(head.Path))
-            : encoding is not (null or "" or "identity" or "gzip") ? Refuse(StatusCode.Unimplemented,
-                $"grpc: Decompressor is not installed for grpc-encoding \"{encoding}\"", StatusCodes.Status200OK,
-                new KeyValuePair<string, string>("grpc-accept-encoding", MessageCompression.Known))
-            : method;
+        string? contentType = head.Find("content-type");
+        if (!CallHead.IsGrpc(contentType))
+        {
+            string text = $"invalid gRPC request content-type \"{contentType}\"";
+            return Refuse(StatusCode.InvalidArgument, text, StatusCodes.Status415UnsupportedMediaType);
+        }
+
+        if (head.IsTooLarge)
+        {
+            string text = $"header list size larger than max ({HpackDecoder.MaxListSize} bytes)";
+            return Refuse(StatusCode.ResourceExhausted, text, StatusCodes.Status431RequestHeaderFieldsTooLarge);
+        }
+
+        if (head.Find("grpc-timeout") is { } timeout && GrpcTimeout.GetValidationError(timeout) is { } error)
+        {
+            return Refuse(StatusCode.Internal, $"malformed grpc-timeout: {error}", StatusCodes.Status400BadRequest);
+        }
+
+        if (!_methods.TryGetValue(head.Path, out RpcMethod? method))
+        {
+            return Refuse(StatusCode.Unimplemented, UnknownText(head.Path));
+        }
+
+        string? encoding = head.Find("grpc-encoding");
+        if (encoding is not (null or "" or "identity" or "gzip"))
+        {
+            string text = $"grpc: Decompressor is not installed for grpc-encoding \"{encoding}\"";
+            var accepted = new KeyValuePair<string, string>("grpc-accept-encoding", MessageCompression.Known);
+            return Refuse(StatusCode.Unimplemented, text, StatusCodes.Status200OK, accepted);
+        }
+
+        return method;
     }
 
     private static RefusedCall Refuse(StatusCode code, string text, int httpStatus = StatusCodes.Status200OK,

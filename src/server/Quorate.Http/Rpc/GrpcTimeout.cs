@@ -39,12 +39,25 @@ internal static class GrpcTimeout
     /// Returns etcd's error message for a malformed timeout of a gRPC call; null if the timeout is valid. Calls of the JSON
     /// gateway may have more digits.
     /// </summary>
-    public static string? Fault(string text) =>
-        text.Length < 2 ? $"transport: timeout string is too short: \"{text}\""
-        : text.Length > MaxDigits + 1 ? $"transport: timeout string is too long: \"{text}\""
-        : text[^1] is not ('H' or 'M' or 'S' or 'm' or 'u' or 'n') ? $"transport: timeout unit is not recognized: \"{text}\""
-        : !TryCount(text, out _) ? $"strconv.ParseInt: parsing \"{text[..^1]}\": invalid syntax"
-        : null;
+    public static string? GetValidationError(string text)
+    {
+        if (text.Length < 2)
+        {
+            return $"transport: timeout string is too short: \"{text}\"";
+        }
+
+        if (text.Length > MaxDigits + 1)
+        {
+            return $"transport: timeout string is too long: \"{text}\"";
+        }
+
+        if (text[^1] is not ('H' or 'M' or 'S' or 'm' or 'u' or 'n'))
+        {
+            return $"transport: timeout unit is not recognized: \"{text}\"";
+        }
+
+        return TryCount(text, out _) ? null : $"strconv.ParseInt: parsing \"{text[..^1]}\": invalid syntax";
+    }
 
     private static bool TryCount(string text, out long count) =>
         long.TryParse(text.AsSpan(0, text.Length - 1), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out count);

@@ -25,7 +25,8 @@ internal sealed class HttpCallStream : CallStream
     {
         _http = http;
         Aborted = http.RequestAborted;
-        RemoteEndPoint = http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort)
+        RemoteEndPoint = http.Connection.RemoteIpAddress is { } address
+            ? new IPEndPoint(address, http.Connection.RemotePort)
             : null;
         Tls = http.Features.Get<ITlsConnectionFeature>();
     }
@@ -43,11 +44,12 @@ internal sealed class HttpCallStream : CallStream
     {
         var head = new RequestHead(
         [
-            new(":method", http.Request.Method), new(":scheme", http.Request.Scheme),
-                new(":path", http.Request.Path.Value ?? "/"),
+            new(":method", http.Request.Method),
+            new(":scheme", http.Request.Scheme),
+            new(":path", http.Request.Path.Value ?? "/"),
             new(":authority", http.Request.Host.Value ?? ""),
-            .. http.Request.Headers.SelectMany(field => field.Value.Select(value =>
-            new HeaderField(field.Key.ToLowerInvariant(), value ?? ""))),
+            .. http.Request.Headers.SelectMany(
+                field => field.Value.Select(value => new HeaderField(field.Key.ToLowerInvariant(), value ?? ""))),
         ]);
         var stream = new HttpCallStream(http, head);
         DirectMethod method = find(head);

@@ -13,13 +13,13 @@ internal sealed class MethodTable(Func<IMethod, CallObserver?> observe) : Servic
 
     public IReadOnlyDictionary<string, RpcMethod> Methods => _methods;
 
-    public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method, UnaryServerMethod<TRequest,
-        TResponse>? handler)
+    public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method,
+        UnaryServerMethod<TRequest, TResponse>? handler)
     {
         if (observe(method) is { } observer)
         {
-            Replace(new MessageMethod<TRequest, TResponse>(method.FullName, ReaderOf(method.RequestMarshaller), handler!,
-                observer));
+            MessageReader<TRequest> reader = ReaderOf(method.RequestMarshaller);
+            Replace(new MessageMethod<TRequest, TResponse>(method.FullName, reader, handler!, observer));
         }
     }
 

@@ -35,7 +35,7 @@ internal abstract class RpcMethod(string path, CallObserver observer) : DirectMe
     }
 
     /// <summary>Parses a message. Throws an exception with gRPC's message if it is malformed.</summary>
-    protected static T Read<T>(MessageReader<T> reader, ReadOnlySpan<byte> message, string fault)
+    protected static T Read<T>(MessageReader<T> reader, ReadOnlySpan<byte> message, string errorPrefix)
     {
         try
         {
@@ -43,7 +43,7 @@ internal abstract class RpcMethod(string path, CallObserver observer) : DirectMe
         }
         catch (InvalidProtocolBufferException error)
         {
-            throw new RpcException(new Status(StatusCode.Internal, $"grpc: {fault}: {error.Message}"));
+            throw new RpcException(new Status(StatusCode.Internal, $"grpc: {errorPrefix}: {error.Message}"));
         }
     }
 }

@@ -7,7 +7,8 @@ namespace Quorate.Http.Tls;
 internal static class CallerAddressRule
 {
     /// <summary>Returns the reason why a caller is refused; null if it is accepted.</summary>
-    public static async Task<string?> FaultAsync(CallerCertificate certificate, IPAddress caller, CancellationToken cancellation)
+    public static async Task<string?> GetValidationErrorAsync(
+        CallerCertificate certificate, IPAddress caller, CancellationToken cancellation)
     {
         caller = caller.IsIPv4MappedToIPv6 ? caller.MapToIPv4() : caller;
         (_, IReadOnlyList<IPAddress> addresses, IReadOnlyList<string> names) = certificate;
@@ -39,11 +40,13 @@ internal static class CallerAddressRule
             }
             catch (SocketException error)
             {
-                trouble = $" (lookup {name}: {(error.SocketErrorCode == SocketError.HostNotFound ? "no such host" : error.Message)})";
+                string reason = error.SocketErrorCode == SocketError.HostNotFound ? "no such host" : error.Message;
+                trouble = $" (lookup {name}: {reason})";
             }
         }
 
-        return $"tls: \"{caller}\" does not match any of DNSNames [{string.Join(' ', names.Select(name => $"\"{name}\""))}]{trouble}";
+        string quoted = string.Join(' ', names.Select(name => $"\"{name}\""));
+        return $"tls: \"{caller}\" does not match any of DNSNames [{quoted}]{trouble}";
     }
 
     /// <summary>Whether the DNS name of the address matches one of the names, which may have wildcards.</summary>
@@ -51,8 +54,8 @@ internal static class CallerAddressRule
     {
         try
         {
-            string found = (await Dns.GetHostEntryAsync(caller.ToString(),
-                cancellation).ConfigureAwait(false)).HostName.TrimEnd('.');
+            IPHostEntry entry = await Dns.GetHostEntryAsync(caller.ToString(), cancellation).ConfigureAwait(false);
+            string found = entry.HostName.TrimEnd('.');
             return names.Any(name => name.StartsWith("*.", StringComparison.Ordinal)
                 ? found.EndsWith(name[1..], StringComparison.OrdinalIgnoreCase)
                 : string.Equals(found, name, StringComparison.OrdinalIgnoreCase));

@@ -15,7 +15,7 @@ internal static class CertificateRevocationFile
     /// Returns the reason why one of the certificates is refused; null if none is revoked. If the list is unreadable, all
     /// certificates are refused.
     /// </summary>
-    public static string? Fault(string path, IEnumerable<X509Certificate2> certificates)
+    public static string? GetValidationError(string path, IEnumerable<X509Certificate2> certificates)
     {
         try
         {

@@ -28,17 +28,25 @@ internal static class CipherSuiteNames
         foreach (TlsCipherSuite suite in (TlsCipherSuite[])
         [
             .. s_requiredByHttp2, .. s_ofTls13,
-            TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+            TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+            TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
             TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
-                TlsCipherSuite.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
-            TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA, TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA,
-            TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA, TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA,
-            TlsCipherSuite.TLS_RSA_WITH_RC4_128_SHA, TlsCipherSuite.TLS_RSA_WITH_3DES_EDE_CBC_SHA,
-                TlsCipherSuite.TLS_RSA_WITH_AES_128_CBC_SHA,
-            TlsCipherSuite.TLS_RSA_WITH_AES_256_CBC_SHA, TlsCipherSuite.TLS_RSA_WITH_AES_128_CBC_SHA256,
-            TlsCipherSuite.TLS_RSA_WITH_AES_128_GCM_SHA256, TlsCipherSuite.TLS_RSA_WITH_AES_256_GCM_SHA384,
-            TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_RC4_128_SHA, TlsCipherSuite.TLS_ECDHE_RSA_WITH_RC4_128_SHA,
-            TlsCipherSuite.TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA, TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256,
+            TlsCipherSuite.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+            TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA,
+            TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA,
+            TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA,
+            TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA,
+            TlsCipherSuite.TLS_RSA_WITH_RC4_128_SHA,
+            TlsCipherSuite.TLS_RSA_WITH_3DES_EDE_CBC_SHA,
+            TlsCipherSuite.TLS_RSA_WITH_AES_128_CBC_SHA,
+            TlsCipherSuite.TLS_RSA_WITH_AES_256_CBC_SHA,
+            TlsCipherSuite.TLS_RSA_WITH_AES_128_CBC_SHA256,
+            TlsCipherSuite.TLS_RSA_WITH_AES_128_GCM_SHA256,
+            TlsCipherSuite.TLS_RSA_WITH_AES_256_GCM_SHA384,
+            TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_RC4_128_SHA,
+            TlsCipherSuite.TLS_ECDHE_RSA_WITH_RC4_128_SHA,
+            TlsCipherSuite.TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA,
+            TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256,
             TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256,
         ])
         {
@@ -49,14 +57,15 @@ internal static class CipherSuiteNames
     /// <summary>Converts names to cipher suites. Throws an <see cref="IOException"/> if a name is unknown.</summary>
     public static IReadOnlyList<TlsCipherSuite> Parse(IReadOnlyList<string> names) => [.. names.Select(name =>
         s_byName.TryGetValue(name, out TlsCipherSuite suite)
-            ? suite : throw new IOException($"unexpected TLS cipher suite \"{name}\""))];
+            ? suite
+            : throw new IOException($"unexpected TLS cipher suite \"{name}\""))];
 
     /// <summary>Returns an error message if HTTP/2 cannot work with only these suites; otherwise null.</summary>
-    public static string? FaultForHttp2(IReadOnlyList<TlsCipherSuite> suites) => suites.Count == 0
-        || suites.Intersect(s_requiredByHttp2).Any()
-        ? null
-        : "http2: TLSConfig.CipherSuites is missing an HTTP/2-required AES_128_GCM_SHA256 cipher (need at least one of "
-            + "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 or TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256)";
+    public static string? GetHttp2ValidationError(IReadOnlyList<TlsCipherSuite> suites) =>
+        suites.Count == 0 || suites.Intersect(s_requiredByHttp2).Any()
+            ? null
+            : "http2: TLSConfig.CipherSuites is missing an HTTP/2-required AES_128_GCM_SHA256 cipher (need at least one of "
+                + "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 or TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256)";
 
     /// <summary>Converts the suites to a .NET policy; null for the platform's default.</summary>
     public static CipherSuitesPolicy? ToPolicy(IReadOnlyList<TlsCipherSuite> suites)

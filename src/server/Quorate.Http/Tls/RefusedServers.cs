@@ -14,19 +14,20 @@ internal sealed class RefusedServers(EtcdLog log)
 
     private readonly ConcurrentDictionary<string, (string Reason, long At)> _reported = new();
 
-    /// <param name="fault">The reason for the refusal; null if the certificate was accepted.</param>
-    public void LogRejected(string host, X509Certificate2? certificate, string? fault)
+    /// <param name="error">The reason for the refusal; null if the certificate was accepted.</param>
+    public void LogRejected(string host, X509Certificate2? certificate, string? error)
     {
-        if (fault is null)
+        if (error is null)
         {
             return;
         }
 
-        if (ShouldLog(host, fault))
+        if (ShouldLog(host, error))
         {
-            log.Warn("rejected the certificate of a peer", ("remote-host", host),
-                ("certificate", certificate is null
-                    ? "" : $"{certificate.Subject}, serial {certificate.SerialNumber.ToLowerInvariant()}"), ("error", fault));
+            string description = certificate is null
+                ? ""
+                : $"{certificate.Subject}, serial {certificate.SerialNumber.ToLowerInvariant()}";
+            log.Warn("rejected the certificate of a peer", ("remote-host", host), ("certificate", description), ("error", error));
         }
     }
 

@@ -23,7 +23,7 @@ internal sealed class TlsAttempt
     public CallerCertificate? Certificate { get; set; }
 
     /// <summary>The reason why the client is refused; null if there is none so far.</summary>
-    public string? Fault { get; set; }
+    public string? Refusal { get; set; }
 
     /// <summary>Whether the handshake got as far as the check of the client's certificate.</summary>
     public bool IsChecked { get; set; }
@@ -38,25 +38,47 @@ internal sealed class TlsAttempt
     {
         get
         {
-            if (Fault is not null)
+            if (Refusal is not null)
             {
-                return Fault;
+                return Refusal;
             }
 
-            string told = "";
-            for (Exception? error = Failure; error is not null; error = error.InnerException)
-            {
-                told = error.Message;
-            }
-
-            return Failure is null or OperationCanceledException ? "tls: the handshake was not finished in time"
-                : told.Contains("unexpected EOF", StringComparison.Ordinal) || Failure is IOException ? "EOF"
-                : told.Contains("frame size", StringComparison.Ordinal) ? "tls: first record does not look like a TLS handshake"
-                : told.Contains("unsupported protocol", StringComparison.Ordinal)
-                    ? "tls: client offered only unsupported versions"
-                : told.Contains("no shared cipher", StringComparison.Ordinal)
-                    ? "tls: no cipher suite supported by both client and server"
-                : TlsAlert.Of(Failure) ?? told;
+            return Failure is null or OperationCanceledException
+                ? "tls: the handshake was not finished in time"
+                : Describe(Failure);
         }
+    }
+
+    /// <summary>Translates a failed handshake. .NET and OpenSSL report the cause only in the text of the exception.</summary>
+    private static string Describe(Exception failure)
+    {
+        Exception cause = failure;
+        while (cause.InnerException is { } inner)
+        {
+            cause = inner;
+        }
+
+        string message = cause.Message;
+        if (failure is IOException || message.Contains("unexpected EOF", StringComparison.Ordinal))
+        {
+            return "EOF";
+        }
+
+        if (message.Contains("frame size", StringComparison.Ordinal))
+        {
+            return "tls: first record does not look like a TLS handshake";
+        }
+
+        if (message.Contains("unsupported protocol", StringComparison.Ordinal))
+        {
+            return "tls: client offered only unsupported versions";
+        }
+
+        if (message.Contains("no shared cipher", StringComparison.Ordinal))
+        {
+            return "tls: no cipher suite supported by both client and server";
+        }
+
+        return TlsAlert.Of(failure) ?? message;
     }
 }

@@ -80,7 +80,8 @@ public sealed class TlsFiles
 
         if (ClientCertFile.Length > 0 != ClientKeyFile.Length > 0)
         {
-            throw new IOException($"ClientKeyFile and ClientCertFile must both be present or both absent: key: {ClientKeyFile}, cert: {ClientCertFile}]");
+            throw new IOException("ClientKeyFile and ClientCertFile must both be present or both absent: "
+                + $"key: {ClientKeyFile}, cert: {ClientCertFile}]");
         }
 
         Own.Read();
@@ -97,13 +98,13 @@ public sealed class TlsFiles
     /// <summary>Creates the TLS client for outgoing connections.</summary>
     /// <param name="checked">Called for each server with its host, its certificate, and the reason if it is refused.</param>
     /// <param name="refused">Called with the host and the reason when a server refuses this member.</param>
-    internal TlsClient CreateClient(Action<string, X509Certificate2?, string?>? @checked = null, Action<string,
-        string>? refused = null) =>
+    internal TlsClient CreateClient(
+        Action<string, X509Certificate2?, string?>? @checked = null, Action<string, string>? refused = null) =>
         new(TrustsAnyServer ? null : Trust, IsConfigured ? OwnAsClient : null)
         {
             ServerName = ServerName,
             Protocols = Protocols,
-            Check = FaultOfName,
+            Check = GetNameValidationError,
             Checked = @checked,
             Refused = refused,
         };
@@ -112,11 +113,11 @@ public sealed class TlsFiles
     /// Returns the reason why a client certificate is refused, in the wording of Go's libraries; null if it is accepted.
     /// </summary>
     /// <param name="chain">The certificate chain, built with the policy of <see cref="Trust"/>.</param>
-    internal string? FaultOfCaller(X509Certificate2 certificate, X509Chain chain) =>
-        Trust.FaultOfClient(certificate, chain) ?? FaultOfName(certificate);
+    internal string? GetClientValidationError(X509Certificate2 certificate, X509Chain chain) =>
+        Trust.FaultOfClient(certificate, chain) ?? GetNameValidationError(certificate);
 
     /// <summary>Checks the required names. They apply to both incoming and outgoing connections (spec 06 §10.4).</summary>
-    private string? FaultOfName(X509Certificate2 certificate)
+    private string? GetNameValidationError(X509Certificate2 certificate)
     {
         bool isAllowed = (AllowedNames.Count == 0 || AllowedNames.Contains(CommonName.Of(certificate)))
             && (AllowedHostnames.Count == 0 || AllowedHostnames.Any(CertificateNames.Of(certificate).Match));

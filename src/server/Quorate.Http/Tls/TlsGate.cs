@@ -43,7 +43,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         if (!attempt.IsAdmitted)
         {
             LogRejection(attempt);
-            if (side == "peer" && attempt is { IsChecked: true, Fault: not null })
+            if (side == "peer" && attempt is { IsChecked: true, Refusal: not null })
             {
                 await connection.Transport.Output.WriteAsync(RefusalNoteStream.Note).ConfigureAwait(false);
             }
@@ -82,7 +82,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
             bool isUnreadable = error.InnerException is IOException or UnauthorizedAccessException;
             log.Warn(isUnreadable ? "failed to find peer cert files" : "failed to create peer certificate",
                 ("cert-file", tls.CertFile), ("key-file", tls.KeyFile), ("error", error.Message));
-            attempt.Fault = error.Message;
+            attempt.Refusal = error.Message;
             throw;
         }
     }
@@ -92,22 +92,23 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         attempt.IsChecked = true;
         if (certificate is null)
         {
-            attempt.Fault = tls.DemandsCertificate ? "tls: client didn't provide a certificate" : null;
-            return attempt.Fault is null;
+            attempt.Refusal = tls.DemandsCertificate ? "tls: client didn't provide a certificate" : null;
+            return attempt.Refusal is null;
         }
 
-        attempt.Fault = tls.FaultOfCaller(certificate, chain!);
-        if (attempt.Fault is null && tls.CrlFile.Length > 0)
+        attempt.Refusal = tls.GetClientValidationError(certificate, chain!);
+        if (attempt.Refusal is null && tls.CrlFile.Length > 0)
         {
-            attempt.Fault = CertificateRevocationFile.Fault(tls.CrlFile, [certificate, .. chain!.ChainPolicy.ExtraStore]);
+            attempt.Refusal =
+                CertificateRevocationFile.GetValidationError(tls.CrlFile, [certificate, .. chain!.ChainPolicy.ExtraStore]);
         }
 
-        if (attempt.Fault is not null || checksAddress)
+        if (attempt.Refusal is not null || checksAddress)
         {
             attempt.Certificate = CallerCertificate.Of(certificate);
         }
 
-        return attempt.Fault is null;
+        return attempt.Refusal is null;
     }
 
     /// <summary>Checks the address of a peer. This happens after the handshake, because it may need DNS queries.</summary>
@@ -118,11 +119,11 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         if (checksAddress && !tls.SkipsAddressCheck && attempt.Certificate is { } certificate
             && connection.RemoteEndPoint is IPEndPoint caller)
         {
-            attempt.Fault = await CallerAddressRule.FaultAsync(certificate, caller.Address,
-                connection.ConnectionClosed).ConfigureAwait(false);
+            attempt.Refusal = await CallerAddressRule
+                .GetValidationErrorAsync(certificate, caller.Address, connection.ConnectionClosed).ConfigureAwait(false);
         }
 
-        if (attempt.Fault is null)
+        if (attempt.Refusal is null)
         {
             attempt.IsAdmitted = true;
             await next(connection).ConfigureAwait(false);
@@ -147,7 +148,6 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         fields.Add(("error", reason));
 
         // Port scanners and health checks open and close connections without a handshake. Log them at debug level only.
-        log.Write(reason == "EOF"
-            ? Server.Logging.LogLevel.Debug : Server.Logging.LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
+        log.Write(reason == "EOF" ? LogLevel.Debug : LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
     }
 }

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Protocol;
+using Quorate.Proxy.Naming;
 
 namespace Quorate.Proxy.Api;
 

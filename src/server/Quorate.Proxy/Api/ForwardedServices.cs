@@ -23,8 +23,8 @@ internal sealed class ForwardedServices(Upstream upstream, ServiceBinderBase bin
         Election.BindService(this, null);
     }
 
-    public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method, UnaryServerMethod<TRequest,
-        TResponse>? handler) =>
+    public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method,
+        UnaryServerMethod<TRequest, TResponse>? handler) =>
         binder.AddMethod(method, (request, call) => upstream.CallAsync(call,
             (calls, options) => calls.AsyncUnaryCall(method, null, options, request),
             s_reads.Contains(method.Name) || request is AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get }));

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Quorate.Protocol;
+using Quorate.Proxy.Metrics;
 
 namespace Quorate.Proxy.Api;
 
@@ -10,11 +11,13 @@ namespace Quorate.Proxy.Api;
 /// </summary>
 internal sealed class RangeCache : IDisposable
 {
-    /// <summary>
-    /// The maximum number of results (each write checks all of them), the maximum size of one, and that of all in bytes.
-    /// </summary>
+    /// <summary>The maximum number of results. Each write checks all of them.</summary>
     private const int MaxResults = 2048;
+
+    /// <summary>The maximum size of one result in bytes.</summary>
     private const int MaxResultSize = 1024 * 1024;
+
+    /// <summary>The maximum size of all results together in bytes.</summary>
     private const int Capacity = 64 * 1024 * 1024;
 
     private static readonly TimeSpan s_lifetime = TimeSpan.FromSeconds(10);

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Http.Listening;
+using Quorate.Proxy.Commands;
 using Quorate.Server.Logging;
 
 namespace Quorate.Proxy.Gateway;
@@ -57,7 +58,7 @@ internal static class GatewayCommand
         }
         catch (SocketException error)
         {
-            throw new CommandException(ExitCodes.Error, $"listen tcp {place}: bind: {ListenFault.Text(error)}");
+            throw new CommandException(ExitCodes.Error, $"listen tcp {place}: bind: {ListenerSockets.DescribeBindError(error)}");
         }
 
         TimeSpan retry = flags.Duration("retry-delay");

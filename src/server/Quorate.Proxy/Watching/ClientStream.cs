@@ -124,11 +124,11 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
             return;
         }
 
-        ResponseHeader?[] told = await Task.WhenAll(joined.Select(watch => watch!.ProgressAsync(cancellation)))
+        ResponseHeader?[] progress = await Task.WhenAll(joined.Select(watch => watch!.ProgressAsync(cancellation)))
             .ConfigureAwait(false);
-        if (!told.Contains(null) && watchers.All(watcher => joined.Contains(watcher.Joined)))
+        if (!progress.Contains(null) && watchers.All(watcher => joined.Contains(watcher.Joined)))
         {
-            ResponseHeader least = told.MinBy(header => header!.Revision)!;
+            ResponseHeader least = progress.MinBy(header => header!.Revision)!;
             TryAnswer(new WatchResponse { Header = least, WatchId = AllWatchers }, maySplit: false);
         }
     }

@@ -1,6 +1,7 @@
 using Quorate.Client;
 using Quorate.Client.Watching;
 using Quorate.Protocol;
+using Quorate.Proxy.Metrics;
 using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Proxy.Watching;
@@ -77,16 +78,16 @@ internal sealed class SharedWatch
     /// </summary>
     public async Task<ResponseHeader?> ProgressAsync(CancellationToken cancellation)
     {
-        Task<ResponseHeader> told;
+        Task<ResponseHeader> progress;
         lock (_lock)
         {
-            told = _progress.Task;
+            progress = _progress.Task;
         }
 
         try
         {
             await _reader.RequestProgressAsync().ConfigureAwait(false);
-            return await told.WaitAsync(s_timeout, cancellation).ConfigureAwait(false);
+            return await progress.WaitAsync(s_timeout, cancellation).ConfigureAwait(false);
         }
         catch (Exception error) when (error is TimeoutException or OperationCanceledException)
         {

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Quorate.Protocol;
+using Quorate.Proxy.Metrics;
 
 namespace Quorate.Proxy.Watching;
 

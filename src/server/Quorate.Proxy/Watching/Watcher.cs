@@ -45,7 +45,6 @@ internal sealed class Watcher
     /// <summary>Completed when the shared watch has ended or has dropped this watcher.</summary>
     public TaskCompletionSource Left { get; set; } = new();
 
-
     /// <summary>Delivers a response of the shared watch. Returns false if the client's queue has no room for it.</summary>
     public bool TryDeliver(WatchResponse response)
     {

@@ -81,7 +81,7 @@ public sealed partial class EtcdServer
         {
             log.Info("starting with client TLS", ("tls-info", tls.ToString()), ("cipher-suites", tls.CipherSuites));
             tls.Check();
-            if (CipherSuiteNames.FaultForHttp2(CipherSuiteNames.Parse(tls.CipherSuites)) is { } fault)
+            if (CipherSuiteNames.GetHttp2ValidationError(CipherSuiteNames.Parse(tls.CipherSuites)) is { } fault)
             {
                 throw new IOException(fault);
             }

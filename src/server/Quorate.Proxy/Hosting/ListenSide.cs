@@ -6,7 +6,7 @@ using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
 using Quorate.Server.Security;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Hosting;
 
 /// <summary>The configuration for clients: addresses, TLS and limits.</summary>
 /// <param name="Limits">The limits of HTTP/2 connections.</param>
@@ -39,10 +39,12 @@ internal sealed record ListenSide(IReadOnlyList<EtcdUrl> Urls, IReadOnlyList<Etc
             }
         }
 
-        return new ListenSide(EtcdUrl.ParseList(url), EtcdUrl.ParseList(metrics), tls, Http2Limits.Of(
-            flags.Integer("max-concurrent-streams"), flags.Duration("grpc-keepalive-min-time"),
-                flags.Duration("grpc-keepalive-interval"),
-            flags.Duration("grpc-keepalive-timeout")));
+        var limits = Http2Limits.Of(
+            flags.Integer("max-concurrent-streams"),
+            flags.Duration("grpc-keepalive-min-time"),
+            flags.Duration("grpc-keepalive-interval"),
+            flags.Duration("grpc-keepalive-timeout"));
+        return new ListenSide(EtcdUrl.ParseList(url), EtcdUrl.ParseList(metrics), tls, limits);
     }
 
     private static TlsFiles Files(FlagSet flags, string address, EtcdLog log)

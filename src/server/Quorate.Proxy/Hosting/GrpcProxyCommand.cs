@@ -1,7 +1,8 @@
 using Quorate.CommandLine;
+using Quorate.Proxy.Commands;
 using Quorate.Server.Logging;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Hosting;
 
 /// <summary>
 /// The command "etcd grpc-proxy start": serves clients in place of the members, and combines their watches and lease renewals to

@@ -1,7 +1,7 @@
 using Quorate.Diagnostics.Metrics;
 using Quorate.Server.Operations.Metrics;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Metrics;
 
 /// <summary>The proxy's own metrics (spec 06 §15).</summary>
 internal sealed class ProxyMetrics

@@ -2,7 +2,7 @@ using System.Text.Json;
 using Quorate.Client;
 using Quorate.Server.Logging;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Naming;
 
 /// <summary>
 /// Registers this proxy in the cluster, so that clients and other proxies can find it. The registration is the key PREFIX/ADDRESS

@@ -1,4 +1,4 @@
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Naming;
 
 /// <summary>The value of a registration in etcd's naming scheme (spec 03 §7.1).</summary>
 /// <param name="Op">The operation: 0 adds the address.</param>

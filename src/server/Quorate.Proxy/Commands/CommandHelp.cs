@@ -1,7 +1,7 @@
 using System.Text;
 using Quorate.CommandLine;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Commands;
 
 /// <summary>The help texts of the sub-commands, in etcd's layout.</summary>
 internal static class CommandHelp
@@ -52,8 +52,18 @@ internal static class CommandHelp
         _ => " string",
     };
 
-    private static string Default(FlagSet.Flag flag) => flag.Default is "" or "false" or "0" ? ""
-        : flag.Kind is FlagSet.Kind.List or FlagSet.Kind.Endpoints ? $" (default [{flag.Default}])"
-        : flag.Kind == FlagSet.Kind.Text ? $" (default \"{flag.Default}\")"
-        : $" (default {flag.Default})";
+    private static string Default(FlagSet.Flag flag)
+    {
+        if (flag.Default is "" or "false" or "0")
+        {
+            return "";
+        }
+
+        return flag.Kind switch
+        {
+            FlagSet.Kind.List or FlagSet.Kind.Endpoints => $" (default [{flag.Default}])",
+            FlagSet.Kind.Text => $" (default \"{flag.Default}\")",
+            _ => $" (default {flag.Default})",
+        };
+    }
 }

@@ -5,11 +5,12 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.Http.Hosting;
+using Quorate.Proxy.Metrics;
 using Quorate.Transport;
 using Quorate.Transport.Tls;
 using Endpoint = Quorate.Client.Connections.Endpoint;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Hosting;
 
 /// <summary>
 /// The proxy's HTTP pages: /metrics and /health concern the members, /proxy/metrics and /proxy/health the proxy itself

@@ -4,7 +4,7 @@ using Grpc.Core;
 using Quorate.Http.Rpc;
 using Quorate.Server.Logging;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Hosting;
 
 /// <summary>
 /// Translates errors of the proxy's calls and, if a log is given, logs the start and the end of each call. The field names are
@@ -25,13 +25,15 @@ internal sealed class ProxyCallObserver(IMethod method, EtcdLog? log) : CallObse
     }
 
     public override void Ended(DirectCall call, Status status) => log?.Info("finished call",
-        [.. Describe(call), ("grpc.code", status.StatusCode.ToString()),
-        ("grpc.time_ms", Stopwatch.GetElapsedTime(call.Start).TotalMilliseconds.ToString("0.###",
-            CultureInfo.InvariantCulture))]);
+    [
+        .. Describe(call),
+        ("grpc.code", status.StatusCode.ToString()),
+        ("grpc.time_ms", Stopwatch.GetElapsedTime(call.Start).TotalMilliseconds.ToString("0.###", CultureInfo.InvariantCulture)),
+    ]);
 
     public override Status Translate(Exception error, ServerCallContext call) => error switch
     {
-        RpcException told => told.Status,
+        RpcException rpc => rpc.Status,
         OperationCanceledException when call.Deadline <= DateTime.UtcNow =>
             new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"),
         OperationCanceledException => new Status(StatusCode.Cancelled, "context canceled"),

@@ -4,18 +4,16 @@ using System.Security.Cryptography.X509Certificates;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Proxy.Commands;
 using Quorate.Server.Logging;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Hosting;
 
 /// <summary>The configuration of the connections to the members.</summary>
 internal sealed record MemberSide(EtcdClientOptions Options)
 {
-    /// <summary>
-    /// Lower limits for the keepalive flags. A member closes connections that are pinged more often; etcd's client has the same
-    /// limits (spec 03 §9).
-    /// </summary>
-    private static readonly TimeSpan s_never = Timeout.InfiniteTimeSpan;
+    // Lower limits for the keepalive flags. A member closes connections that are pinged more often; etcd's client has the same
+    // limits (spec 03 §9).
     private static readonly TimeSpan s_minPingInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_minPingTimeout = TimeSpan.FromSeconds(1);
 
@@ -23,8 +21,9 @@ internal sealed record MemberSide(EtcdClientOptions Options)
     {
         IReadOnlyList<ServiceTarget> found = await DiscoveryFlags.FindAsync(flags).ConfigureAwait(false);
         IReadOnlyList<string> endpoints = found.Count > 0 ? [.. found.Select(target => target.Url)] : flags.List("endpoints");
-        TimeSpan sync = flags.Duration("endpoints-auto-sync-interval"), ping = flags.Duration("dial-keepalive-time"),
-            patience = flags.Duration("dial-keepalive-timeout");
+        TimeSpan sync = flags.Duration("endpoints-auto-sync-interval");
+        TimeSpan ping = flags.Duration("dial-keepalive-time");
+        TimeSpan pingTimeout = flags.Duration("dial-keepalive-timeout");
         SslClientAuthenticationOptions? tls = Tls(flags);
         return new MemberSide(new EtcdClientOptions
         {
@@ -32,8 +31,8 @@ internal sealed record MemberSide(EtcdClientOptions Options)
             MemberRefresh = sync > TimeSpan.Zero ? sync : null,
             CallTimeout = null,
             NeverReadsBackwards = flags.Boolean("experimental-serializable-ordering"),
-            KeepAliveTime = ping <= TimeSpan.Zero ? s_never : ping < s_minPingInterval ? s_minPingInterval : ping,
-            KeepAliveTimeout = patience < s_minPingTimeout ? s_minPingTimeout : patience,
+            KeepAliveTime = ping > TimeSpan.Zero ? AtLeast(s_minPingInterval, ping) : Timeout.InfiniteTimeSpan,
+            KeepAliveTimeout = AtLeast(s_minPingTimeout, pingTimeout),
             KeepsIdleConnectionsAlive = flags.Boolean("permit-without-stream"),
             MaxSendBytes = Limit(flags.Integer("max-send-bytes")),
             MaxReceiveBytes = Limit(flags.Integer("max-recv-bytes")),
@@ -42,8 +41,10 @@ internal sealed record MemberSide(EtcdClientOptions Options)
         });
     }
 
-    private static string Secure(string endpoint) => endpoint.StartsWith("http://", StringComparison.Ordinal) ? endpoint
-        : endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"https://{endpoint}";
+    private static TimeSpan AtLeast(TimeSpan minimum, TimeSpan value) => value < minimum ? minimum : value;
+
+    private static string Secure(string endpoint) =>
+        endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"https://{endpoint}";
 
     private static int? Limit(long bytes) => bytes is > 0 and < int.MaxValue ? (int)bytes : null;
 

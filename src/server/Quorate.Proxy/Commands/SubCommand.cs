@@ -1,6 +1,6 @@
 using Quorate.CommandLine;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Commands;
 
 /// <summary>A sub-command of etcd whose only command is "start".</summary>
 /// <param name="Summary">A short description for the help text.</param>

@@ -2,7 +2,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Naming;
 
 /// <summary>Serializes the registrations of proxies. The code is generated at compile time, so it needs no reflection.</summary>
 [JsonSerializable(typeof(ProxyEntry))]

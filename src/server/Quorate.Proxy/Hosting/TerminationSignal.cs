@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Hosting;
 
 /// <summary>Waits for a signal to terminate, so that the program can remove its registration before it ends.</summary>
 internal sealed class TerminationSignal : IDisposable

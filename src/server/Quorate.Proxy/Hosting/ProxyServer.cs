@@ -11,10 +11,12 @@ using Quorate.Protocol;
 using Quorate.Protocol.Health;
 using Quorate.Proxy.Api;
 using Quorate.Proxy.Leases;
+using Quorate.Proxy.Metrics;
+using Quorate.Proxy.Naming;
 using Quorate.Proxy.Watching;
 using Quorate.Server.Logging;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Hosting;
 
 /// <summary>The running proxy: its listeners, its client for the members, and its registration.</summary>
 internal sealed class ProxyServer : IAsyncDisposable
@@ -37,8 +39,8 @@ internal sealed class ProxyServer : IAsyncDisposable
         _registration = new Registration(Keys, flags.Text("advertise-client-url"), flags.Text("resolver-prefix").TrimEnd('/'),
             TimeSpan.FromSeconds(flags.Integer("resolver-ttl")), log);
         var calls = new GrpcDispatcher(MakeMethods(flags.Boolean("experimental-enable-grpc-logging") ? log : null).Methods);
-        _http2 = new Http2Server(_http.HandleAsync, head => CallHead.IsGrpc(head.Find("content-type")) ? calls.Find(head)
-            : null, clients.Limits);
+        _http2 = new Http2Server(
+            _http.HandleAsync, head => CallHead.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null, clients.Limits);
     }
 
     private EtcdClient Keys { get; }

@@ -5,7 +5,7 @@ using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Transport.Tls;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Commands;
 
 /// <summary>The flags for finding the members through DNS SRV records (spec 06 §18).</summary>
 internal static class DiscoveryFlags

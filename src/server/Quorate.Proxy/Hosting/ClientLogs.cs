@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Quorate.Server.Logging;
 using LogLevel = Microsoft.Extensions.Logging.LogLevel;
 
-namespace Quorate.Proxy;
+namespace Quorate.Proxy.Hosting;
 
 /// <summary>Writes the log messages of the client library in etcd's log format.</summary>
 internal sealed class ClientLogs(EtcdLog log) : ILoggerFactory, ILogger
