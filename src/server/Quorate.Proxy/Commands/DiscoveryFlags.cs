@@ -14,10 +14,14 @@ internal static class DiscoveryFlags
 
     public static IEnumerable<FlagSet.Flag> All { get; } =
     [
-        new("discovery-srv", FlagSet.Kind.Text, "", "domain whose SRV records name the members", '\0'),
-        new("discovery-srv-name", FlagSet.Kind.Text, "", "name of the cluster among several of the domain", '\0'),
-        new("insecure-discovery", FlagSet.Kind.Boolean, "false", "take members without TLS too", '\0'),
-        new("trusted-ca-file", FlagSet.Kind.Text, "", "authorities that the certificates of found members must be from", '\0'),
+        new("discovery-srv", FlagSet.Kind.Text, "",
+            "DNS domain whose SRV records list the members; if it has any, they replace --endpoints", '\0'),
+        new("discovery-srv-name", FlagSet.Kind.Text, "",
+            "suffix of the SRV service name, to choose one of several clusters in the domain", '\0'),
+        new("insecure-discovery", FlagSet.Kind.Boolean, "false",
+            "use all discovered members, including those without TLS or a trusted certificate", '\0'),
+        new("trusted-ca-file", FlagSet.Kind.Text, "",
+            "CA file for verifying discovered members; grpc-proxy also requires client certificates signed by it", '\0'),
     ];
 
     /// <summary>Returns the members that the SRV records name; none if the flag is not set.</summary>

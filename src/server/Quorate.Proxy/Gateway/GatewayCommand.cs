@@ -20,9 +20,9 @@ internal static class GatewayCommand
     public static SubCommand Command { get; } = new("gateway", "start the gateway", Flags, StartAsync);
 
     private static FlagSet Flags() => new FlagSet()
-        .Add("listen-addr", FlagSet.Kind.Text, "127.0.0.1:23790", "address to take connections at")
-        .Add("endpoints", FlagSet.Kind.List, "127.0.0.1:2379", "addresses of the members, separated by commas")
-        .Add("retry-delay", FlagSet.Kind.Duration, "1m0s", "pause before a member that could not be reached is tried again")
+        .Add("listen-addr", FlagSet.Kind.Text, "127.0.0.1:23790", "host:port on which to listen for client connections")
+        .Add("endpoints", FlagSet.Kind.List, "127.0.0.1:2379", "comma-separated host:port addresses of the etcd members")
+        .Add("retry-delay", FlagSet.Kind.Duration, "1m0s", "interval between attempts to reconnect to an unreachable member")
         .Add(DiscoveryFlags.All);
 
     private static async Task<int> StartAsync(FlagSet flags, IReadOnlyList<string> arguments)

@@ -13,42 +13,58 @@ internal static class GrpcProxyCommand
     public static SubCommand Command { get; } = new("grpc-proxy", "start the grpc proxy", Flags, StartAsync);
 
     private static FlagSet Flags() => new FlagSet()
-        .Add("listen-addr", FlagSet.Kind.Text, "127.0.0.1:23790", "address to serve clients at")
-        .Add("endpoints", FlagSet.Kind.Endpoints, "127.0.0.1:2379", "client URLs of the members, separated by commas")
-        .Add("endpoints-auto-sync-interval", FlagSet.Kind.Duration, "0s", "time between questions for the members' client URLs")
+        .Add("listen-addr", FlagSet.Kind.Text, "127.0.0.1:23790", "host:port on which to listen for client connections")
+        .Add("endpoints", FlagSet.Kind.Endpoints, "127.0.0.1:2379", "comma-separated client URLs of the etcd members")
+        .Add("endpoints-auto-sync-interval", FlagSet.Kind.Duration, "0s",
+            "interval at which to update the endpoints from the cluster's member list; 0 disables updates")
         .Add(DiscoveryFlags.All)
-        .Add("metrics-addr", FlagSet.Kind.Text, "", "URL to serve metrics and health at too")
-        .Add("advertise-client-url", FlagSet.Kind.Text, "127.0.0.1:23790", "address that clients are told of")
-        .Add("resolver-prefix", FlagSet.Kind.Text, "", "prefix of the keys that the proxies of a cluster register with")
-        .Add("resolver-ttl", FlagSet.Kind.Integer, "0", "seconds that a registration outlives its proxy")
-        .Add("namespace", FlagSet.Kind.Text, "", "prefix that all keys have at the members and clients do not see")
-        .Add("data-dir", FlagSet.Kind.Text, "default.proxy", "directory for generated certificates")
-        .Add("enable-pprof", FlagSet.Kind.Boolean, "false", "serve diagnostics of the process under /debug/pprof/")
-        .Add("max-send-bytes", FlagSet.Kind.Integer, "1572864", "bytes of the largest message to a member")
-        .Add("max-recv-bytes", FlagSet.Kind.Integer, "2147483647", "bytes of the largest message from a member")
-        .Add("grpc-keepalive-min-time", FlagSet.Kind.Duration, "5s", "least time between pings of a client")
-        .Add("grpc-keepalive-interval", FlagSet.Kind.Duration, "2h0m0s", "time between pings to a silent client; 0 for none")
-        .Add("grpc-keepalive-timeout", FlagSet.Kind.Duration, "20s", "time for the answer to a ping to a client")
-        .Add("dial-keepalive-time", FlagSet.Kind.Duration, "0s", "time between pings to the members; 0 for none")
-        .Add("dial-keepalive-timeout", FlagSet.Kind.Duration, "20s", "time for the answer to a ping to a member")
-        .Add("permit-without-stream", FlagSet.Kind.Boolean, "false", "ping members also while nothing is asked")
-        .Add("cert", FlagSet.Kind.Text, "", "certificate to show to the members; without a common name")
-        .Add("key", FlagSet.Kind.Text, "", "key to the certificate for the members")
-        .Add("cacert", FlagSet.Kind.Text, "", "authorities that the members' certificates must be from")
-        .Add("insecure-skip-tls-verify", FlagSet.Kind.Boolean, "false", "trust any certificate of a member; for tests only")
-        .Add("cert-file", FlagSet.Kind.Text, "", "certificate to show to clients")
-        .Add("key-file", FlagSet.Kind.Text, "", "key to the certificate for clients")
-        .Add("auto-tls", FlagSet.Kind.Boolean, "false", "serve with a generated certificate")
-        .Add("client-crl-file", FlagSet.Kind.Text, "", "certificates of clients that are revoked")
-        .Add("self-signed-cert-validity", FlagSet.Kind.Integer, "1", "years that a generated certificate is valid")
-        .Add("listen-cipher-suites", FlagSet.Kind.List, "", "suites that clients may use with TLS 1.2")
-        .Add("tls-min-version", FlagSet.Kind.Text, "", "lowest version of TLS for clients: TLS1.2 or TLS1.3")
-        .Add("tls-max-version", FlagSet.Kind.Text, "", "highest version of TLS for clients")
-        .Add("max-concurrent-streams", FlagSet.Kind.Integer, "4294967295", "streams that a client may have open")
-        .Add("experimental-serializable-ordering", FlagSet.Kind.Boolean, "false", "reads without a quorum never go back in time")
-        .Add("experimental-leasing-prefix", FlagSet.Kind.Text, "", "refused: not supported")
-        .Add("experimental-enable-grpc-logging", FlagSet.Kind.Boolean, "false", "log the begin and the end of each call")
-        .Add("debug", FlagSet.Kind.Boolean, "false", "log in detail");
+        .Add("metrics-addr", FlagSet.Kind.Text, "", "additional URL on which to serve /metrics and /health")
+        .Add("advertise-client-url", FlagSet.Kind.Text, "127.0.0.1:23790",
+            "address of this proxy that is registered and shown in the member list")
+        .Add("resolver-prefix", FlagSet.Kind.Text, "",
+            "key prefix under which the proxy registers its address in etcd; requires --resolver-ttl")
+        .Add("resolver-ttl", FlagSet.Kind.Integer, "0",
+            "TTL in seconds of the lease of the proxy's registration; requires --resolver-prefix")
+        .Add("namespace", FlagSet.Kind.Text, "",
+            "prefix that is added to all keys in requests and removed from them in responses")
+        .Add("data-dir", FlagSet.Kind.Text, "default.proxy", "directory in which --auto-tls stores its certificate and key")
+        .Add("enable-pprof", FlagSet.Kind.Boolean, "false", "serve diagnostic pages about the process under /debug/pprof/")
+        .Add("max-send-bytes", FlagSet.Kind.Integer, "1572864", "maximum size in bytes of a request sent to a member")
+        .Add("max-recv-bytes", FlagSet.Kind.Integer, "2147483647", "maximum size in bytes of a response received from a member")
+        .Add("grpc-keepalive-min-time", FlagSet.Kind.Duration, "5s",
+            "minimum interval between the pings of a client; clients that ping more often are disconnected")
+        .Add("grpc-keepalive-interval", FlagSet.Kind.Duration, "2h0m0s",
+            "idle time after which the proxy pings a client; 0 disables pings")
+        .Add("grpc-keepalive-timeout", FlagSet.Kind.Duration, "20s",
+            "time to wait for a client to answer a ping before closing its connection; 0 disables pings")
+        .Add("dial-keepalive-time", FlagSet.Kind.Duration, "0s",
+            "idle time after which the proxy pings a member, at least 10s; 0 disables pings")
+        .Add("dial-keepalive-timeout", FlagSet.Kind.Duration, "20s",
+            "time to wait for a member to answer a ping before closing the connection, at least 1s")
+        .Add("permit-without-stream", FlagSet.Kind.Boolean, "false", "ping members even when no call is in progress")
+        .Add("cert", FlagSet.Kind.Text, "",
+            "TLS client certificate file for connections to the members; its common name must be empty")
+        .Add("key", FlagSet.Kind.Text, "", "private key file for --cert")
+        .Add("cacert", FlagSet.Kind.Text, "", "CA file for verifying the members' certificates")
+        .Add("insecure-skip-tls-verify", FlagSet.Kind.Boolean, "false",
+            "do not verify the members' certificates (insecure; for testing only)")
+        .Add("cert-file", FlagSet.Kind.Text, "", "TLS server certificate file for client connections")
+        .Add("key-file", FlagSet.Kind.Text, "", "private key file for --cert-file")
+        .Add("auto-tls", FlagSet.Kind.Boolean, "false",
+            "serve TLS with a generated self-signed certificate if --cert-file and --key-file are not set")
+        .Add("client-crl-file", FlagSet.Kind.Text, "", "certificate revocation list file for client certificates")
+        .Add("self-signed-cert-validity", FlagSet.Kind.Integer, "1",
+            "validity in years of the certificate that --auto-tls generates")
+        .Add("listen-cipher-suites", FlagSet.Kind.List, "", "comma-separated cipher suites that clients may use with TLS 1.2")
+        .Add("tls-min-version", FlagSet.Kind.Text, "", "minimum TLS version for client connections: TLS1.2 or TLS1.3")
+        .Add("tls-max-version", FlagSet.Kind.Text, "", "maximum TLS version for client connections: TLS1.2 or TLS1.3")
+        .Add("max-concurrent-streams", FlagSet.Kind.Integer, "4294967295",
+            "maximum number of concurrent calls on each client connection")
+        .Add("experimental-serializable-ordering", FlagSet.Kind.Boolean, "false",
+            "accepted for compatibility with etcd; has no effect on the reads of clients")
+        .Add("experimental-leasing-prefix", FlagSet.Kind.Text, "", "not supported; the proxy refuses to start if it is set")
+        .Add("experimental-enable-grpc-logging", FlagSet.Kind.Boolean, "false", "log the start and the end of each gRPC call")
+        .Add("debug", FlagSet.Kind.Boolean, "false", "enable debug-level logging");
 
     private static async Task<int> StartAsync(FlagSet flags, IReadOnlyList<string> arguments)
     {
