@@ -3,8 +3,9 @@ using System.Globalization;
 using Quorate.Fuzzing.Engine;
 using Quorate.Fuzzing.Targets;
 
-// dotnet run --project tests/server/Quorate.Fuzzing -c Release -- [--inputs N] [--seconds N] [--seed N] [--keep DIRECTORY] [TARGET]...
-// Feeds changed inputs to every parser of bytes from outside. Exits with 1 if there was a finding.
+// dotnet run --project tests/server/Quorate.Fuzzing -c Release --
+//     [--inputs N] [--seconds N] [--seed N] [--keep DIRECTORY] [TARGET]...
+// Feeds mutated inputs to every parser of untrusted data. Exits with 1 if it finds a bug.
 long inputs = 10_000_000;
 double seconds = double.MaxValue;
 int seed = Random.Shared.Next();
@@ -25,8 +26,7 @@ for (int i = 0; i < args.Length; i++)
 Target[] all =
 [
     new RaftTarget(), new PeerStreamTarget(), new SnapshotFileTarget(), new GatewayTarget(), new OptionsTarget(),
-        new RequestTarget(), new WalTarget(),
-    new DatabaseTarget(), new HpackTarget(), new Http2Target(),
+    new RequestTarget(), new WalTarget(), new DatabaseTarget(), new HpackTarget(), new Http2Target(),
 ];
 Console.WriteLine($"seed {seed}");
 bool found = false;

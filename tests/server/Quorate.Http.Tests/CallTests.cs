@@ -7,11 +7,12 @@ using static Quorate.Http.Tests.Calls;
 namespace Quorate.Http.Tests;
 
 /// <summary>
-/// Calls of gRPC whose clients are large, slow, or gone: none hangs, none holds up another, and memory stays within limits.
+/// gRPC calls with large requests and with slow or cancelling clients. No call may hang or block another one, and memory must
+/// stay within its limits.
 /// </summary>
 public sealed class CallTests : IAsyncDisposable
 {
-    private const string GoodEnd = "grpc-status=0";
+    private const string StatusOk = "grpc-status=0";
 
     private readonly Calls _calls = new();
     private readonly HpackDecoder _decoder = new();
@@ -27,7 +28,7 @@ public sealed class CallTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Requests_larger_than_a_window_come_beside_each_other()
+    public async Task Concurrent_requests_larger_than_the_flow_control_window_all_succeed()
     {
         const int Size = 1_500_000, Calls = 8;
         byte[] message = Message(new PutRequest { Value = ByteString.CopyFrom(new byte[Size]) });
@@ -45,13 +46,13 @@ public sealed class CallTests : IAsyncDisposable
         {
             for (uint call = 0; call < Calls; call++)
             {
-                // A piece of each in turn, so that all are on their way at once.
+                // Send one piece of each request in turn, so that all requests are incomplete at the same time.
                 int length = (int)Math.Min(Math.Min(16_384, message.Length - sent[call]), Math.Min(window, windows[call]));
                 if (length > 0)
                 {
                     bool isLast = sent[call] + length == message.Length;
-                    await SendAsync(FrameType.Data, isLast ? FrameFlags.EndStream
-                        : 0, (2 * call) + 1, message.AsSpan(sent[call], length).ToArray());
+                    byte[] piece = message.AsSpan(sent[call], length).ToArray();
+                    await SendAsync(FrameType.Data, isLast ? FrameFlags.EndStream : 0, (2 * call) + 1, piece);
                     (sent[call], windows[call], window) = (sent[call] + length, windows[call] - length, window - length);
                 }
             }
@@ -73,14 +74,14 @@ public sealed class CallTests : IAsyncDisposable
             }
             else if (type == FrameType.Headers && Fields(payload) is var fields && (flags & (byte)FrameFlags.EndStream) != 0)
             {
-                Assert.Contains(GoodEnd, fields);
+                Assert.Contains(StatusOk, fields);
                 ended.Add(stream);
             }
         }
     }
 
     [Fact]
-    public async Task No_more_calls_are_read_than_can_be_worked_on()
+    public async Task The_server_stops_reading_at_the_limit_of_running_calls_and_resumes_when_they_end()
     {
         await BeginAsync();
         uint stream = 1;
@@ -94,17 +95,17 @@ public sealed class CallTests : IAsyncDisposable
         await UntilAsync(() => _calls.Running >= CallLimit.MaxCalls);
         Assert.Equal(CallLimit.MaxCalls, _calls.Running);
 
-        // All are read as others end, and the last is answered.
-        Task<string> last = EndOfAsync(stream);
+        // As running calls end, the server reads the remaining requests and finally answers the put.
+        Task<string> last = TrailersAsync(stream);
         await ReleaseUntilAsync(last);
-        Assert.Contains(GoodEnd, await last);
+        Assert.Contains(StatusOk, await last);
         Task none = UntilAsync(() => _calls.Running == 0);
         await ReleaseUntilAsync(none);
         await none;
     }
 
     [Fact]
-    public async Task A_client_that_gives_up_nearly_every_call_is_told_to_calm_down()
+    public async Task A_client_that_cancels_thousands_of_calls_gets_GOAWAY_with_ENHANCE_YOUR_CALM()
     {
         await BeginAsync();
         for (uint stream = 1; stream < 10_000; stream += 2)
@@ -113,13 +114,13 @@ public sealed class CallTests : IAsyncDisposable
             await SendAsync(FrameType.Reset, 0, stream, 0, 0, 0, 8);
         }
 
-        Task<(FrameType Type, byte Flags, uint Stream, byte[] Payload)> told = NextAsync(FrameType.GoAway);
-        await ReleaseUntilAsync(told);
-        Assert.Equal((uint)Http2Error.EnhanceYourCalm, BinaryPrimitives.ReadUInt32BigEndian((await told).Payload.AsSpan(4)));
+        Task<(FrameType Type, byte Flags, uint Stream, byte[] Payload)> goAway = NextAsync(FrameType.GoAway);
+        await ReleaseUntilAsync(goAway);
+        Assert.Equal((uint)Http2Error.EnhanceYourCalm, BinaryPrimitives.ReadUInt32BigEndian((await goAway).Payload.AsSpan(4)));
     }
 
     [Fact]
-    public async Task A_request_costs_no_more_memory_than_has_come()
+    public async Task An_incomplete_request_is_charged_for_the_received_bytes_not_the_announced_length()
     {
         const int Calls = 340, Announced = 2_000_000;
         await BeginAsync();
@@ -131,12 +132,12 @@ public sealed class CallTests : IAsyncDisposable
         }
 
         await CallAsync(2 * Calls + 1, Put, new PutRequest());
-        Assert.Contains(GoodEnd, await EndOfAsync(2 * Calls + 1));
+        Assert.Contains(StatusOk, await TrailersAsync(2 * Calls + 1));
         Assert.Equal(Calls * 16, _client.Server.Held.Total);
     }
 
     [Fact]
-    public async Task Requests_that_stall_make_room_for_others()
+    public async Task The_oldest_stalled_request_is_reset_when_incomplete_requests_exceed_the_memory_limit()
     {
         const int Limit = 100_000, Piece = 16_384;
         await _client.DisposeAsync();
@@ -154,22 +155,22 @@ public sealed class CallTests : IAsyncDisposable
             (type, ended, BinaryPrimitives.ReadUInt32BigEndian(error)));
         await SendAsync(FrameType.Data, 0, 19, message[Piece..(2 * Piece)]);
         await SendAsync(FrameType.Data, FrameFlags.EndStream, 19, message[(2 * Piece)..]);
-        Assert.Contains(GoodEnd, await EndOfAsync(19));
+        Assert.Contains(StatusOk, await TrailersAsync(19));
         Assert.InRange(_client.Server.Held.Total, 1, Limit);
     }
 
     [Fact]
-    public async Task An_error_keeps_its_trailers()
+    public async Task An_error_response_includes_the_trailers_of_the_exception()
     {
         await BeginAsync();
         await CallAsync(1, Fail, new PutRequest());
-        var fields = await EndOfAsync(1);
+        var fields = await TrailersAsync(1);
         Assert.Contains("why-bin=/wA", fields);
         Assert.Contains("who=m3", fields);
     }
 
     [Fact]
-    public async Task A_deadline_ends_a_response_that_nobody_reads()
+    public async Task A_response_that_the_client_does_not_read_is_reset_at_the_deadline()
     {
         await BeginAsync(window: 10);
         await SendAsync(FrameType.Headers, FrameFlags.EndHeaders, 1, Head(Get, ("grpc-timeout", "50m")));
@@ -180,7 +181,7 @@ public sealed class CallTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Responses_that_wait_for_their_clients_hold_up_no_others()
+    public async Task Responses_blocked_by_flow_control_do_not_delay_other_calls()
     {
         const uint Slow = 5000;
         await BeginAsync(window: 10);
@@ -189,11 +190,11 @@ public sealed class CallTests : IAsyncDisposable
             await CallAsync(stream, Get, new RangeRequest { Limit = 1000 });
         }
 
-        // A response fits into the window, and the slow ones are there in the end.
+        // The put's response fits into the window of 10 bytes. A blocked response completes once its window grows.
         await CallAsync((2 * Slow) + 1, Put, new PutRequest());
-        Assert.Contains(GoodEnd, await EndOfAsync((2 * Slow) + 1));
+        Assert.Contains(StatusOk, await TrailersAsync((2 * Slow) + 1));
         await SendAsync(FrameType.WindowUpdate, 0, 9, 0, 0, 4, 0);
-        Assert.Contains(GoodEnd, await EndOfAsync(9));
+        Assert.Contains(StatusOk, await TrailersAsync(9));
     }
 
     private void Connect(Http2Limits limits) => _client = new TestConnection(_calls.Find, limits);
@@ -228,14 +229,14 @@ public sealed class CallTests : IAsyncDisposable
 
             if (frame.Type == FrameType.Headers)
             {
-                // The table must be kept.
+                // Decode skipped headers too, to keep the HPACK table in sync with the server's.
                 Fields(frame.Payload);
             }
         }
     }
 
-    /// <summary>The last fields of a call.</summary>
-    private async Task<string> EndOfAsync(uint stream)
+    /// <summary>Waits for the end of a call and returns its trailers.</summary>
+    private async Task<string> TrailersAsync(uint stream)
     {
         while (true)
         {
@@ -255,7 +256,7 @@ public sealed class CallTests : IAsyncDisposable
         return string.Join(' ', fields.Select(field => $"{field.Name}={field.Value}"));
     }
 
-    /// <summary>Lets calls end that wait, and those that come after them.</summary>
+    /// <summary>Releases waiting calls, including those that start later, until the task completes.</summary>
     private async Task ReleaseUntilAsync(Task done)
     {
         while (!done.IsCompleted)
@@ -265,12 +266,12 @@ public sealed class CallTests : IAsyncDisposable
         }
     }
 
-    private static async Task UntilAsync(Func<bool> isSo)
+    private static async Task UntilAsync(Func<bool> condition)
     {
-        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (!isSo())
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        while (!condition())
         {
-            await Task.Delay(1, patience.Token);
+            await Task.Delay(1, timeout.Token);
         }
     }
 }

@@ -9,8 +9,8 @@ using Quorate.Protocol;
 namespace Quorate.Http.Tests;
 
 /// <summary>
-/// A small service of gRPC: Put answers with the length of its value, Get with so many bytes as its limit says, Wait only when it
-/// is told to, Echo each renewal of a stream, and Fail with an error that has trailers.
+/// A small gRPC service for tests. Put returns the length of its value. Get returns as many bytes as its limit requests. Wait
+/// returns only after Release. Echo returns the value length of each request of a stream. Fail throws an error with trailers.
 /// </summary>
 internal sealed class Calls : CallObserver
 {
@@ -50,7 +50,7 @@ internal sealed class Calls : CallObserver
 
     public override int MaxReceiveBytes => 2 << 20;
 
-    /// <summary>Calls that have begun and not ended.</summary>
+    /// <summary>The number of calls that have started and not ended.</summary>
     public int Running { get; private set; }
 
     public DirectMethod Find(RequestHead head) => _dispatcher.Find(head);
@@ -77,7 +77,7 @@ internal sealed class Calls : CallObserver
         error is OperationCanceledException && call.Deadline < DateTime.MaxValue ? StatusCode.DeadlineExceeded
             : StatusCode.Unknown, error.Message);
 
-    /// <summary>Lets the calls end that wait.</summary>
+    /// <summary>Completes the Wait calls that are in progress.</summary>
     public void Release()
     {
         List<TaskCompletionSource> waiting;
@@ -90,7 +90,7 @@ internal sealed class Calls : CallObserver
         waiting.ForEach(one => one.TrySetResult());
     }
 
-    /// <summary>A header block of a call.</summary>
+    /// <summary>Encodes the request headers of a gRPC call with HPACK.</summary>
     public static byte[] Head(string path, params (string Name, string Value)[] metadata) =>
     [
         0x83, 0x86, 0x04, (byte)path.Length, .. Encoding.ASCII.GetBytes(path), .. s_contentType,
@@ -98,7 +98,7 @@ internal sealed class Calls : CallObserver
         (byte)pair.Value.Length, .. Encoding.ASCII.GetBytes(pair.Value)]),
     ];
 
-    /// <summary>A message with its prefix.</summary>
+    /// <summary>Encodes a message with its gRPC length prefix.</summary>
     public static byte[] Message(IMessage message)
     {
         byte[] bytes = message.ToByteArray(), prefix = new byte[CallStream.PrefixLength];

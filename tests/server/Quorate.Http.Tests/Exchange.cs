@@ -6,16 +6,17 @@ using Quorate.Http.Http2;
 namespace Quorate.Http.Tests;
 
 /// <summary>
-/// Plays one exchange of frames with a server, a line each. "&gt;" is sent, "&lt;" must come next; frames that only fill windows or
-/// acknowledge settings are passed over unless they are named.
+/// Runs a script of frames against a server, one line at a time. A line with "&gt;" sends a frame, and a line with "&lt;" names
+/// the frame that must arrive next. SETTINGS and WINDOW_UPDATE frames of the server are skipped unless a line expects them.
 /// <code>
-/// &gt; HEADERS@1 +END_STREAM GET /hello te=trailers     fields behind the path; +PART leaves END_HEADERS out
-/// &gt; HEADERS@1 :method=GET x-a=b                      fields alone
+/// &gt; HEADERS@1 +END_STREAM GET /hello te=trailers     more fields follow the path; +PART omits END_HEADERS
+/// &gt; HEADERS@1 :method=GET x-a=b                      exactly these fields
 /// &gt; DATA@1 "text"   &gt; DATA@1 zeros(20000)            &gt; PING x0102030405060708
 /// &gt; SETTINGS 4=100   &gt; WINDOW_UPDATE@1 100           &gt; RST_STREAM@1 CANCEL
-/// &lt; HEADERS@1 :status=200 !date                      with one field and without another
+/// &lt; HEADERS@1 :status=200 !date                      must have :status=200 and no date
 /// &lt; DATA@1 "text"          &lt; RST_STREAM@1 CANCEL   &lt; GOAWAY PROTOCOL
-/// &lt; alive                  a ping is answered          &lt; end                  the server closes
+/// &lt; alive                                             the server must answer a ping
+/// &lt; end                                               the server must close the connection
 /// </code>
 /// </summary>
 internal sealed class Exchange(TestConnection connection)
@@ -140,7 +141,7 @@ internal sealed class Exchange(TestConnection connection)
         }
     }
 
-    /// <summary>The next frame that matters, or of the type that is expected.</summary>
+    /// <summary>Returns the next frame. Skips SETTINGS and WINDOW_UPDATE unless that type is expected.</summary>
     private async Task<(FrameType Type, byte Flags, uint Stream, byte[] Payload)> NextAsync(string line, FrameType expected)
     {
         while (true)
@@ -187,7 +188,7 @@ internal sealed class Exchange(TestConnection connection)
         };
     }
 
-    /// <summary>Fields without a table; a word that begins with "x" and hexadecimal digits is bytes as they are.</summary>
+    /// <summary>Encodes fields as HPACK literals. A word of "x" and hexadecimal digits is inserted as raw bytes.</summary>
     private static byte[] Block(List<string> words)
     {
         var block = new List<byte>();
@@ -271,5 +272,6 @@ internal sealed class Exchange(TestConnection connection)
         [.. Number((uint)payload.Length)[1..], (byte)type, flags, .. Number(stream), .. payload];
 
     private static string Describe((FrameType Type, byte Flags, uint Stream, byte[] Payload) frame) =>
-        $"got {frame.Type}@{frame.Stream} flags {frame.Flags} {Convert.ToHexString(frame.Payload.AsSpan(0, Math.Min(100, frame.Payload.Length)))}";
+        $"got {frame.Type}@{frame.Stream} flags {frame.Flags} "
+        + Convert.ToHexString(frame.Payload.AsSpan(0, Math.Min(100, frame.Payload.Length)));
 }

@@ -3,8 +3,8 @@ using System.Reflection;
 namespace Quorate.Http.Tests;
 
 /// <summary>
-/// What RFC 9113, 7541 and 9110 demand of a server, section by section, as exchanges of frames. <see cref="Exchange"/> says how
-/// they are written.
+/// Checks the requirements of RFC 9113, 7541 and 9110 section by section, with the scripts of frames in the folder Exchanges.
+/// <see cref="Exchange"/> describes their syntax.
 /// </summary>
 public sealed class ExchangeTests
 {
@@ -24,7 +24,7 @@ public sealed class ExchangeTests
 
     [Theory]
     [MemberData(nameof(All))]
-    public async Task The_server_keeps_to_the_standard(string file, string title)
+    public async Task The_server_responds_to_frames_as_the_RFC_requires(string file, string title)
     {
         string[] lines = Read().Single(exchange => exchange.File == file && exchange.Title == title).Lines;
         await using var server = new TestConnection();

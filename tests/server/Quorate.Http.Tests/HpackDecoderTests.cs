@@ -2,15 +2,15 @@ using Quorate.Http.Http2;
 
 namespace Quorate.Http.Tests;
 
-/// <summary>The examples of RFC 7541, appendix C, and what is none.</summary>
+/// <summary>Decodes the examples of RFC 7541, appendix C, and malformed header blocks.</summary>
 public sealed class HpackDecoderTests
 {
     private readonly HpackDecoder _decoder = new();
 
     [Fact]
-    public void Requests_of_a_connection_share_a_table()
+    public void Later_requests_can_refer_to_fields_in_the_dynamic_table()
     {
-        // C.4: the same three requests, with Huffman coding.
+        // These are the three Huffman-coded requests of appendix C.4.
         Assert.Equal(":method: GET, :scheme: http, :path: /, :authority: www.example.com",
             Decode("828684418cf1e3c2e5f23a6ba0ab90f4ff"));
         Assert.Equal(":method: GET, :scheme: http, :path: /, :authority: www.example.com, cache-control: no-cache",
@@ -20,7 +20,7 @@ public sealed class HpackDecoderTests
     }
 
     [Fact]
-    public void Strings_may_be_plain()
+    public void Strings_without_Huffman_coding_are_decoded()
     {
         Assert.Equal("custom-key: custom-header", Decode("400a637573746f6d2d6b65790d637573746f6d2d686561646572"));
         Assert.Equal("password: secret", Decode("100870617373776f726406736563726574"));
@@ -28,28 +28,28 @@ public sealed class HpackDecoderTests
     }
 
     [Fact]
-    public void What_has_no_room_in_the_table_is_gone()
+    public void Shrinking_the_dynamic_table_evicts_its_fields()
     {
         Decode("400a637573746f6d2d6b65790d637573746f6d2d686561646572");
-        Decode("20"); // a table of no bytes
+        Decode("20"); // Sets the table size to 0.
         Assert.Throws<Http2Exception>(() => Decode("be"));
     }
 
     [Theory]
-    [InlineData("80")] // no field 0
-    [InlineData("c6")] // beyond the table
-    [InlineData("0005616263")] // a string that is cut off
-    [InlineData("ffffffffffff7f")] // a number without end
-    [InlineData("3fe21f")] // a table larger than allowed
-    [InlineData("008160ff")] // padding of more than seven bits
-    [InlineData("0081000161")] // padding that is not ones
-    public void What_is_no_header_block_is_told(string block) =>
+    [InlineData("80")] // Index 0 is invalid.
+    [InlineData("c6")] // The index is beyond the table.
+    [InlineData("0005616263")] // The string is truncated.
+    [InlineData("ffffffffffff7f")] // The integer has too many bytes.
+    [InlineData("3fe21f")] // The table size exceeds the limit.
+    [InlineData("008160ff")] // The Huffman padding is longer than seven bits.
+    [InlineData("0081000161")] // The Huffman padding contains zero bits.
+    public void A_malformed_header_block_is_a_compression_error(string block) =>
         Assert.Equal(Http2Error.Compression, Assert.Throws<Http2Exception>(() => Decode(block)).Error);
 
     [Fact]
-    public void A_small_block_does_not_become_a_large_list()
+    public void Repeated_references_to_a_large_field_cannot_exceed_the_header_list_limit()
     {
-        // One large field in the table, and a byte for each time that it is meant.
+        // Add one large field to the table, then refer to it 100 times with one byte each.
         string large = "40" + "0161" + "7f" + "811e" + string.Concat(Enumerable.Repeat("62", 0x7f + 0x81 - 0x80 + (0x1e << 7)));
         Decode(large);
         List<HeaderField> fields = [];

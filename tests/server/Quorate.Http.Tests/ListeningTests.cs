@@ -7,7 +7,7 @@ using Quorate.Server.Hosting;
 
 namespace Quorate.Http.Tests;
 
-/// <summary>Where a server listens, and who gets a connection.</summary>
+/// <summary>Protocol detection, listening addresses and connection limits.</summary>
 public sealed class ListeningTests
 {
     [Theory]
@@ -16,14 +16,14 @@ public sealed class ListeningTests
     [InlineData("POST /v3/kv/range HT", "Http1")]
     [InlineData("\x16\x03\x01", "Tls")]
     [InlineData("INVALID CONNECTION PREFACE\r\n\r\n", null)]
-    public void The_first_bytes_tell_the_protocol(string first, string? side) =>
+    public void The_protocol_is_detected_from_the_first_bytes(string first, string? side) =>
         Assert.Equal(side, FirstBytes.SideOf(Encoding.Latin1.GetBytes(first))?.ToString());
 
     [Theory]
     [InlineData("http://0.0.0.0:0")]
     [InlineData("http://:0")]
     [InlineData("http://[::]:0")]
-    public async Task All_addresses_are_those_of_both_families(string url)
+    public async Task A_wildcard_address_accepts_both_IPv4_and_IPv6_connections(string url)
     {
         using var sockets = new ListenerSockets(reusesPort: false);
         sockets.Bind([EtcdUrl.Parse(url)]);
@@ -40,7 +40,7 @@ public sealed class ListeningTests
     }
 
     [Fact]
-    public async Task Connections_beyond_the_limit_wait()
+    public async Task A_connection_beyond_the_limit_waits_until_another_one_closes()
     {
         var limit = new ConnectionLimit(1);
         await limit.EnterAsync(TestContext.Current.CancellationToken);
@@ -51,7 +51,7 @@ public sealed class ListeningTests
     }
 
     [Fact]
-    public void Flags_mean_what_they_mean_to_etcd()
+    public void Zero_and_extreme_values_of_the_stream_and_keepalive_flags_are_treated_as_in_etcd()
     {
         TimeSpan half = TimeSpan.FromSeconds(0.5), second = TimeSpan.FromSeconds(1);
         Assert.Equal((int.MaxValue, second, half), Of(Http2Limits.Of(0, default, half, half)));

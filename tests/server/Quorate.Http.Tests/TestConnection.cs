@@ -7,11 +7,12 @@ using Quorate.Http.Http2;
 namespace Quorate.Http.Tests;
 
 /// <summary>
-/// A connection to a small server in memory. It answers /hello, /length with that of the request, and /silent never.
+/// An in-memory connection to an HTTP/2 server. /length returns the length of the request body, /cookie returns the cookie
+/// header, /silent never responds, and any other path returns "hello".
 /// </summary>
 internal sealed class TestConnection : IAsyncDisposable
 {
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(60);
 
     private readonly Pipe _toServer = new(new PipeOptions(pauseWriterThreshold: 0));
     private readonly Pipe _toClient = new(new PipeOptions(pauseWriterThreshold: 0));
@@ -21,8 +22,8 @@ internal sealed class TestConnection : IAsyncDisposable
     {
         var context = new DefaultConnectionContext("test", new Duplex(_toServer.Reader, _toClient.Writer),
             new Duplex(_toClient.Reader, _toServer.Writer));
-        Server = new Http2Server(AnswerAsync, find ?? (_ => null), limits
-            ?? new Http2Limits { MaxStreams = 100, MaxHeldBytes = 8 << 20 });
+        Server = new Http2Server(AnswerAsync, find ?? (_ => null),
+            limits ?? new Http2Limits { MaxStreams = 100, MaxHeldBytes = 8 << 20 });
         _running = RunAsync(context);
     }
 
@@ -30,18 +31,18 @@ internal sealed class TestConnection : IAsyncDisposable
 
     public async Task SendAsync(byte[] bytes) => await _toServer.Writer.WriteAsync(bytes);
 
-    /// <summary>The next frame; null at the end.</summary>
+    /// <summary>Returns the next frame; null if the server has closed the connection.</summary>
     public async Task<(FrameType Type, byte Flags, uint Stream, byte[] Payload)?> ReceiveAsync()
     {
         const int HeadLength = 9;
-        using var patience = new CancellationTokenSource(s_patience);
-        byte[]? head = await ReadAsync(HeadLength, patience.Token);
+        using var timeout = new CancellationTokenSource(s_timeout);
+        byte[]? head = await ReadAsync(HeadLength, timeout.Token);
         if (head is null)
         {
             return null;
         }
 
-        byte[] payload = (await ReadAsync((head[0] << 16) | (head[1] << 8) | head[2], patience.Token))!;
+        byte[] payload = (await ReadAsync((head[0] << 16) | (head[1] << 8) | head[2], timeout.Token))!;
         return ((FrameType)head[3], head[4], BinaryPrimitives.ReadUInt32BigEndian(head.AsSpan(5)), payload);
     }
 
@@ -49,7 +50,7 @@ internal sealed class TestConnection : IAsyncDisposable
     {
         await _toServer.Writer.CompleteAsync();
         await _toClient.Reader.CompleteAsync();
-        await _running.WaitAsync(s_patience);
+        await _running.WaitAsync(s_timeout);
     }
 
     private async Task RunAsync(ConnectionContext context)

@@ -5,7 +5,7 @@ using Quorate.Proxy.Watching;
 
 namespace Quorate.Proxy.Tests;
 
-/// <summary>What the proxy keeps for a client that reads slowly, or not at all.</summary>
+/// <summary>The queue of watch responses that the proxy buffers for a slow client.</summary>
 public sealed class AnswerQueueTests
 {
     private const int Capacity = 10_000;
@@ -14,7 +14,7 @@ public sealed class AnswerQueueTests
     [InlineData(100, 60, 99)]
     [InlineData(4_000, 2, 2)]
     [InlineData(50_000, 1, 1)]
-    public void The_limit_is_in_bytes(int size, int least, int most)
+    public void The_queue_is_limited_by_bytes_but_always_accepts_one_response(int size, int least, int most)
     {
         var queue = new AnswerQueue(Capacity);
         int count = 0;
@@ -27,7 +27,7 @@ public sealed class AnswerQueueTests
     }
 
     [Fact]
-    public async Task Who_waits_for_room_gets_it_when_an_answer_was_sent()
+    public async Task Adding_to_a_full_queue_waits_until_a_response_has_been_sent()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         var queue = new AnswerQueue(Capacity);
@@ -48,7 +48,7 @@ public sealed class AnswerQueueTests
             }
         }, ending.Token);
 
-        // It counts until it has been sent, not only until somebody has taken it.
+        // The first response has left the queue, but counts towards the limit until its send completes.
         Assert.False(queue.TryAdd(Answer(8_000), maySplit: false));
         isReading.SetResult();
         await adding;

@@ -7,30 +7,30 @@ using Quorate.Proxy.Metrics;
 
 namespace Quorate.Proxy.Tests;
 
-/// <summary>What the cache of the proxy keeps, and for how long.</summary>
+/// <summary>Expiry and size limit of the range responses that the proxy caches.</summary>
 public sealed class RangeCacheTests
 {
     private readonly FakeTimeProvider _time = new();
     private readonly ProxyMetrics _metrics = new();
 
     [Fact]
-    public void Answers_are_let_go_when_they_are_too_old_though_nobody_asks()
+    public void Cached_responses_expire_even_without_further_requests()
     {
         using var cache = new RangeCache(_metrics, _time);
         Add(cache, "a", 10);
         _time.Advance(TimeSpan.FromSeconds(6));
         Add(cache, "b", 10);
-        Assert.Equal(2, Kept);
+        Assert.Equal(2, CachedCount);
         _time.Advance(TimeSpan.FromSeconds(5));
-        Assert.Equal(1, Kept);
+        Assert.Equal(1, CachedCount);
         Assert.Null(cache.Find("", Request("a")));
         Assert.NotNull(cache.Find("", Request("b")));
         _time.Advance(TimeSpan.FromSeconds(6));
-        Assert.Equal(0, Kept);
+        Assert.Equal(0, CachedCount);
     }
 
     [Fact]
-    public void All_answers_together_have_a_limit_in_bytes()
+    public void The_oldest_responses_are_evicted_when_the_cache_exceeds_its_size_limit()
     {
         using var cache = new RangeCache(_metrics, _time);
         for (int number = 0; number < 100; number++)
@@ -38,12 +38,12 @@ public sealed class RangeCacheTests
             Add(cache, $"k{number}", 1_000_000);
         }
 
-        Assert.Equal(67, Kept);
+        Assert.Equal(67, CachedCount);
         Assert.NotNull(cache.Find("", Request("k99")));
         Assert.Null(cache.Find("", Request("k0")));
     }
 
-    private double Kept => _metrics.CacheKeys.Value;
+    private double CachedCount => _metrics.CacheKeys.Value;
 
     private static void Add(RangeCache cache, string key, int size) => cache.Add("", Request(key),
         new RangeResponse { Kvs = { new KeyValue { Value = ByteString.CopyFrom(new byte[size]) } } }, cache.Mark);

@@ -10,9 +10,11 @@ namespace Quorate.Proxy.Tests;
 /// <summary>Connections through the gateway.</summary>
 public sealed class TcpGatewayTests
 {
-    /// <summary>A host that vanishes sends no end: who only listens hears of it by probes alone.</summary>
+    /// <summary>
+    /// A host that fails does not close its connections. A side that only receives can detect that only with keepalive probes.
+    /// </summary>
     [Fact]
-    public async Task Both_sides_of_a_connection_are_probed_while_they_are_silent()
+    public async Task The_gateway_enables_TCP_keepalive_towards_both_the_client_and_the_member()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "the timers of connections are read from /proc");
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
@@ -26,24 +28,26 @@ public sealed class TcpGatewayTests
             .RunAsync(ending.Token);
         using var client = new TcpClient();
         await client.ConnectAsync((IPEndPoint)entry.LocalEndPoint!, ending.Token);
-        using Socket behind = await member.AcceptSocketAsync(ending.Token);
+        using Socket memberSide = await member.AcceptSocketAsync(ending.Token);
 
-        // Something must have passed: the connection is made by then.
+        // Send a byte in each direction, to be sure that the gateway has set up both sockets.
         await client.GetStream().WriteAsync(new byte[1], ending.Token);
-        Assert.Equal(1, await behind.ReceiveAsync(new byte[1], ending.Token));
-        await behind.SendAsync(new byte[1], ending.Token);
+        Assert.Equal(1, await memberSide.ReceiveAsync(new byte[1], ending.Token));
+        await memberSide.SendAsync(new byte[1], ending.Token);
         Assert.Equal(1, await client.GetStream().ReadAsync(new byte[1], ending.Token));
 
         int entryPort = ((IPEndPoint)entry.LocalEndPoint!).Port, clientPort = ((IPEndPoint)client.Client.LocalEndPoint!).Port;
-        await HasProbesAsync(entryPort, clientPort);
-        await HasProbesAsync(((IPEndPoint)behind.RemoteEndPoint!).Port, target.Port);
+        await WaitForKeepAliveTimerAsync(entryPort, clientPort);
+        await WaitForKeepAliveTimerAsync(((IPEndPoint)memberSide.RemoteEndPoint!).Port, target.Port);
         await ending.CancelAsync();
         await running;
     }
 
-    /// <summary>Waits until the kernel has a timer for probes at a connection: until all is acknowledged, it has another
-    /// one.</summary>
-    private static async Task HasProbesAsync(int localPort, int remotePort)
+    /// <summary>
+    /// Waits until /proc/net/tcp shows the keepalive timer for a connection. While data is unacknowledged, it shows the
+    /// retransmission timer instead.
+    /// </summary>
+    private static async Task WaitForKeepAliveTimerAsync(int localPort, int remotePort)
     {
         const string KeepAlive = "02";
         string local = localPort.ToString("X4", CultureInfo.InvariantCulture),
@@ -51,7 +55,8 @@ public sealed class TcpGatewayTests
         string timer = "";
         for (int attempt = 0; timer != KeepAlive; attempt++)
         {
-            Assert.True(attempt < 2000, $"the timer of the connection from {localPort} to {remotePort} is {timer}, not {KeepAlive}");
+            Assert.True(attempt < 2000,
+                $"the timer of the connection from {localPort} to {remotePort} is {timer}, not {KeepAlive}");
             await Task.Delay(10, TestContext.Current.CancellationToken);
             timer = File.ReadLines("/proc/net/tcp").Concat(File.ReadLines("/proc/net/tcp6"))
                 .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))

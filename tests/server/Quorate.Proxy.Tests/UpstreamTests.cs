@@ -7,7 +7,7 @@ namespace Quorate.Proxy.Tests;
 public sealed class UpstreamTests
 {
     [Fact]
-    public async Task The_advice_of_a_member_reaches_the_client()
+    public async Task The_proxy_forwards_the_status_and_the_advice_trailer_of_an_error()
     {
         // The call fails without using the connection.
         await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = ["unix:unused.socket"] });

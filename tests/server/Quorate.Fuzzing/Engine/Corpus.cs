@@ -1,8 +1,8 @@
 namespace Quorate.Fuzzing.Engine;
 
 /// <summary>
-/// Inputs that are kept with the source, one a line in Base64: findings of the past, and inputs with outcomes that others do not
-/// have.
+/// The inputs that are stored in the repository, one per line in Base64: those that once found a bug, and those that produce an
+/// outcome that no other input does.
 /// </summary>
 internal static class Corpus
 {

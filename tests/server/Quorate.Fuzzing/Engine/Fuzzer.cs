@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace Quorate.Fuzzing.Engine;
 
 /// <summary>
-/// Runs a target with one input after another. An input whose outcome was not seen before becomes one that others are made of. A
-/// finding is an exception that the parser must not give, memory out of proportion, or an input that takes for ever.
+/// Runs a target with mutated inputs. An input with a new outcome joins the pool from which further inputs are derived. The
+/// fuzzer reports a finding if the parser throws an unexpected exception, allocates too much memory, or hangs.
 /// </summary>
 internal sealed class Fuzzer : IDisposable
 {
@@ -38,7 +38,7 @@ internal sealed class Fuzzer : IDisposable
 
     public IReadOnlyDictionary<string, byte[]> Findings => _findings;
 
-    /// <summary>Inputs with outcomes that neither the samples nor the kept corpus had.</summary>
+    /// <summary>The inputs whose outcomes neither the samples nor the stored corpus produced.</summary>
     public List<byte[]> New { get; } = [];
 
     public void Run(long inputs, TimeSpan time)
@@ -55,7 +55,7 @@ internal sealed class Fuzzer : IDisposable
             byte[] input = _mutator.Change(Pick(), Pick());
             if (_random.Next(4) > 0)
             {
-                _target.Mend(input);
+                _target.Repair(input);
             }
 
             Try(input, isNew: true);
@@ -81,7 +81,7 @@ internal sealed class Fuzzer : IDisposable
         {
             string where = error.StackTrace?.Split('\n').FirstOrDefault(line =>
                 line.Contains("Quorate", StringComparison.Ordinal)) ?? "";
-            _findings.TryAdd($"{error.GetType().Name}: {Shape(error.Message)}{where}", input);
+            _findings.TryAdd($"{error.GetType().Name}: {Normalize(error.Message)}{where}", input);
             return;
         }
 
@@ -90,7 +90,7 @@ internal sealed class Fuzzer : IDisposable
         {
             _findings.TryAdd($"{allocated >> 20} MiB of memory for {input.Length} bytes", input);
         }
-        else if (_outcomes.Add(Shape(outcome)) && isNew && _pool.Count < MaxPool)
+        else if (_outcomes.Add(Normalize(outcome)) && isNew && _pool.Count < MaxPool)
         {
             _pool.Add(input);
             New.Add(input);
@@ -106,8 +106,10 @@ internal sealed class Fuzzer : IDisposable
         }
     }
 
-    /// <summary>A message without the numbers in it, up to its first bracket.</summary>
-    private static string Shape(string message)
+    /// <summary>
+    /// Normalizes a message so that similar ones compare equal: replaces numbers by 0 and cuts it at the first parenthesis.
+    /// </summary>
+    private static string Normalize(string message)
     {
         Span<char> shape = stackalloc char[Math.Min(message.Length, 160)];
         int length = 0;

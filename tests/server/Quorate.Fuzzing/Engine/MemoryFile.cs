@@ -3,7 +3,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Fuzzing.Engine;
 
-/// <summary>A small file at one place in memory, so that it can be mapped. Closing it changes nothing.</summary>
+/// <summary>A small in-memory file at a fixed address, so that it can be memory-mapped. Closing it has no effect.</summary>
 internal sealed unsafe class MemoryFile : IFile, IFileMapping
 {
     private const int Capacity = 4 * 1024 * 1024;

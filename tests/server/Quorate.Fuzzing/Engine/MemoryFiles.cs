@@ -2,13 +2,13 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Fuzzing.Engine;
 
-/// <summary>One directory of small files in memory, quick to set up anew for each input.</summary>
+/// <summary>An in-memory directory of small files that is cheap to reset for each input.</summary>
 internal sealed class MemoryFiles : IFileSystem
 {
     private readonly Dictionary<string, MemoryFile> _files = [];
     private readonly Stack<MemoryFile> _spare = [];
 
-    /// <summary>Leaves one file, with this content.</summary>
+    /// <summary>Replaces all files by a single one with the given content.</summary>
     public void Reset(string path, ReadOnlySpan<byte> content)
     {
         Clear();

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace Quorate.Fuzzing.Engine;
 
-/// <summary>Makes a new input of old ones.</summary>
+/// <summary>Derives a new input from existing ones by random mutations.</summary>
 internal sealed class Mutator(Random random, IReadOnlyList<byte[]> words)
 {
     private const int MaxLength = 64 * 1024;
@@ -10,8 +10,7 @@ internal sealed class Mutator(Random random, IReadOnlyList<byte[]> words)
     private static readonly long[] s_edges =
     [
         0, 1, -1, 7, 8, 16, 127, 128, 255, 256, 512, 1023, 1024, 4096, 32767, 32768, 65535, 65536, int.MaxValue, int.MinValue,
-            uint.MaxValue,
-        long.MaxValue, long.MinValue, 1L << 40, 1L << 56,
+        uint.MaxValue, long.MaxValue, long.MinValue, 1L << 40, 1L << 56,
     ];
 
     public byte[] Change(byte[] input, byte[] other)

@@ -1,28 +1,30 @@
 namespace Quorate.Fuzzing.Engine;
 
-/// <summary>A parser of bytes from outside.</summary>
+/// <summary>A parser of untrusted data that the fuzzer tests.</summary>
 internal abstract class Target
 {
     public abstract string Name { get; }
 
-    /// <summary>Inputs of the real kind, to begin with.</summary>
+    /// <summary>Valid inputs from which the mutations start.</summary>
     public abstract IEnumerable<byte[]> Samples();
 
-    /// <summary>Pieces that such inputs are made of.</summary>
+    /// <summary>The fuzzing dictionary: tokens of the input format that the mutator may insert.</summary>
     public virtual IReadOnlyList<byte[]> Words => [];
 
     /// <summary>
-    /// Reads an input. Errors that the parser may give are caught here; whatever else is thrown is a finding. The outcome tells
-    /// apart what happened, so that inputs with new outcomes are gone on from.
+    /// Parses an input and catches the errors that the parser is allowed to throw. Any other exception is a finding. Returns a
+    /// short description of the outcome; inputs with a new outcome are mutated further.
     /// </summary>
     public abstract string Run(byte[] input);
 
-    /// <summary>Makes checksums and lengths right again, so that more than those is tried.</summary>
-    public virtual void Mend(byte[] input)
+    /// <summary>
+    /// Repairs the checksums and lengths of a mutated input, so that it gets past the first checks of the parser.
+    /// </summary>
+    public virtual void Repair(byte[] input)
     {
     }
 
-    /// <summary>A finding: something that must hold does not.</summary>
+    /// <summary>Reports a finding if an invariant is violated.</summary>
     protected static void Expect(bool holds, string what)
     {
         if (!holds)

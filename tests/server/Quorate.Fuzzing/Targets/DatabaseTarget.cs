@@ -6,7 +6,9 @@ using Quorate.Storage.Bolt;
 
 namespace Quorate.Fuzzing.Targets;
 
-/// <summary>A database file: opened, checked, read from end to end and back, changed, shrunk and opened again.</summary>
+/// <summary>
+/// Fuzzes the database file: opens it, checks it, iterates in both directions, modifies it, shrinks it and reopens it.
+/// </summary>
 internal sealed class DatabaseTarget : Target
 {
     private const string Path = "snap/db";
@@ -79,7 +81,7 @@ internal sealed class DatabaseTarget : Target
         }
     }
 
-    public override void Mend(byte[] input)
+    public override void Repair(byte[] input)
     {
         for (int at = 0; at + PageSize <= input.Length; at += PageSize)
         {
@@ -97,7 +99,7 @@ internal sealed class DatabaseTarget : Target
             }
             else
             {
-                // Without a seal, as other programs write them.
+                // Remove the page's checksum, so that it looks like a page that Go etcd has written.
                 page[^8..].Clear();
             }
         }

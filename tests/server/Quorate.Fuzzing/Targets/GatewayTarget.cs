@@ -8,7 +8,7 @@ using Quorate.Server.Api.Gateway;
 
 namespace Quorate.Fuzzing.Targets;
 
-/// <summary>The JSON body of a request; the first byte of the input says of which.</summary>
+/// <summary>Fuzzes the JSON bodies of gateway requests. The first byte of the input selects the request type.</summary>
 internal sealed class GatewayTarget : Target
 {
     private static readonly MessageDescriptor[] s_types =
@@ -49,15 +49,15 @@ internal sealed class GatewayTarget : Target
         {
             IMessage message = type.Parser.ParseFrom(JsonToWire.Convert(input.AsSpan(1), type));
 
-            // What was understood can be told, and is understood again.
-            using var told = new MemoryStream();
-            using (var writer = new Utf8JsonWriter(told))
+            // A parsed message must survive a round trip through JSON.
+            using var json = new MemoryStream();
+            using (var writer = new Utf8JsonWriter(json))
             {
                 WireToJson.Write(writer, message);
             }
 
-            IMessage again = type.Parser.ParseFrom(JsonToWire.Convert(told.ToArray(), type));
-            Expect(message.Equals(again), $"{type.Name} is another one after it was told as JSON");
+            IMessage again = type.Parser.ParseFrom(JsonToWire.Convert(json.ToArray(), type));
+            Expect(message.Equals(again), $"{type.Name} changes in a round trip through JSON");
             return $"{type.Name} {(char)('a' + int.Log2(message.CalculateSize() + 1))}";
         }
         catch (Exception error) when (error is FormatException or JsonException or InvalidProtocolBufferException)

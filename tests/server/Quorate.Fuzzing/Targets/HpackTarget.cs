@@ -3,7 +3,7 @@ using Quorate.Http.Http2;
 
 namespace Quorate.Fuzzing.Targets;
 
-/// <summary>Header blocks of one connection, each behind a byte with its length.</summary>
+/// <summary>Fuzzes the HPACK decoder. The input is a series of header blocks, each preceded by a length byte.</summary>
 internal sealed class HpackTarget : Target
 {
     public override string Name => "hpack";

@@ -11,12 +11,12 @@ using Quorate.Protocol;
 namespace Quorate.Fuzzing.Targets;
 
 /// <summary>
-/// All that a client sends on a connection with HTTP/2, behind the preface. Whatever it is, the connection ends when the client
-/// has ended it, and nothing of its requests is left.
+/// Fuzzes the HTTP/2 server. The input is everything that a client sends after the preface. For any input, the server must end
+/// the connection after the client closes it, and must release all calls and buffered requests.
 /// </summary>
 internal sealed class Http2Target : Target
 {
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(20);
 
     private readonly Observer _observer = new();
     private readonly Http2Server _server;
@@ -36,8 +36,9 @@ internal sealed class Http2Target : Target
         }, response => response.CalculateSize(), (response, memory) =>
             Google.Protobuf.MessageExtensions.WriteTo(response, memory.Span), _observer));
         var calls = new GrpcDispatcher(methods.Methods);
-        _server = new Http2Server(http => http.Response.WriteAsync("hello"), head => CallHead.IsGrpc(head.Find("content-type"))
-            ? calls.Find(head) : null,
+        _server = new Http2Server(
+            http => http.Response.WriteAsync("hello"),
+            head => CallHead.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
             new Http2Limits { MaxStreams = 100, MaxHeldBytes = 1 << 20 });
     }
 
@@ -59,8 +60,8 @@ internal sealed class Http2Target : Target
         [.. Frame(4, 0, 0), .. Frame(1, 5, 1, 0x82, 0x86, 0x84), .. Frame(8, 0, 0, 0, 0, 1, 0), .. Frame(3, 0, 1, 0, 0, 0, 8)],
     ];
 
-    /// <summary>Makes the lengths of frames right again.</summary>
-    public override void Mend(byte[] input)
+    /// <summary>Repairs the length fields of the frames.</summary>
+    public override void Repair(byte[] input)
     {
         const int HeadLength = 9;
         for (int place = 0; place + HeadLength <= input.Length;)
@@ -79,14 +80,14 @@ internal sealed class Http2Target : Target
         toServer.Writer.Complete();
         var context = new DefaultConnectionContext("fuzz", new Duplex(toServer.Reader, toClient.Writer),
             new Duplex(toClient.Reader, toServer.Writer));
-        Expect(_server.RunAsync(context).Wait(s_patience), "the connection does not end");
-        Expect(SpinWait.SpinUntil(() => _observer.Running == 0, s_patience), "a call does not end");
+        Expect(_server.RunAsync(context).Wait(s_timeout), "the connection does not end");
+        Expect(SpinWait.SpinUntil(() => _observer.Running == 0, s_timeout), "a call does not end");
         Expect(_server.Held.Total == 0, "parts of requests are left");
         toClient.Writer.Complete();
         return toClient.Reader.TryRead(out ReadResult read) ? Outcome(read.Buffer) : "";
     }
 
-    /// <summary>Types and flags of the frames that came, and the reason of the end.</summary>
+    /// <summary>Describes the types and flags of the server's frames, and the reason in its GOAWAY.</summary>
     private static string Outcome(ReadOnlySequence<byte> bytes)
     {
         const int HeadLength = 9, GoAway = 7, MostFrames = 12;

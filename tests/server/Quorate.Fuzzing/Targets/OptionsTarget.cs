@@ -5,7 +5,8 @@ using Quorate.Server.Hosting;
 namespace Quorate.Fuzzing.Targets;
 
 /// <summary>
-/// The command line and the environment (one word a line), or a configuration file; the first byte of the input says which.
+/// Fuzzes the parsing of options. The first byte selects the format of the input: a configuration file, or arguments and
+/// environment variables, one per line.
 /// </summary>
 internal sealed class OptionsTarget : Target, IDisposable
 {

@@ -6,7 +6,8 @@ using Quorate.Server.Peers;
 namespace Quorate.Fuzzing.Targets;
 
 /// <summary>
-/// Either of the two streams between members, or the beginning of a snapshot; the first byte of the input says which.
+/// Fuzzes the decoders of peer traffic. The first byte of the input selects the append stream, the message stream, or the message
+/// at the start of a snapshot transfer.
 /// </summary>
 internal sealed class PeerStreamTarget : Target
 {
@@ -77,11 +78,12 @@ internal sealed class PeerStreamTarget : Target
             return $"{(char)('a' + Math.Min(count, 20))} {error.Message}";
         }
     }
+
     private static string ReadSnapshot(MemoryStream body)
     {
         try
         {
-            // Nothing waits: all of it is there.
+            // This does not block, because the whole body is in memory.
             Message message = PeerEndpoints.ReadSnapshotMessageAsync(body, CancellationToken.None).GetAwaiter().GetResult();
             return $"{message.Type} {message.Snapshot is null} {body.Position == body.Length}";
         }

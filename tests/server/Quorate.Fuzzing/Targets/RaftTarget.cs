@@ -3,7 +3,7 @@ using Quorate.Raft;
 
 namespace Quorate.Fuzzing.Targets;
 
-/// <summary>A message of the peer protocol, as it is posted and as it comes before a snapshot's database.</summary>
+/// <summary>Fuzzes the decoder of raft messages, which peers send in POST requests and before a snapshot's database.</summary>
 internal sealed class RaftTarget : Target
 {
     private static readonly Entry[] s_entries =
@@ -64,9 +64,9 @@ internal sealed class RaftTarget : Target
                 };
             }
 
-            // What was understood is understood again.
+            // A decoded message must survive a round trip through the encoder.
             byte[] once = RaftWire.Encode(message), twice = RaftWire.Encode(RaftWire.DecodeMessage(once));
-            Expect(once.AsSpan().SequenceEqual(twice), "a message changes when it is sent on");
+            Expect(once.AsSpan().SequenceEqual(twice), "a message changes when it is encoded and decoded again");
             return $"{message.Type} {(char)('a' + Math.Min(message.Entries.Count, 9))} {message.Snapshot is null}";
         }
         catch (FormatException error)

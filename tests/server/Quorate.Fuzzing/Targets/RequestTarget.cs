@@ -16,8 +16,8 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Fuzzing.Targets;
 
 /// <summary>
-/// The body of a request as the log carries it: checked as the API does, and applied. An error that is none of etcd's would end
-/// every member of a cluster, again and again.
+/// Fuzzes the requests in raft log entries: validates each like the API and then applies it. An exception that is not an etcd
+/// error would crash every member of a cluster, and again at each restart.
 /// </summary>
 internal sealed class RequestTarget : Target
 {
@@ -79,7 +79,7 @@ internal sealed class RequestTarget : Target
             InternalRaftRequest request = InternalRaftRequest.Parser.ParseFrom(input);
             if (request.AuthUserAdd is not null || request.AuthUserChangePassword is not null || request.AuthEnable is not null)
             {
-                // Slow on purpose, and of no interest here.
+                // Skip these requests: password hashing is deliberately slow, and authentication is not tested here.
                 return "";
             }
 
@@ -91,7 +91,7 @@ internal sealed class RequestTarget : Target
         catch (MemberFailedException error) when (error.Message.Contains("of a kind that this version does not know",
             StringComparison.Ordinal))
         {
-            // Only a newer cluster's log has such a one: no client's request becomes it.
+            // Only a newer version can write an entry of an unknown kind. No client request produces one.
             return error.Message;
         }
         catch (Exception error) when (error is InvalidProtocolBufferException or EtcdException or AuthException)

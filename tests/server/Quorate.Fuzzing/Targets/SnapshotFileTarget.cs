@@ -7,7 +7,7 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Fuzzing.Targets;
 
-/// <summary>A .snap file, and the membership in it.</summary>
+/// <summary>Fuzzes the parser of .snap files and of the membership data in them.</summary>
 internal sealed class SnapshotFileTarget : Target
 {
     private const string Path = "snap/0000000000000003-0000000000000038.snap";
@@ -45,7 +45,8 @@ internal sealed class SnapshotFileTarget : Target
         {
             Snapshot snapshot = new SnapshotFiles(_files, "snap").Load(Path);
             V2Membership membership = V2Membership.Parse(snapshot.Data);
-            return $"{membership.Members.Count} {membership.Removed.Count} {membership.Version is null} {snapshot.Metadata.ConfState.Voters.Count}";
+            return $"{membership.Members.Count} {membership.Removed.Count} {membership.Version is null} "
+                + $"{snapshot.Metadata.ConfState.Voters.Count}";
         }
         catch (Exception error) when (error is StorageException or FormatException)
         {
@@ -53,9 +54,9 @@ internal sealed class SnapshotFileTarget : Target
         }
     }
 
-    public override void Mend(byte[] input)
+    public override void Repair(byte[] input)
     {
-        // crc = 1 takes five bytes in the samples; data = 2 runs to the end.
+        // In the samples, protobuf field 1 (the checksum) takes five bytes, and field 2 (the data) extends to the end.
         int at = Array.IndexOf(input, (byte)0x12);
         if (at != 6 || input.Length < 16)
         {

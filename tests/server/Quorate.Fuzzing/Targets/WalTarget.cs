@@ -7,7 +7,7 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Fuzzing.Targets;
 
-/// <summary>The last segment of a log.</summary>
+/// <summary>Fuzzes the last segment file of a write-ahead log.</summary>
 internal sealed class WalTarget : Target
 {
     private const string Directory = "wal";
@@ -45,7 +45,7 @@ internal sealed class WalTarget : Target
             WalSnapshot start = snapshots.Count == 0 ? default : snapshots.MaxBy(snapshot => snapshot.Index);
             (WriteAheadLog log, WalContents contents) = WriteAheadLog.Open(_files, Directory, start, segmentLimit: SegmentLimit);
 
-            // What was accepted continues, and is read again as it is.
+            // A log that opens must accept another entry, and must then contain exactly one entry more.
             ulong last = contents.Entries.Count > 0 ? contents.Entries[^1].Index : start.Index;
             log.Append(new HardState(9, 9, last), [new Entry(9, last + 1, EntryType.Normal, new byte[] { 1 })]);
             log.Sync();
@@ -60,8 +60,8 @@ internal sealed class WalTarget : Target
         }
     }
 
-    /// <summary>Lets the running checksum continue over all records that can be told apart.</summary>
-    public override void Mend(byte[] input)
+    /// <summary>Recomputes the running checksum of all records whose framing is intact.</summary>
+    public override void Repair(byte[] input)
     {
         uint running = 0;
         for (int offset = 0; offset + 8 <= input.Length;)
@@ -75,7 +75,7 @@ internal sealed class WalTarget : Target
 
             Span<byte> record = input.AsSpan(offset + 8, (int)size);
             offset += 8 + (int)size;
-            if (record[0] != 0x08 || record[2] != 0x10 || !TryFive(record[3..], out int length))
+            if (record[0] != 0x08 || record[2] != 0x10 || !IsFiveByteVarint(record[3..], out int length))
             {
                 continue;
             }
@@ -87,11 +87,11 @@ internal sealed class WalTarget : Target
                 running = Crc32C.Update(running, record.Slice(data + 2, record[data + 1]));
             }
 
-            WriteFixed(record.Slice(3, length), running);
+            WritePaddedVarint(record.Slice(3, length), running);
         }
     }
 
-    private static bool TryFive(ReadOnlySpan<byte> bytes, out int length)
+    private static bool IsFiveByteVarint(ReadOnlySpan<byte> bytes, out int length)
     {
         length = 1;
         while (length <= bytes.Length && bytes[length - 1] >= 0x80)
@@ -102,7 +102,7 @@ internal sealed class WalTarget : Target
         return length == 5 && length <= bytes.Length;
     }
 
-    private static void WriteFixed(Span<byte> target, uint value)
+    private static void WritePaddedVarint(Span<byte> target, uint value)
     {
         for (int i = 0; i < target.Length; i++, value >>= 7)
         {
