@@ -6,7 +6,7 @@ using Permission = Quorate.Protocol.Authentication.Permission;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Who may do what, over real gRPC (spec 03 §6).</summary>
+/// <summary>Authentication and permissions over real gRPC (spec 03 §6).</summary>
 public sealed class AuthServiceTests : IAsyncLifetime
 {
     private TestServer _server = null!;
@@ -21,7 +21,7 @@ public sealed class AuthServiceTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public void It_is_enabled_only_with_somebody_at_the_root()
+    public void Auth_can_be_enabled_only_when_the_root_user_has_the_root_role()
     {
         Assert.Equal((9, "etcdserver: root user does not exist"), Failure(() => _auth.AuthEnable(new AuthEnableRequest())));
         _auth.UserAdd(new AuthUserAddRequest { Name = "root", Password = "p" });
@@ -40,7 +40,7 @@ public sealed class AuthServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_users_rights_are_his_roles_and_others_are_told_no()
+    public async Task A_user_has_the_permissions_of_its_roles_and_other_requests_are_denied()
     {
         string root = Enable();
         global::Grpc.Core.Metadata user = With("authorization", $"Bearer {Token("u", "q")}");
@@ -57,11 +57,11 @@ public sealed class AuthServiceTests : IAsyncLifetime
         txn.Failure.Add(new RequestOp { RequestPut = new PutRequest { Key = Bytes("other") } });
         Assert.Equal(denied, Failure(() => _server.Keys.Txn(txn, user)));
         _server.Keys.Txn(new TxnRequest());
-        (int, string) nobody = (3, "etcdserver: user name is empty");
-        Assert.Equal(nobody, Failure(() => _server.Keys.Put(new PutRequest { Key = Bytes("foo1") })));
-        Assert.Equal(nobody, Failure(() => _server.Keys.Range(new RangeRequest { Key = Bytes("foo1") })));
-        Assert.Equal(nobody, Failure(() => new Maintenance.MaintenanceClient(_server.Channel).Status(new StatusRequest())));
-        Assert.Equal(nobody, Failure(() => new Cluster.ClusterClient(_server.Channel).MemberList(new MemberListRequest())));
+        (int, string) anonymous = (3, "etcdserver: user name is empty");
+        Assert.Equal(anonymous, Failure(() => _server.Keys.Put(new PutRequest { Key = Bytes("foo1") })));
+        Assert.Equal(anonymous, Failure(() => _server.Keys.Range(new RangeRequest { Key = Bytes("foo1") })));
+        Assert.Equal(anonymous, Failure(() => new Maintenance.MaintenanceClient(_server.Channel).Status(new StatusRequest())));
+        Assert.Equal(anonymous, Failure(() => new Cluster.ClusterClient(_server.Channel).MemberList(new MemberListRequest())));
         Assert.Equal((16, "etcdserver: invalid auth token"),
             Failure(() => _server.Keys.Put(new PutRequest { Key = Bytes("foo1") }, With("token", "nonsense"))));
         Assert.Equal((3, "etcdserver: authentication failed, invalid user ID or password"), Failure(() => Token("u", "wrong")));

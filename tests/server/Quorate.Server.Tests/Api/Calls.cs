@@ -3,12 +3,12 @@ using Grpc.Core;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Short forms of what the tests of services say often.</summary>
+/// <summary>Helpers for the tests of the gRPC services.</summary>
 internal static class Calls
 {
     public static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
-    /// <summary>The outcome of a call that must fail.</summary>
+    /// <summary>Runs a call that must fail, and returns its status code and text.</summary>
     public static (int Code, string Text) Failure(Action call)
     {
         RpcException error = Assert.Throws<RpcException>(call);

@@ -7,7 +7,7 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>A client that compresses has compressed answers; another one has not, whatever it would take (spec 03 §9).</summary>
+/// <summary>A response is compressed only if the request was, whatever encodings the client accepts (spec 03 §9).</summary>
 public sealed class CompressionTests : IAsyncLifetime
 {
     private static readonly string s_value = new('x', 10_000);
@@ -26,7 +26,7 @@ public sealed class CompressionTests : IAsyncLifetime
     [InlineData("gzip", true)]
     [InlineData("identity", false)]
     [InlineData(null, false)]
-    public async Task Answers_are_as_requests_are(string? encoding, bool isCompressed)
+    public async Task A_response_is_compressed_only_if_the_request_was(string? encoding, bool isCompressed)
     {
         using HttpResponseMessage range = await CallAsync("KV/Range", encoding, new RangeRequest { Key = Bytes("a") });
         RangeResponse list = await ReadAsync(range, isCompressed, RangeResponse.Parser);
@@ -48,7 +48,7 @@ public sealed class CompressionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_encoding_that_is_not_known_is_refused_by_its_name()
+    public async Task An_unknown_encoding_is_rejected_with_an_error_that_names_it()
     {
         using HttpResponseMessage answer = await CallAsync("KV/Range", "snappy", new RangeRequest { Key = Bytes("a") });
         Assert.Equal(("12", "grpc: Decompressor is not installed for grpc-encoding \"snappy\""),
@@ -92,7 +92,7 @@ public sealed class CompressionTests : IAsyncLifetime
         return await _server.Http2.SendAsync(call, HttpCompletionOption.ResponseHeadersRead);
     }
 
-    /// <summary>The next message of an answer.</summary>
+    /// <summary>Reads the next message of a response.</summary>
     private static async Task<T> ReadAsync<T>(HttpResponseMessage answer, bool isCompressed, MessageParser<T> parser)
         where T : IMessage<T>
     {

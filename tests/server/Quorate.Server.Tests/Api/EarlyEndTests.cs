@@ -6,9 +6,12 @@ namespace Quorate.Server.Tests.Api;
 
 public sealed class EarlyEndTests
 {
-    /// <summary>A peer can report a removal as soon as the transport runs. A thread that is not started cannot be joined.</summary>
+    /// <summary>
+    /// A peer can report that this member was removed as soon as the transport runs. The shutdown must wait for the start,
+    /// because it cannot join threads that have not been started yet.
+    /// </summary>
     [Fact]
-    public async Task A_member_that_must_end_during_its_start_finishes_the_start_first()
+    public async Task A_member_that_is_stopped_during_startup_finishes_starting_first()
     {
         DirectoryInfo directory = Directory.CreateTempSubdirectory("quorate-api-");
         RunningMember? starting = null;

@@ -11,7 +11,7 @@ using Quorate.Server.Api.Services;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>JSON over HTTP/1.1 (spec 01 §5, §9).</summary>
+/// <summary>The JSON gateway over HTTP/1.1 (spec 01 §5, §9).</summary>
 public sealed class GatewayTests : IAsyncLifetime
 {
     private TestServer _server = null!;
@@ -21,9 +21,9 @@ public sealed class GatewayTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public async Task Names_numbers_and_bytes_have_etcds_forms()
+    public async Task Field_names_numbers_and_bytes_are_encoded_as_in_etcds_JSON()
     {
-        // Some encoders end lines, and the last one too.
+        // Some base64 encoders insert line breaks, including one at the end.
         await PostAsync("/v3/kv/put", """{"key":"YQ==\n","value":"M\r\nw"}""");
         string header = $"\"cluster_id\":\"{_server.Member.ClusterId}\",\"member_id\":\"{_server.Member.Id}\",\"revision\":\"2\",\"raft_term\":\"{_server.Member.Term}\"";
         Assert.Equal($$$"""{"header":{{{{header}}}},"kvs":[{"key":"YQ==","create_revision":"2","mod_revision":"2","version":"1","value":"Mw=="}],"count":"1"}""",
@@ -32,7 +32,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Of_a_list_only_a_piece_is_held_at_a_time()
+    public async Task A_large_range_response_is_flushed_in_small_pieces()
     {
         const int Count = 60, Size = 100_000, Most = 300_000;
         for (int number = 0; number < Count; number++)
@@ -64,7 +64,7 @@ public sealed class GatewayTests : IAsyncLifetime
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":"1","sortOrder":"ASCEND","sort_target":3,"unknown":{"x":[1,2]}}""", "a")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":1,"sort_order":"NO_SUCH_ORDER","revision":null} trailing""", "a")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":"1.0","revision":"-0","max_mod_revision":"1e2"}""", "a")]
-    public async Task Input_is_taken_in_all_its_forms(string json, string expected)
+    public async Task Requests_may_use_any_JSON_spelling_of_names_numbers_and_enums(string json, string expected)
     {
         await PostAsync("/v3/kv/put", """{"key":"YQ"}""");
         await PostAsync("/v3beta/kv/put", """{"key":"Yg"}""");
@@ -87,7 +87,7 @@ public sealed class GatewayTests : IAsyncLifetime
     [InlineData("/v3/nope", "{}", 404, """{"code":5, "message":"Not Found"}""")]
     [InlineData("/v3/kv/range/", "{}", 404, """{"code":5, "message":"Not Found"}""")]
     [InlineData("/v3alpha/kv/range", "{}", 404, "404 page not found\n")]
-    public async Task Errors_have_the_code_the_status_and_the_form(string path, string json, int status, string body)
+    public async Task Errors_have_etcds_HTTP_status_and_body(string path, string json, int status, string body)
     {
         using HttpResponseMessage response = await _server.Http.PostAsync(path, new StringContent(json));
         Assert.Equal(status, (int)response.StatusCode);
@@ -109,7 +109,7 @@ public sealed class GatewayTests : IAsyncLifetime
     [InlineData("""{"key":"YQ","limit":""}""")]
     [InlineData("""{"key":"YQ","key":"Yg"}""")]
     [InlineData("""{"key":"YQ","range_end":"Yg","rangeEnd":"Yg"}""")]
-    public async Task What_is_not_the_message_is_refused(string json)
+    public async Task JSON_that_does_not_match_the_request_type_is_rejected(string json)
     {
         using HttpResponseMessage response = await _server.Http.PostAsync("/v3/kv/range", new StringContent(json));
         Assert.Equal(HttpStatusCode.BadRequest, response.StatusCode);
@@ -117,7 +117,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task One_of_several_fields_may_be_set()
+    public async Task A_request_that_sets_two_fields_of_a_oneof_is_rejected()
     {
         const string Txn = "/v3/kv/txn";
         using HttpResponseMessage response = await _server.Http.PostAsync(Txn, new StringContent(
@@ -127,7 +127,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Another_verb_is_not_implemented()
+    public async Task A_GET_request_returns_501_Not_Implemented()
     {
         using HttpResponseMessage response = await _server.Http.GetAsync("/v3/kv/range");
         Assert.Equal(501, (int)response.StatusCode);
@@ -135,7 +135,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Two_keep_alives_in_one_body_give_two_lines_and_the_end()
+    public async Task Two_keep_alive_requests_in_one_body_get_one_response_line_each()
     {
         await PostAsync("/v3/lease/grant", """{"TTL":100,"ID":555}""");
         string answer = await PostAsync("/v3/lease/keepalive", """{"ID":"555"}{"ID":"556"}""");
@@ -151,7 +151,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_tells_each_message_in_a_line_as_it_comes()
+    public async Task A_watch_streams_each_response_immediately_as_one_line()
     {
         await PostAsync("/v3/kv/put", """{"key":"YQ","value":"Mw"}""");
         using var request = new HttpRequestMessage(HttpMethod.Post, "/v3/watch")
@@ -172,7 +172,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Over_a_WebSocket_a_stream_goes_both_ways()
+    public async Task A_watch_over_a_WebSocket_streams_requests_and_responses()
     {
         using ClientWebSocket socket = await ConnectAsync("/v3/watch");
         await SendAsync(socket, """{"create_request":{"key":"YQ=="}}""");
@@ -187,13 +187,13 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Over_a_WebSocket_a_call_has_one_answer_and_its_token_comes_as_a_protocol()
+    public async Task A_unary_call_over_a_WebSocket_takes_its_token_from_the_subprotocol_and_gets_one_response()
     {
         string token = await EnableAuthAsync();
-        using ClientWebSocket nobody = await ConnectAsync("/v3/kv/range"),
+        using ClientWebSocket anonymous = await ConnectAsync("/v3/kv/range"),
             root = await ConnectAsync("/v3/kv/range", "Bearer", token);
-        await SendAsync(nobody, """{"key":"YQ"}""");
-        Assert.Equal("""{"code":3,"message":"etcdserver: user name is empty"}""", await ReceiveAsync(nobody));
+        await SendAsync(anonymous, """{"key":"YQ"}""");
+        Assert.Equal("""{"code":3,"message":"etcdserver: user name is empty"}""", await ReceiveAsync(anonymous));
         await SendAsync(root, """{"key":"YQ"}""");
         Assert.StartsWith("""{"header":{""", await ReceiveAsync(root));
         Assert.Equal("", await ReceiveAsync(root));
@@ -201,7 +201,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stream_that_fails_at_once_has_the_status_and_its_own_form_of_error()
+    public async Task A_stream_that_fails_immediately_returns_an_HTTP_error_status_and_a_nested_error_object()
     {
         await EnableAuthAsync();
         using HttpResponseMessage response = await _server.Http.PostAsync("/v3/lease/keepalive", new StringContent("""{"ID":"1"}"""));
@@ -211,7 +211,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Tokens_come_by_each_of_their_headers()
+    public async Task An_auth_token_is_accepted_in_each_supported_header()
     {
         string token = await EnableAuthAsync();
         (string Name, string Value)[] forms =
@@ -227,7 +227,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_timeout_is_read_from_its_header()
+    public async Task A_malformed_timeout_header_is_rejected_and_zero_means_no_timeout()
     {
         using HttpResponseMessage malformed = await SendAsync("/v3/kv/range", """{"key":"YQ"}""", "Grpc-Timeout", "zz");
         Assert.Equal("""{"code":3,"message":"invalid grpc-timeout: zz"}""", await malformed.Content.ReadAsStringAsync());
@@ -236,7 +236,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Any_path_takes_options_and_tells_origins_that_they_may()
+    public async Task An_OPTIONS_request_returns_CORS_headers_that_allow_all_origins()
     {
         using HttpResponseMessage response = await _server.Http.SendAsync(new HttpRequestMessage(HttpMethod.Options,
             "/v3/kv/range"));
@@ -250,7 +250,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Every_route_of_the_table_is_there()
+    public async Task Every_path_in_the_route_table_is_served()
     {
         foreach (string path in GatewayRoutes.Paths.Values.SelectMany(paths => paths))
         {
@@ -270,7 +270,7 @@ public sealed class GatewayTests : IAsyncLifetime
     private static Task SendAsync(ClientWebSocket socket, string text) =>
         socket.SendAsync(Encoding.UTF8.GetBytes(text), WebSocketMessageType.Text, endOfMessage: true, default);
 
-    /// <summary>The next message; empty at the end.</summary>
+    /// <summary>Receives the next message. Returns an empty string when the server closes the WebSocket.</summary>
     private static async Task<string> ReceiveAsync(ClientWebSocket socket)
     {
         var text = new MemoryStream();
@@ -315,7 +315,9 @@ public sealed class GatewayTests : IAsyncLifetime
         return await response.Content.ReadAsStringAsync();
     }
 
-    /// <summary>Notes how much comes between two flushes, which are where a slow client would be waited for.</summary>
+    /// <summary>
+    /// Records the most bytes written between two flushes. A flush is where the server waits for a slow client.
+    /// </summary>
     private sealed class PieceStream : MemoryStream
     {
         private long _flushed;

@@ -2,7 +2,9 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>The local file system, whose syncs of the write-ahead log do not return while the disk hangs.</summary>
+/// <summary>
+/// The local file system, except that syncs of the WAL block between <see cref="Hang"/> and <see cref="Recover"/>.
+/// </summary>
 internal sealed class HangingFiles : IFileSystem
 {
     private readonly LocalFileSystem _files = LocalFileSystem.Instance;

@@ -8,11 +8,11 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Health, version and what guards them (spec 03 §8).</summary>
+/// <summary>The HTTP endpoints for health and version, and the host and CORS checks in front of them (spec 03 §8).</summary>
 public sealed class HttpEndpointTests
 {
     [Fact]
-    public async Task A_healthy_member_says_so_in_etcds_words()
+    public async Task A_healthy_member_returns_etcds_version_health_and_debug_responses()
     {
         await using TestServer server = await TestServer.StartAsync();
         Assert.Equal((200, """{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}"""), await GetAsync(server, "/version"));
@@ -40,7 +40,7 @@ public sealed class HttpEndpointTests
     }
 
     [Fact]
-    public async Task Only_get_is_allowed()
+    public async Task Health_and_version_endpoints_accept_only_GET()
     {
         await using TestServer server = await TestServer.StartAsync();
         foreach (string path in (string[])["/version", "/health", "/livez", "/readyz/non_learner"])
@@ -58,7 +58,7 @@ public sealed class HttpEndpointTests
     }
 
     [Fact]
-    public async Task Empty_parts_of_a_path_are_left_out()
+    public async Task Repeated_slashes_in_a_path_are_ignored()
     {
         await using TestServer server = await TestServer.StartAsync();
         Assert.Equal((200, "[+]serializable_read ok\nok\n"), await GetAsync(server, "/livez///serializable_read?verbose"));
@@ -67,11 +67,11 @@ public sealed class HttpEndpointTests
     }
 
     [Fact]
-    public async Task Alarms_show_in_health_unless_they_are_excluded()
+    public async Task Alarms_fail_health_checks_unless_they_are_excluded()
     {
         await using TestServer server = await TestServer.StartAsync();
-        var upkeep = new Maintenance.MaintenanceClient(server.Channel);
-        upkeep.Alarm(new AlarmRequest
+        var maintenance = new Maintenance.MaintenanceClient(server.Channel);
+        maintenance.Alarm(new AlarmRequest
         {
             Action = AlarmRequest.Types.AlarmAction.Activate,
             Alarm = AlarmType.Nospace,
@@ -81,7 +81,7 @@ public sealed class HttpEndpointTests
         Assert.Equal(200, (await GetAsync(server, "/health?exclude=NOSPACE")).Status);
         Assert.Equal(503, (await GetAsync(server, "/health?exclude=nospace")).Status);
         Assert.Equal((200, "ok\n"), await GetAsync(server, "/readyz"));
-        upkeep.Alarm(new AlarmRequest
+        maintenance.Alarm(new AlarmRequest
         {
             Action = AlarmRequest.Types.AlarmAction.Activate,
             Alarm = AlarmType.Corrupt,
@@ -103,7 +103,7 @@ public sealed class HttpEndpointTests
     }
 
     [Fact]
-    public async Task Hosts_that_are_not_listed_are_turned_away_and_origins_told_apart()
+    public async Task Requests_with_an_unlisted_host_or_origin_are_rejected()
     {
         var options = new ApiOptions { HostWhitelist = ["good"], CorsOrigins = ["http://a.example:80"] };
         await using TestServer server = await TestServer.StartAsync(api: options);
@@ -113,7 +113,7 @@ public sealed class HttpEndpointTests
         Assert.Contains("--host-whitelist \"localhost\"", body);
         Assert.Equal(371, body.Length - "localhost".Length + "127.0.0.1".Length);
 
-        // Browsers leave out the usual port. A page of the member's own may always ask.
+        // Browsers omit the default port from an origin. Pages served by the member itself are always allowed.
         foreach ((string origin, bool isAllowed, bool isListed) in ((string, bool, bool)[])[("http://a.example:80", true, true),
             ("http://a.example", true, true), ("http://good:2379", true, false), ("https://a.example", false, false),
                 ("null", false, false)])
@@ -130,7 +130,7 @@ public sealed class HttpEndpointTests
         server.Keys.Put(new PutRequest { Key = Bytes("grpc is not affected") });
     }
 
-    /// <summary>A browser asks nobody before it sends these.</summary>
+    /// <summary>Browsers send these requests without a CORS preflight.</summary>
     [Theory]
     [InlineData("*", "http://evil.example", 200)]
     [InlineData("http://a.example:80", "http://evil.example", 403)]
@@ -170,7 +170,7 @@ public sealed class HttpEndpointTests
     }
 
     [Fact]
-    public async Task Older_versions_speak_in_their_own_forms()
+    public async Task A_member_in_3_5_mode_returns_the_responses_of_etcd_3_5()
     {
         await using TestServer server = await TestServer.StartAsync(options =>
             options with { CompatVersion = new Version(3, 5) });

@@ -16,7 +16,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public void Revisions_and_versions_grow_as_etcds_do()
+    public void Puts_and_deletes_advance_revisions_and_versions_as_in_etcd()
     {
         Assert.Equal(2, Put("a", "1").Header.Revision);
         Assert.Equal(3, Put("a", "1").Header.Revision);
@@ -31,7 +31,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_range_written_from_pages_is_the_message_that_it_should_be()
+    public void A_range_returns_the_expected_pairs_count_and_header()
     {
         Put("a", "1");
         Put("b", new string('x', 200_000), prevKv: true);
@@ -63,7 +63,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_limit_changes_nothing_of_how_many_keys_are_counted()
+    public void A_limit_does_not_change_the_count_of_a_range()
     {
         var random = new Random(7);
         var live = new SortedSet<int>();
@@ -71,7 +71,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
         {
             for (int change = 0; change < 60; change++)
             {
-                // More than fit into a node of the index, and some deleted and made again.
+                // Use more keys than fit into one node of the index, and delete and recreate some of them.
                 int key = random.Next(200);
                 if (random.Next(3) > 0)
                 {
@@ -111,7 +111,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void What_is_refused_of_a_ranges_form_has_etcds_code_and_text()
+    public void An_invalid_range_is_rejected_with_etcds_code_and_text()
     {
         Put("a", "1");
         Assert.Equal((3, "etcdserver: key is not provided"), Failure(() => _server.Keys.Range(new RangeRequest())));
@@ -131,7 +131,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_sort_without_an_order_cuts_before_it_sorts()
+    public void A_range_with_a_sort_target_but_no_order_applies_the_limit_before_sorting()
     {
         Put("c", "");
         Put("a", "");
@@ -151,7 +151,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void What_is_refused_of_a_put_or_delete_has_etcds_code_and_text()
+    public void An_invalid_put_or_delete_is_rejected_with_etcds_code_and_text()
     {
         Assert.Equal((3, "etcdserver: key is not provided"), Failure(() => _server.Keys.Put(new PutRequest())));
         Assert.Equal((3, "etcdserver: value is provided"),
@@ -167,7 +167,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Too_much_for_the_log_and_too_much_for_a_message_are_told_apart()
+    public void Exceeding_the_request_limit_and_the_gRPC_message_limit_gives_different_errors()
     {
         Assert.Equal((3, "etcdserver: request is too large"), Failure(() => Put("big", new string('x', 1_572_864))));
         Assert.Equal((8, "grpc: received message larger than max (3000010 vs. 2097152)"),
@@ -175,7 +175,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void The_size_is_told_too_where_grpcs_own_server_reads_the_message()
+    public void The_gRPC_message_limit_also_applies_outside_the_KV_service()
     {
         var leases = new Lease.LeaseClient(_server.Channel);
         var users = new Protocol.Auth.AuthClient(_server.Channel);
@@ -185,7 +185,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_transaction_answers_byte_for_byte_as_etcd_does()
+    public void A_transaction_response_matches_etcds_byte_for_byte()
     {
         Put("e", "0");
         var request = TxnRequest.Parser.ParseFrom(Convert.FromHexString(
@@ -200,7 +200,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void The_rule_on_keys_written_twice_is_etcds_whatever_its_order()
+    public void Transactions_are_checked_for_duplicate_keys_and_too_many_operations_as_in_etcd()
     {
         static RequestOp put(string key) => new() { RequestPut = new PutRequest { Key = Bytes(key) } };
         static RequestOp delete(string key, string end = "") =>
@@ -239,7 +239,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Below_a_compaction_nothing_is_read_and_nothing_is_compacted_twice()
+    public void A_compacted_revision_cannot_be_read_or_compacted_again()
     {
         Put("a", "1");
         Put("a", "2");
@@ -255,7 +255,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stream_of_a_range_is_the_range_in_growing_pieces()
+    public async Task RangeStream_returns_the_range_in_growing_chunks()
     {
         for (int number = 0; number < 100; number++)
         {
@@ -286,7 +286,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stream_without_an_order_is_sorted_by_its_target()
+    public async Task RangeStream_with_a_sort_target_but_no_order_sorts_like_Range()
     {
         for (int number = 0; number < 30; number++)
         {
@@ -311,7 +311,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Methods_and_services_that_there_are_not_are_told_by_name()
+    public async Task An_unknown_method_or_service_is_rejected_with_an_error_that_names_it()
     {
         Assert.Equal((12, "unknown method Nope for service etcdserverpb.KV"),
             await FailureAsync(() => CallAsync("etcdserverpb.KV", "Nope")));
@@ -323,7 +323,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_message_that_is_none_is_told_as_such()
+    public async Task A_malformed_protobuf_message_is_rejected_with_an_unmarshalling_error()
     {
         (int code, string text) = await FailureAsync(() => CallAsync("etcdserverpb.KV", "Put", [0x0a, 0x7f]));
         Assert.Equal(13, code);
@@ -334,7 +334,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_deadline_that_has_passed_is_told()
+    public void A_put_with_an_expired_deadline_fails_with_DeadlineExceeded()
     {
         (int code, _) = Failure(() =>
             _server.Keys.Put(new PutRequest { Key = Bytes("a") }, deadline: DateTime.UtcNow.AddSeconds(-1)));

@@ -7,7 +7,7 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>A call that is refused leaves nothing behind, and an answer tells of its own change.</summary>
+/// <summary>A rejected or cancelled call leaves no state behind, and a response has the revision of its own change.</summary>
 public sealed class RefusedCallsTests : IAsyncLifetime
 {
     private TestServer _server = null!;
@@ -22,7 +22,7 @@ public sealed class RefusedCallsTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public void Names_that_the_database_cannot_hold_are_refused_before_the_log()
+    public void Overlong_user_and_role_names_are_rejected_before_they_reach_the_log()
     {
         string name = new('é', 16_385);
         ulong before = _server.Member.CommittedIndex;
@@ -47,13 +47,13 @@ public sealed class RefusedCallsTests : IAsyncLifetime
                 Failure(() => full.Keys.Put(new PutRequest { Key = ByteString.CopyFromUtf8("k") })));
         }
 
-        // Listing the alarms is an entry too.
+        // Listing the alarms adds a log entry too.
         Assert.Equal(AlarmType.Nospace, Assert.Single(maintenance.Alarm(new AlarmRequest()).Alarms).Alarm);
         Assert.Equal(before + 2, full.Member.CommittedIndex);
     }
 
     [Fact]
-    public void Locks_and_elections_of_those_who_may_not_leave_no_lease_behind()
+    public void Lock_and_campaign_requests_without_permission_leave_no_lease_behind()
     {
         _auth.UserAdd(new AuthUserAddRequest { Name = "root", Password = "p" });
         _auth.UserGrantRole(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
@@ -74,7 +74,7 @@ public sealed class RefusedCallsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_lock_that_is_given_up_ends_with_its_lease()
+    public async Task A_cancelled_lock_request_removes_its_key_and_its_lease()
     {
         var locks = new Protocol.Locks.Lock.LockClient(_server.Channel);
         await locks.LockAsync(new LockRequest { Name = Bytes("l") });
@@ -96,7 +96,7 @@ public sealed class RefusedCallsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_end_of_a_lease_is_answered_with_its_own_revision_beside_writers()
+    public async Task A_lease_revoke_returns_the_revision_of_its_own_deletion_despite_concurrent_writes()
     {
         using var ended = new CancellationTokenSource();
         Task[] writers = [.. Enumerable.Range(0, 8).Select(writer => Task.Run(async () =>

@@ -10,8 +10,8 @@ using Quorate.Server.Api.Gateway;
 namespace Quorate.Server.Tests.Api;
 
 /// <summary>
-/// Every method of the API (spec 01 §2) is called, over gRPC and, if it has a route, over JSON, and says the same there. The
-/// calls are a story: what one of them does others see.
+/// Calls every method of the API (spec 01 §2) over gRPC and, if it has a route, over JSON, and expects the same responses. The
+/// calls run in order, and later ones depend on the effects of earlier ones.
 /// </summary>
 public sealed partial class ServiceTableTests : IAsyncLifetime
 {
@@ -24,10 +24,10 @@ public sealed partial class ServiceTableTests : IAsyncLifetime
     private static readonly Marshaller<byte[]> s_bytes = new(bytes => bytes, bytes => bytes);
 
     /// <summary>
-    /// Method, request, and a part of the answer or of its error. Bytes are base64: YQ== is "a", bA== is "l", MQ== is "1". {own}
-    /// and {other} are members, and {token} is what the last user was given.
+    /// Each row has a method, a request, and a substring of the expected response or error. Bytes are base64: YQ== is "a", bA==
+    /// is "l", MQ== is "1". {own} and {other} stand for the ids of this member and of the added one.
     /// </summary>
-    private static readonly (string Method, string Request, string Expected)[] s_story =
+    private static readonly (string Method, string Request, string Expected)[] s_calls =
     [
         ("KV/Put", """{"key":"YQ==","value":"MQ=="}""", """ "revision":"2" """),
         ("KV/Range", """{"key":"YQ=="}""", """{"key":"YQ==","create_revision":"2","mod_revision":"2","version":"1","value":"MQ=="} """),
@@ -94,10 +94,10 @@ public sealed partial class ServiceTableTests : IAsyncLifetime
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Each_method_does_what_it_is_for(bool isJson)
+    public async Task Every_method_returns_the_expected_response_over_gRPC_and_JSON(bool isJson)
     {
         HashSet<string> left = [.. s_methods.Keys.Where(method => !isJson || GatewayRoutes.Paths.ContainsKey(method))];
-        foreach ((string name, string request, string expected) in s_story)
+        foreach ((string name, string request, string expected) in s_calls)
         {
             string method = s_methods.Keys.Single(each => each.EndsWith($".{name}", StringComparison.Ordinal));
             if (isJson && !GatewayRoutes.Paths.ContainsKey(method))
@@ -121,10 +121,10 @@ public sealed partial class ServiceTableTests : IAsyncLifetime
         .Replace("{other}", $"{_server.Member.Cluster.Members.Keys.FirstOrDefault(id => id != _server.Member.Id)}",
         StringComparison.Ordinal);
 
-    /// <summary>The first answer as JSON, or the error.</summary>
+    /// <summary>Returns the first response as JSON, or the text of the error.</summary>
     private async Task<string> CallAsync(MethodDescriptor method, string request)
     {
-        // On the wire all kinds of methods are alike.
+        // All kinds of gRPC methods look the same on the wire, so each can be called as a duplex stream.
         var any = new Method<byte[], byte[]>(MethodType.DuplexStreaming, method.Service.FullName, method.Name, s_bytes, s_bytes);
         Grpc.Core.Metadata headers = _token.Length > 0 ? Calls.With("token", _token) : [];
         using AsyncDuplexStreamingCall<byte[], byte[]> call =

@@ -11,26 +11,26 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Leases, members, upkeep, health, locks and elections over real gRPC (spec 02 §11, 03).</summary>
+/// <summary>The Lease, Cluster, Maintenance, Health, Lock and Election services over real gRPC (spec 02 §11, 03).</summary>
 public sealed class ServiceTests : IAsyncLifetime
 {
     private TestServer _server = null!;
     private Lease.LeaseClient _leases = null!;
-    private Maintenance.MaintenanceClient _upkeep = null!;
+    private Maintenance.MaintenanceClient _maintenance = null!;
     private Cluster.ClusterClient _cluster = null!;
 
     public async ValueTask InitializeAsync()
     {
         _server = await TestServer.StartAsync();
         _leases = new Lease.LeaseClient(_server.Channel);
-        _upkeep = new Maintenance.MaintenanceClient(_server.Channel);
+        _maintenance = new Maintenance.MaintenanceClient(_server.Channel);
         _cluster = new Cluster.ClusterClient(_server.Channel);
     }
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public async Task Leases_are_granted_looked_at_renewed_and_revoked()
+    public async Task Leases_can_be_granted_queried_renewed_and_revoked()
     {
         Assert.Equal(2, _leases.LeaseGrant(new LeaseGrantRequest { TTL = -5, ID = 1 }).TTL);
         Assert.True(_leases.LeaseGrant(new LeaseGrantRequest { TTL = 100 }).ID > 0);
@@ -63,7 +63,7 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Members_are_listed_without_a_revision_and_bad_changes_refused()
+    public void MemberList_has_no_revision_and_invalid_member_changes_are_rejected()
     {
         MemberListResponse list = _cluster.MemberList(new MemberListRequest { Linearizable = true });
         Quorate.Protocol.Member member = Assert.Single(list.Members);
@@ -83,9 +83,9 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Status_tells_of_alarms_which_refuse_what_they_should()
+    public void Active_alarms_appear_in_the_status_and_block_writes()
     {
-        StatusResponse status = _upkeep.Status(new StatusRequest());
+        StatusResponse status = _maintenance.Status(new StatusRequest());
         Assert.Equal("3.7.0", status.StorageVersion);
         Assert.Equal(("3.7.1", _server.Member.Id, 2147483648L), (status.Version, status.Leader, status.DbSizeQuota));
         Assert.True(status is { DowngradeInfo.Enabled: false, IsLearner: false, RaftIndex: > 0, DbSize: > 0 });
@@ -97,7 +97,7 @@ public sealed class ServiceTests : IAsyncLifetime
         Assert.Equal((15, "etcdserver: corrupt cluster"),
             Failure(() => _server.Keys.DeleteRange(new DeleteRangeRequest { Key = Bytes("a") })));
         Assert.Equal(["memberID:7 alarm:CORRUPT", "memberID:7 alarm:NOSPACE"],
-            _upkeep.Status(new StatusRequest()).Errors.Select(error => error.Trim()).Order(StringComparer.Ordinal));
+            _maintenance.Status(new StatusRequest()).Errors.Select(error => error.Trim()).Order(StringComparer.Ordinal));
         Alarm(AlarmRequest.Types.AlarmAction.Deactivate, AlarmType.Corrupt);
         Assert.Equal((8, "etcdserver: mvcc: database space exceeded"),
             Failure(() => _server.Keys.Put(new PutRequest { Key = Bytes("a") })));
@@ -105,8 +105,8 @@ public sealed class ServiceTests : IAsyncLifetime
         _server.Keys.Put(new PutRequest { Key = Bytes("a") });
         Assert.Equal(3,
             (int)Assert.Throws<RpcException>(() =>
-                _upkeep.Alarm(new AlarmRequest { Action = (AlarmRequest.Types.AlarmAction)9 })).StatusCode);
-        Assert.Equal(3, (int)Assert.Throws<RpcException>(() => _upkeep.Alarm(new AlarmRequest
+                _maintenance.Alarm(new AlarmRequest { Action = (AlarmRequest.Types.AlarmAction)9 })).StatusCode);
+        Assert.Equal(3, (int)Assert.Throws<RpcException>(() => _maintenance.Alarm(new AlarmRequest
         {
             Action = AlarmRequest.Types.AlarmAction.Activate,
             Alarm = (AlarmType)9,
@@ -114,7 +114,7 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Hashes_of_the_keys_are_etcds_before_and_after_compactions()
+    public void HashKV_matches_etcd_before_and_after_compactions()
     {
         Put("foo", "bar");
         Put("foo", "bar2");
@@ -141,10 +141,10 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_snapshot_ends_with_the_hash_of_all_that_was_sent()
+    public async Task A_snapshot_stream_ends_with_the_SHA256_of_its_data()
     {
         Put("a", new string('x', 100_000));
-        using AsyncServerStreamingCall<SnapshotResponse> call = _upkeep.Snapshot(new SnapshotRequest());
+        using AsyncServerStreamingCall<SnapshotResponse> call = _maintenance.Snapshot(new SnapshotRequest());
         using var data = new MemoryStream();
         var parts = new List<SnapshotResponse>();
         await foreach (SnapshotResponse part in call.ResponseStream.ReadAllAsync())
@@ -164,12 +164,12 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Moves_downgrades_and_defragmentations_have_their_answers()
+    public void MoveLeader_Defragment_and_Downgrade_respond_as_in_etcd()
     {
-        Assert.Null(_upkeep.MoveLeader(new MoveLeaderRequest { TargetID = _server.Member.Id }).Header);
+        Assert.Null(_maintenance.MoveLeader(new MoveLeaderRequest { TargetID = _server.Member.Id }).Header);
         Assert.Equal((9, "etcdserver: bad leader transferee"),
-            Failure(() => _upkeep.MoveLeader(new MoveLeaderRequest { TargetID = 5 })));
-        Assert.Null(_upkeep.Defragment(new DefragmentRequest()).Header);
+            Failure(() => _maintenance.MoveLeader(new MoveLeaderRequest { TargetID = 5 })));
+        Assert.Null(_maintenance.Defragment(new DefragmentRequest()).Header);
         foreach ((string version, string? error) in ((string, string?)[])[("3.6", null), ("3.6.0", null), ("3.6.5", null),
             ("3.5", "etcdserver: invalid downgrade target version"), ("3.7", "etcdserver: invalid downgrade target version"),
             ("abc", "etcdserver: wrong downgrade target version format"),
@@ -178,22 +178,22 @@ public sealed class ServiceTests : IAsyncLifetime
             var request = new DowngradeRequest { Version = version };
             if (error is null)
             {
-                Assert.Equal("3.7", _upkeep.Downgrade(request).Version);
+                Assert.Equal("3.7", _maintenance.Downgrade(request).Version);
             }
             else
             {
-                Assert.Equal((3, error), Failure(() => _upkeep.Downgrade(request)));
+                Assert.Equal((3, error), Failure(() => _maintenance.Downgrade(request)));
             }
         }
 
         Assert.Equal((2, "etcdserver: unknown method"),
-            Failure(() => _upkeep.Downgrade(new DowngradeRequest { Action = (DowngradeRequest.Types.DowngradeAction)9 })));
-        Assert.Equal("3.7", _upkeep.Downgrade(new DowngradeRequest { Action = DowngradeRequest.Types.DowngradeAction.Cancel })
+            Failure(() => _maintenance.Downgrade(new DowngradeRequest { Action = (DowngradeRequest.Types.DowngradeAction)9 })));
+        Assert.Equal("3.7", _maintenance.Downgrade(new DowngradeRequest { Action = DowngradeRequest.Types.DowngradeAction.Cancel })
             .Version);
     }
 
     [Fact]
-    public void Health_knows_the_server_alone()
+    public void A_health_check_accepts_only_the_empty_service_name()
     {
         var health = new Health.HealthClient(_server.Channel);
         Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, health.Check(new HealthCheckRequest()).Status);
@@ -201,25 +201,25 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Who_watches_health_is_told_of_each_change()
+    public async Task A_health_watch_receives_each_status_change()
     {
         using var ended = new CancellationTokenSource();
         var service = new HealthService(new ServiceContext(_server.Member, new ApiOptions()));
-        var told = new Told();
+        var responses = new HealthResponses();
         var call = new GatewayCall(new Microsoft.AspNetCore.Http.DefaultHttpContext(), null!,
             DateTime.MaxValue, ended.Token);
-        Task watching = service.Watch(new HealthCheckRequest(), told, call);
-        Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, await told.NextAsync());
+        Task watching = service.Watch(new HealthCheckRequest(), responses, call);
+        Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, await responses.NextAsync());
         service.SetServing(false, "a test");
-        Assert.Equal(HealthCheckResponse.Types.ServingStatus.NotServing, await told.NextAsync());
+        Assert.Equal(HealthCheckResponse.Types.ServingStatus.NotServing, await responses.NextAsync());
         service.SetServing(true);
-        Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, await told.NextAsync());
+        Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, await responses.NextAsync());
         service.Close();
-        Assert.Equal(HealthCheckResponse.Types.ServingStatus.NotServing, await told.NextAsync());
+        Assert.Equal(HealthCheckResponse.Types.ServingStatus.NotServing, await responses.NextAsync());
         Assert.Equal(EtcdErrors.ServerStopped.Message, (await Assert.ThrowsAsync<EtcdException>(() => watching)).Message);
     }
 
-    private sealed class Told : IServerStreamWriter<HealthCheckResponse>
+    private sealed class HealthResponses : IServerStreamWriter<HealthCheckResponse>
     {
         private readonly System.Threading.Channels.Channel<HealthCheckResponse> _responses =
             System.Threading.Channels.Channel.CreateUnbounded<HealthCheckResponse>();
@@ -235,7 +235,7 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_lock_has_the_key_of_its_lease_and_is_waited_for()
+    public async Task A_lock_key_is_named_after_its_lease_and_a_second_caller_waits_for_the_unlock()
     {
         var locks = new Protocol.Locks.Lock.LockClient(_server.Channel);
         _leases.LeaseGrant(new LeaseGrantRequest { TTL = 1000, ID = 255 });
@@ -257,7 +257,7 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_election_has_a_leader_who_may_proclaim_and_resign()
+    public async Task Only_the_leader_of_an_election_can_proclaim_and_resign()
     {
         var elections = new Election.ElectionClient(_server.Channel);
         _leases.LeaseGrant(new LeaseGrantRequest { TTL = 1000, ID = 4096 });
@@ -281,9 +281,9 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     private void Alarm(AlarmRequest.Types.AlarmAction action, AlarmType type) =>
-        _upkeep.Alarm(new AlarmRequest { Action = action, Alarm = type, MemberID = 7 });
+        _maintenance.Alarm(new AlarmRequest { Action = action, Alarm = type, MemberID = 7 });
 
-    private HashKVResponse Hash(long revision) => _upkeep.HashKV(new HashKVRequest { Revision = revision });
+    private HashKVResponse Hash(long revision) => _maintenance.HashKV(new HashKVRequest { Revision = revision });
 
     private void Put(string key, string value) => _server.Keys.Put(new PutRequest { Key = Bytes(key), Value = Bytes(value) });
 }

@@ -3,11 +3,11 @@ using Quorate.Protocol;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>What the member reports while one of its parts stands still.</summary>
+/// <summary>What the health endpoints and metrics report while the disk, the applier or the log output is stalled.</summary>
 public sealed class StallTests
 {
     [Fact]
-    public async Task A_disk_that_hangs_makes_the_member_unready_but_not_dead()
+    public async Task A_hanging_disk_fails_readiness_but_not_liveness()
     {
         var files = new HangingFiles();
         await using TestServer server = await TestServer.StartAsync(options => options with
@@ -38,7 +38,7 @@ public sealed class StallTests
     }
 
     [Fact]
-    public async Task An_applier_that_is_stuck_makes_the_member_dead()
+    public async Task A_stuck_applier_fails_liveness()
     {
         await using TestServer server = await TestServer.StartAsync(options => options with
         {
@@ -59,9 +59,9 @@ public sealed class StallTests
         }
     }
 
-    /// <summary>All members apply the same entry, and would apply it again after each restart.</summary>
+    /// <summary>A restart would not help: all members apply the same entry, and would apply it again after restarting.</summary>
     [Fact]
-    public async Task An_entry_that_takes_long_to_apply_makes_the_member_unready_but_not_dead()
+    public async Task An_entry_that_is_slow_to_apply_fails_readiness_but_not_liveness()
     {
         await using TestServer server = await TestServer.StartAsync(options => options with
         {
@@ -83,11 +83,11 @@ public sealed class StallTests
     }
 
     [Fact]
-    public async Task A_put_that_waits_for_the_disk_ends_at_its_deadline()
+    public async Task A_put_that_waits_for_a_hanging_disk_fails_at_its_deadline()
     {
         var files = new HangingFiles();
 
-        // The member's own time limit lies beyond that of the test.
+        // The long election timeout keeps the member's own request timeout from firing first.
         await using TestServer server = await TestServer.StartAsync(options => options with
         {
             Files = files,
@@ -109,7 +109,7 @@ public sealed class StallTests
     }
 
     [Fact]
-    public async Task A_log_that_nobody_reads_makes_the_member_unready_but_not_dead()
+    public async Task Blocked_log_output_fails_readiness_but_not_liveness()
     {
         TimeSpan duration = TimeSpan.Zero;
         await using TestServer server = await TestServer.StartAsync(options => options with { LogStepDuration = () => duration });

@@ -14,7 +14,7 @@ using RunningMember = Quorate.Server.Replication.Member;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>A member that is alone, with its services behind sockets in its own directory: no port is needed.</summary>
+/// <summary>A single-member cluster that serves its API on Unix sockets in a temporary directory, so it needs no port.</summary>
 public sealed class TestServer : IAsyncDisposable
 {
     private readonly string _directory;
@@ -37,13 +37,13 @@ public sealed class TestServer : IAsyncDisposable
 
     public GrpcChannel Channel { get; }
 
-    /// <summary>HTTP/1.1.</summary>
+    /// <summary>An HTTP/1.1 client.</summary>
     public HttpClient Http { get; }
 
-    /// <summary>For what is no answer to a request, as a WebSocket.</summary>
+    /// <summary>The HTTP/1.1 handler, for opening WebSockets.</summary>
     public HttpMessageInvoker Http1 => new(_http1, disposeHandler: false);
 
-    /// <summary>HTTP/2 without gRPC.</summary>
+    /// <summary>An HTTP/2 client for raw requests without the gRPC library.</summary>
     public HttpClient Http2 => new(_http2, disposeHandler: false)
     {
         BaseAddress = new Uri("http://localhost"),
@@ -132,10 +132,10 @@ public sealed class TestServer : IAsyncDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
-    /// <summary>A client with a connection of its own.</summary>
+    /// <summary>Opens a gRPC channel with its own connection.</summary>
     public GrpcChannel OpenChannel() => ChannelWith(Handler("h2"), isOwner: true);
 
-    /// <summary>A connection to one of the sockets: h1 or h2.</summary>
+    /// <summary>Opens a raw connection to the socket "h1" (HTTP/1.1) or "h2" (HTTP/2).</summary>
     public Stream Connect(string socket)
     {
         var connection = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);

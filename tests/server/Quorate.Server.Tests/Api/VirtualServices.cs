@@ -8,7 +8,7 @@ using Quorate.Server.Api.Services;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>The services of a member under virtual time, called as the JSON gateway calls them.</summary>
+/// <summary>Calls the services of a member that runs in virtual time, through the JSON gateway.</summary>
 internal sealed class VirtualServices
 {
     private readonly JsonGateway _gateway;
@@ -19,7 +19,7 @@ internal sealed class VirtualServices
         _gateway = new JsonGateway(new GrpcServices(context), context, machine.Running.Options.Metrics);
     }
 
-    /// <summary>Calls a method; the code and text of its error, or (0, "").</summary>
+    /// <summary>Calls a method. Returns the code and text of its error, or (0, "") if it succeeds.</summary>
     public async Task<(int Code, string Text)> CallAsync(string path, IMessage request,
         params (string Name, string Value)[] metadata)
     {

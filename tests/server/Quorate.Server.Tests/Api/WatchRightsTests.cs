@@ -5,7 +5,7 @@ using Permission = Quorate.Protocol.Authentication.Permission;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>An open watch ends when its caller loses the right to it.</summary>
+/// <summary>An open watch is cancelled when its user loses the permission to read its keys.</summary>
 public sealed class WatchRightsTests : IAsyncLifetime
 {
     private const string Denied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
@@ -36,7 +36,7 @@ public sealed class WatchRightsTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public async Task It_ends_with_the_role_and_with_the_user_and_the_others_go_on()
+    public async Task Revoking_a_role_or_deleting_a_user_cancels_only_the_affected_watches()
     {
         Enable();
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> users = await WatchAsync(LogIn("u"), "a", "b");
@@ -53,12 +53,12 @@ public sealed class WatchRightsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Who_has_not_logged_in_watches_until_that_is_asked_for()
+    public async Task An_unauthenticated_watch_is_cancelled_when_auth_is_enabled()
     {
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> nobodys = await WatchAsync([], "a");
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> anonymous = await WatchAsync([], "a");
         Enable();
         Assert.Equal((0, true, "rpc error: code = InvalidArgument desc = etcdserver: user name is empty"),
-            await NextAsync(nobodys));
+            await NextAsync(anonymous));
     }
 
     private void Enable()

@@ -5,7 +5,7 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Many watchers, and those that do not keep up (spec 02 §7.2).</summary>
+/// <summary>Watches with many watchers, and with watchers that read too slowly (spec 02 §7.2).</summary>
 public sealed class WatchScaleTests : IAsyncLifetime
 {
     private TestServer _server = null!;
@@ -20,7 +20,7 @@ public sealed class WatchScaleTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public async Task A_slow_reader_holds_little_delays_nobody_and_misses_nothing()
+    public async Task A_slow_watcher_has_a_bounded_queue_blocks_no_others_and_misses_no_event()
     {
         const int Puts = 3000;
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> slow = await WatchAsync(), quick = await WatchAsync();
@@ -34,13 +34,13 @@ public sealed class WatchScaleTests : IAsyncLifetime
         long[] all = [.. Enumerable.Range(2, Puts).Select(revision => (long)revision)];
         Assert.Equal(all, await seen);
 
-        // At most 128 answers wait, or one of the history.
+        // The queue holds at most 128 live responses and one batch of 1000 events from the history.
         Assert.InRange(_server.Member.Watches.PendingEventCount, 1, 1000 + 128);
         Assert.Equal(all, await RevisionsAsync(slow, Puts));
     }
 
     [Fact]
-    public async Task A_reader_that_compaction_has_passed_is_told_so_and_where_it_may_go_on()
+    public async Task A_slow_watcher_overtaken_by_a_compaction_is_cancelled_with_the_compact_revision()
     {
         const int Puts = 3000;
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> slow = await WatchAsync();
@@ -65,7 +65,7 @@ public sealed class WatchScaleTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Thousands_of_streams_get_an_event_each()
+    public async Task Each_of_thousands_of_streams_receives_the_event()
     {
         const int Streams = 2000;
         AsyncDuplexStreamingCall<WatchRequest, WatchResponse>[] streams =
@@ -81,7 +81,7 @@ public sealed class WatchScaleTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_request_that_is_none_ends_its_stream()
+    public async Task A_malformed_watch_request_ends_its_stream()
     {
         var method = new Method<byte[], WatchResponse>(MethodType.DuplexStreaming, "etcdserverpb.Watch", "Watch",
             Marshallers.Create(bytes => bytes, bytes => bytes),

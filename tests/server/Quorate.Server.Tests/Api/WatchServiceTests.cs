@@ -9,7 +9,7 @@ namespace Quorate.Server.Tests.Api;
 /// <summary>The Watch service over real gRPC (spec 02 §7, §15).</summary>
 public sealed class WatchServiceTests : IAsyncLifetime
 {
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(60);
 
     private TestServer _server = null!;
     private AsyncDuplexStreamingCall<WatchRequest, WatchResponse> _stream = null!;
@@ -27,7 +27,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task History_comes_first_and_then_what_happens()
+    public async Task A_watch_replays_history_before_live_events()
     {
         Put("a", "1");
         Put("b", "x");
@@ -55,7 +55,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Events_of_a_transaction_come_together_and_filters_drop_theirs()
+    public async Task Events_of_a_transaction_arrive_in_one_response_and_filters_apply_per_watch()
     {
         await CreateAsync(new WatchCreateRequest { Key = Bytes("a"), RangeEnd = Bytes("z") });
         await ReadAsync();
@@ -80,7 +80,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_refused_watch_leaves_the_stream_as_it_is()
+    public async Task A_rejected_watch_does_not_affect_other_watches_on_the_stream()
     {
         (WatchCreateRequest Request, string Reason)[] refused =
         [
@@ -103,7 +103,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_below_a_compaction_is_created_and_then_ended()
+    public async Task A_watch_from_a_compacted_revision_is_created_and_then_cancelled()
     {
         Put("a", "1");
         Put("a", "2");
@@ -118,7 +118,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Progress_is_told_of_a_stream_whose_watches_have_caught_up()
+    public async Task A_progress_request_returns_the_current_revision_when_all_watches_have_caught_up()
     {
         Put("a", "1");
         await CreateAsync(new WatchCreateRequest { Key = Bytes("a") });
@@ -129,7 +129,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Large_answers_are_cut_where_that_is_wanted()
+    public async Task A_large_response_is_fragmented_if_the_watch_requests_it()
     {
         for (int number = 0; number < 4; number++)
         {
@@ -146,7 +146,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task After_the_clients_half_close_events_flow_on()
+    public async Task Events_continue_after_the_client_half_closes_the_stream()
     {
         await CreateAsync(new WatchCreateRequest { Key = Bytes("a") });
         await ReadAsync();
@@ -156,7 +156,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Many_watches_of_one_stream_get_an_event_each()
+    public async Task Each_of_many_watches_on_one_stream_receives_every_event()
     {
         const int Watches = 300;
         for (int number = 0; number < Watches; number++)
@@ -169,7 +169,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
         Put("a", "2");
         var seen = new Dictionary<long, List<long>>();
 
-        // A watch for which the stream's queue had no place gets both events at once.
+        // A watch that found the stream's queue full receives both events in one response.
         while (seen.Values.Sum(revisions => revisions.Count) < 2 * Watches)
         {
             WatchResponse response = await ReadAsync();
@@ -190,7 +190,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
 
     private async Task<WatchResponse> ReadAsync()
     {
-        Assert.True(await _stream.ResponseStream.MoveNext().WaitAsync(s_patience));
+        Assert.True(await _stream.ResponseStream.MoveNext().WaitAsync(s_timeout));
         return _stream.ResponseStream.Current;
     }
 

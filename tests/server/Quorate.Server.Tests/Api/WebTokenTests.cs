@@ -7,7 +7,9 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Web tokens carry the revision of users and roles at which they were made, and age with it (spec 03 §6.5).</summary>
+/// <summary>
+/// A JWT contains the auth revision at which it was issued, and is outdated when users or roles change (spec 03 §6.5).
+/// </summary>
 public sealed class WebTokenTests : IAsyncLifetime
 {
     private static readonly byte[] s_secret = RandomNumberGenerator.GetBytes(32);
@@ -34,7 +36,7 @@ public sealed class WebTokenTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_change_of_roles_makes_it_old_for_keys_and_for_who_manages()
+    public void A_role_change_invalidates_a_JWT_for_reads_and_admin_requests()
     {
         string token = _auth.Authenticate(new AuthenticateRequest { Name = "root", Password = "p" }).Token;
         var range = new RangeRequest { Key = Bytes("a") };
@@ -66,7 +68,7 @@ public sealed class WebTokenTests : IAsyncLifetime
     [InlineData("""{"username":"root"}""", 16, "etcdserver: invalid auth token")]
     [InlineData("""{"username":"root","revision":0}""", 3, "etcdserver: user name is empty")]
     [InlineData("""{"username":"root","revision":9}""", 3, "etcdserver: revision of auth store is old")]
-    public void Claims_are_taken_or_refused(string claims, int code, string text)
+    public void A_JWT_is_accepted_only_if_its_claims_are_valid(string claims, int code, string text)
     {
         string signed = $"{Encode("{\"alg\":\"HS256\",\"typ\":\"JWT\"}")}.{Encode(claims)}";
         string token = $"{signed}.{Base64Url.EncodeToString(HMACSHA256.HashData(s_secret, Encoding.ASCII.GetBytes(signed)))}";

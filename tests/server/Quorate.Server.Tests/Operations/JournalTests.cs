@@ -8,7 +8,7 @@ using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Operations;
 
-/// <summary>Lines reach the journal of systemd whatever their length, and after it was restarted.</summary>
+/// <summary>Log lines reach the systemd journal whatever their length, and also after the journal has restarted.</summary>
 public sealed unsafe partial class JournalTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-journal-").FullName;
@@ -20,9 +20,9 @@ public sealed unsafe partial class JournalTests : IDisposable
     [Theory]
     [InlineData(10)]
     [InlineData(5_000_000)]
-    public void A_line_of_any_length_arrives_whole(int length)
+    public void A_log_line_of_any_length_reaches_the_journal_intact(int length)
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux(), "the journal is Linux's");
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "the journal exists only on Linux");
         using Socket journal = Listen();
         using var output = new JournalOutput(Address);
         string line = new('x', length);
@@ -31,9 +31,9 @@ public sealed unsafe partial class JournalTests : IDisposable
     }
 
     [Fact]
-    public void A_journal_that_was_restarted_gets_the_next_line()
+    public void Logging_resumes_after_the_journal_restarts()
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux(), "the journal is Linux's");
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "the journal exists only on Linux");
         Socket first = Listen();
         using var output = new JournalOutput(Address);
         first.Dispose();
@@ -51,7 +51,7 @@ public sealed unsafe partial class JournalTests : IDisposable
         return socket;
     }
 
-    /// <summary>An entry of the journal's protocol as text, without the length of the message.</summary>
+    /// <summary>Receives one journal entry and returns it as text, without the binary length prefix of the message.</summary>
     private static string Receive(Socket journal)
     {
         var data = new byte[1 << 16];
@@ -66,7 +66,7 @@ public sealed unsafe partial class JournalTests : IDisposable
 
         if (received == 0)
         {
-            // The descriptor of a file that has the entry stands behind length, level and type.
+            // A large entry arrives as a file descriptor, which follows the length, level and type of the control message.
             using var file = new SafeFileHandle(control[4], ownsHandle: true);
             data = new byte[RandomAccess.GetLength(file)];
             received = RandomAccess.Read(file, data, 0);

@@ -6,7 +6,7 @@ using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Operations;
 
-/// <summary>A log file that is full is put aside, and old ones go (spec 06 §12.4).</summary>
+/// <summary>A full log file is rotated, and old files are deleted (spec 06 §12.4).</summary>
 public sealed class LogRotationTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-log-").FullName;
@@ -18,7 +18,7 @@ public sealed class LogRotationTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_line_that_does_not_fit_begins_a_new_file()
+    public void A_line_that_exceeds_the_size_limit_starts_a_new_file()
     {
         Write(new LogRotation(10, 0, 0, LocalTime: false, Compress: false), "12345\n", "123\n", "again\n", "longer than a file\n",
             "end\n");
@@ -29,7 +29,7 @@ public sealed class LogRotationTests : IDisposable
     }
 
     [Fact]
-    public void As_many_are_kept_as_are_wanted_and_packed()
+    public void Only_the_configured_number_of_rotated_files_is_kept_and_they_are_compressed()
     {
         File.WriteAllText(Path.Combine(_folder, "e-mine.log"), "not of the rotation");
         Write(new LogRotation(3, 0, 2, LocalTime: false, Compress: true), "one\n", "two\n", "three\n", "four\n");
@@ -40,7 +40,7 @@ public sealed class LogRotationTests : IDisposable
     }
 
     [Fact]
-    public void Old_ones_go_after_their_days()
+    public void Rotated_files_are_deleted_after_the_maximum_age()
     {
         var rotation = new LogRotation(3, MaxDays: 1, 0, LocalTime: false, Compress: false);
         Write(rotation, "one\n", "two\n");
@@ -51,9 +51,9 @@ public sealed class LogRotationTests : IDisposable
 
     [Fact]
     [System.Runtime.Versioning.UnsupportedOSPlatform("windows")]
-    public void Who_may_read_the_log_may_read_all_of_it()
+    public void Rotated_files_keep_the_permissions_of_the_log_file()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "files have other rights there");
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows has no Unix file modes");
         const UnixFileMode Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
         string path = Path.Combine(_folder, "e.log");
         File.WriteAllText(path, "one\n");
@@ -62,7 +62,7 @@ public sealed class LogRotationTests : IDisposable
         Assert.Equal([Mode, Mode, Mode], Files.Select(name => File.GetUnixFileMode(Path.Combine(_folder, name))));
     }
 
-    /// <summary>A line a second.</summary>
+    /// <summary>Writes the lines, and advances the clock by one second after each.</summary>
     private void Write(LogRotation rotation, params string[] lines)
     {
         using var output = new RotatingFileOutput(Path.Combine(_folder, "e.log"), rotation, _time);

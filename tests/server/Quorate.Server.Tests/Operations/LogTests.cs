@@ -3,7 +3,7 @@ using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Operations;
 
-/// <summary>The forms of log lines (spec 06 §12.1, §12.2).</summary>
+/// <summary>The formats of log lines (spec 06 §12.1, §12.2).</summary>
 public sealed class LogTests : IDisposable
 {
     private readonly string _path = Path.GetTempFileName();
@@ -14,7 +14,7 @@ public sealed class LogTests : IDisposable
     [InlineData(false, """{"level":"warn","ts":"TIME","caller":"quorate/server","msg":"a, b","text":"x:\"y\",\\","list":["p","q"],"took":"1.5s"}""")]
     [InlineData(true, "TIME\twarn\tquorate/server\ta, b\t"
         + """{"text": "x:\"y\",\\", "list": ["p", "q"], "took": "1.5s"}""")]
-    public void A_line_has_its_fields_in_order(bool isConsole, string expected)
+    public void A_log_line_lists_its_fields_in_order_in_both_formats(bool isConsole, string expected)
     {
         string line = Written(isConsole, log => log.Warn("a, b", ("text", "x:\"y\",\\"), ("list", (string[])["p", "q"]),
             ("took", TimeSpan.FromSeconds(1.5))));
@@ -24,15 +24,15 @@ public sealed class LogTests : IDisposable
     }
 
     [Fact]
-    public void A_named_logger_stands_in_a_column_of_its_own() =>
+    public void The_console_format_puts_the_logger_name_in_its_own_column() =>
         Assert.EndsWith("\tinfo\traft\tquorate/server\tmessage\n",
             Written(true, log => log.Write("info", "message", [("logger", "raft")])));
 
-    /// <summary>logrotate's "copytruncate" empties a file that stays open.</summary>
+    /// <summary>logrotate's "copytruncate" option truncates the file while the server keeps it open.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_file_that_is_emptied_begins_with_the_next_line(bool isRotated)
+    public void After_an_external_truncation_the_next_line_is_written_at_the_start_of_the_file(bool isRotated)
     {
         using ILogOutput output = isRotated ? new RotatingFileOutput(_path, LogRotation.Parse("{}"), TimeProvider.System)
             : new FileOutput(_path);
@@ -48,9 +48,9 @@ public sealed class LogTests : IDisposable
 
     [Fact]
     [System.Runtime.Versioning.UnsupportedOSPlatform("windows")]
-    public void A_log_file_has_the_rights_that_the_umask_leaves()
+    public void A_new_log_file_gets_the_default_permissions_of_the_umask()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "files have other rights there");
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows has no Unix file modes");
         string plain = _path + ".plain", rotated = _path + ".rotated";
         try
         {

@@ -9,7 +9,7 @@ using Quorate.Server.Tests.Api;
 
 namespace Quorate.Server.Tests.Operations;
 
-/// <summary>Metrics under etcd's names, in the text form of Prometheus (spec 06 §15).</summary>
+/// <summary>Metrics have etcd's names and use the Prometheus text format (spec 06 §15).</summary>
 public sealed partial class MetricsTests
 {
     private const string Needed = """
@@ -45,7 +45,7 @@ public sealed partial class MetricsTests
         """;
 
     [Fact]
-    public async Task All_families_are_there_sorted_and_well_formed()
+    public async Task All_expected_metric_families_are_present_sorted_and_well_formed()
     {
         await using TestServer server = await TestServer.StartAsync(isExtensive: true);
         server.Keys.Put(new PutRequest { Key = ByteString.CopyFromUtf8("a") });
@@ -60,7 +60,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public async Task A_put_shows_in_all_that_it_moves()
+    public async Task A_put_and_two_ranges_update_the_expected_metrics()
     {
         await using TestServer server = await TestServer.StartAsync();
         Dictionary<string, double> before = await ReadAsync(server);
@@ -75,7 +75,7 @@ public sealed partial class MetricsTests
         grows("etcd_server_proposals_committed_total", 1);
         grows("etcd_debugging_mvcc_total_put_size_in_bytes", 6);
 
-        // With all that is around the entries, and records of whole words.
+        // The counter includes the framing of WAL records, which are padded to multiples of 8 bytes.
         Assert.Equal(0, after["etcd_disk_wal_write_bytes_total"] % 8);
         grows("etcd_debugging_mvcc_current_revision", 1);
         grows("""etcd_server_apply_duration_seconds_count{op="Put",success="true",version="v3"}""", 1);
@@ -93,7 +93,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public async Task Operations_count_whether_they_change_something_or_not()
+    public async Task Operations_are_counted_even_if_they_change_nothing()
     {
         await using TestServer server = await TestServer.StartAsync();
         ByteString key = ByteString.CopyFromUtf8("a");
@@ -116,7 +116,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public async Task Commits_compactions_and_answers_to_watches_are_timed()
+    public async Task Commits_compactions_and_watch_responses_record_their_durations()
     {
         await using TestServer server = await TestServer.StartAsync();
         server.Keys.Put(new PutRequest { Key = ByteString.CopyFromUtf8("a") });
@@ -131,14 +131,14 @@ public sealed partial class MetricsTests
             Assert.True(await watch.ResponseStream.MoveNext(default) && watch.ResponseStream.Current.Created);
             Assert.True(await watch.ResponseStream.MoveNext(default) && watch.ResponseStream.Current.Events.Count == 1);
 
-            // Its answer leaves when the ones before it are counted.
+            // The progress response is sent only after the earlier responses have been counted in the metrics.
             await watch.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
             Assert.True(await watch.ResponseStream.MoveNext(default));
         }
 
         server.Keys.Compact(new CompactionRequest { Revision = revision, Physical = true });
 
-        // A snapshot has all of it committed.
+        // Taking a snapshot forces a backend commit.
         (await server.Member.SnapshotAsync(default)).Dispose();
         Dictionary<string, double> metrics = await ReadAsync(server);
         foreach (string name in (string[])

@@ -10,13 +10,13 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Server.Tests.Peers;
 
-/// <summary>The log says why the sender has given up a transfer, although HttpClient wraps the exception.</summary>
+/// <summary>The log says why the sender aborted a database transfer, even though HttpClient wraps the exception.</summary>
 public sealed class FailedTransferTests
 {
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task The_reason_is_logged(bool isSnapshot)
+    public async Task The_reason_for_an_aborted_database_transfer_is_logged(bool isSnapshot)
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         var logged = new TaskCompletionSource<object?>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -54,7 +54,7 @@ public sealed class FailedTransferTests
         Assert.StartsWith("the receiver is too slow", (string?)reason);
     }
 
-    /// <summary>A disk with less than no room, so that a transfer is given up without any writes.</summary>
+    /// <summary>A file system that reports negative free space, so that a transfer is aborted even without any writes.</summary>
     public class OverdrawnDisk : DispatchProxy
     {
         protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) =>

@@ -15,7 +15,7 @@ public sealed class PeerClockTests
     [InlineData("""{"OK":true,"Now":"yesterday"}""", null)]
     [InlineData("[]", null)]
     [InlineData("404 page not found", null)]
-    public void The_difference_allows_for_the_way_back(string answer, double? seconds)
+    public void The_clock_difference_is_corrected_by_half_the_round_trip_time(string answer, double? seconds)
     {
         TimeSpan? difference = PeerClock.Difference(Encoding.UTF8.GetBytes(answer), s_now, TimeSpan.FromSeconds(1));
         Assert.Equal(seconds, difference is { } found ? Math.Round(found.TotalSeconds, 3) : null);
@@ -25,7 +25,7 @@ public sealed class PeerClockTests
     [InlineData("2026-12-23T10:00:00.9Z", 0)]
     [InlineData("2026-12-23T10:00:01.1Z", 1)]
     [InlineData("2026-12-23T09:59:58.9Z", 1)]
-    public void More_than_a_second_is_logged(string time, int lines)
+    public void A_clock_difference_above_one_second_is_logged(string time, int lines)
     {
         List<string> messages = [];
         var log = new MemberLog((_, message, _) => messages.Add(message));

@@ -9,10 +9,10 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class PeerTransportTests
 {
     /// <summary>
-    /// A member may have the address of one that was removed, and others may not know it yet (spec 08 §21, B-42).
+    /// A member may reuse the address of a removed member, and its peers may not know that yet (spec 08 §21, B-42).
     /// </summary>
     [Fact]
-    public async Task What_is_for_the_former_owner_of_the_address_is_not_taken()
+    public async Task A_message_for_another_member_id_is_dropped()
     {
         VirtualMember machine = VirtualCluster.Started("a")[0];
         var transport = new PeerTransport(new SocketsHttpHandler(), TimeProvider.System);
@@ -24,10 +24,11 @@ public sealed class PeerTransportTests
     }
 
     /// <summary>
-    /// The log adds a member at the moment when its first request comes; it must not stay a stranger, whom nobody listens to.
+    /// A member's first request can arrive just as the log entry that adds it is applied. It must not stay registered as a mere
+    /// remote, because the transport opens no streams to remotes.
     /// </summary>
     [Fact]
-    public async Task A_member_that_calls_while_it_is_added_is_known_afterwards()
+    public async Task A_member_that_connects_while_it_is_being_added_becomes_a_full_peer()
     {
         VirtualMember machine = VirtualCluster.Started("a")[0];
         var transport = new PeerTransport(new SocketsHttpHandler(), TimeProvider.System);
@@ -52,7 +53,7 @@ public sealed class PeerTransportTests
         await transport.StopAsync();
     }
 
-    /// <summary>Its disk hangs: each further attempt would hold a thread, and the space of a database.</summary>
+    /// <summary>If the disk hangs, each further transfer would block a thread and take the space of another database.</summary>
     [Fact]
     public async Task One_snapshot_is_received_at_a_time()
     {
@@ -84,7 +85,7 @@ public sealed class PeerTransportTests
     }
 
     [Fact]
-    public async Task A_message_that_cannot_be_read_counts_as_a_failure_of_its_sender()
+    public async Task A_malformed_raft_message_is_counted_as_a_receive_failure_for_its_sender()
     {
         Member member = VirtualCluster.Started("a")[0].Running;
         var transport = new PeerTransport(new SocketsHttpHandler(), TimeProvider.System);

@@ -10,7 +10,7 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class PreCopyTests
 {
     [Fact]
-    public async Task A_repair_that_writes_outpace_is_given_up()
+    public async Task A_database_copy_is_aborted_when_writes_change_pages_faster_than_it_sends_them()
     {
         using var source = Backend.Open(new SimulatedDisk(1).Mount(), "/source", new BoltOptions { InitialMapSize = 1 << 25 });
         int rounds = 0;
@@ -32,7 +32,7 @@ public sealed class PreCopyTests
     }
 
     [Fact]
-    public async Task A_repair_ends_with_the_newest_state_and_keeps_none_open_while_it_waits()
+    public async Task A_database_copy_includes_concurrent_writes_and_holds_no_read_transaction_while_sending()
     {
         IFileSystem files = new SimulatedDisk(1).Mount();
         using var source = Backend.Open(files, "/source", new BoltOptions { InitialMapSize = 1 << 25 });

@@ -5,7 +5,9 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Server.Tests.Peers;
 
-/// <summary>A slow receiver gets the whole database without a pause, unless it costs the sender too much space.</summary>
+/// <summary>
+/// A database is sent to a slow receiver as one file, unless the open read transaction makes the sender's file grow too much.
+/// </summary>
 public sealed class WholeCopyTests : IDisposable
 {
     private const int Values = 300;
@@ -25,7 +27,7 @@ public sealed class WholeCopyTests : IDisposable
     }
 
     [Fact]
-    public async Task A_slow_receiver_gets_its_state_while_writes_continue_and_no_file_is_made()
+    public async Task A_slow_receiver_gets_a_consistent_copy_during_writes_without_a_temporary_file()
     {
         using var expected = new MemoryStream();
         using (BoltReadTransaction whole = _database.BeginRead())
@@ -48,7 +50,7 @@ public sealed class WholeCopyTests : IDisposable
     }
 
     [Fact]
-    public async Task Attempts_that_cost_too_much_are_given_up_and_do_not_add_up()
+    public async Task A_copy_that_grows_the_file_too_much_is_aborted_and_retries_reuse_the_space()
     {
         long size = _database.Size;
         for (int attempt = 0; attempt < 4; attempt++)
@@ -67,14 +69,14 @@ public sealed class WholeCopyTests : IDisposable
                 Assert.Contains("half of what the quota and the disk leave", error.Message);
             }
 
-            // Each commit frees the pages of the one before it.
+            // Each commit frees the pages of the previous commit.
             Write(0);
             Assert.InRange(_database.Size, Capacity / 2, (Capacity / 2) + (6 * size));
         }
     }
 
     [Fact]
-    public async Task A_receiver_that_takes_nothing_is_given_up()
+    public async Task A_copy_is_aborted_when_the_receiver_reads_nothing_for_30_seconds()
     {
         using WholeCopy copy = BeginCopy();
         Task writing = Task.CompletedTask;

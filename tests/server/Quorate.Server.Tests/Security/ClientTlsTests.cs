@@ -5,20 +5,20 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Quorate.Server.Tests.Security;
 
-/// <summary>TLS of the client port, with an authority that the test makes (spec 06 §10).</summary>
+/// <summary>TLS on the client port, with certificate authorities that the test creates (spec 06 §10).</summary>
 public sealed class ClientTlsTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-tls").FullName;
     private readonly TestAuthority _authority;
-    private readonly TestAuthority _stranger;
-    private readonly TestAuthority _between;
+    private readonly TestAuthority _untrusted;
+    private readonly TestAuthority _intermediate;
     private readonly Place _place = Place.Find();
 
     public ClientTlsTests()
     {
         _authority = new TestAuthority(_directory);
-        _stranger = new TestAuthority(_directory, "stranger");
-        _between = new TestAuthority(_directory, "between", _authority);
+        _untrusted = new TestAuthority(_directory, "untrusted");
+        _intermediate = new TestAuthority(_directory, "intermediate", _authority);
         _authority.Sign("server", _place.Address);
     }
 
@@ -32,15 +32,15 @@ public sealed class ClientTlsTests : IDisposable
     public void Dispose()
     {
         _authority.Dispose();
-        _stranger.Dispose();
-        _between.Dispose();
+        _untrusted.Dispose();
+        _intermediate.Dispose();
         Directory.Delete(_directory, recursive: true);
     }
 
     [Theory]
     [InlineData("--tls-min-version=TLS1.3", SslProtocols.Tls13, SslProtocols.Tls12)]
     [InlineData("--tls-max-version=TLS1.2", SslProtocols.Tls12, SslProtocols.Tls13)]
-    public async Task Versions_outside_the_bounds_are_refused(string flag, SslProtocols allowed, SslProtocols refused)
+    public async Task TLS_versions_outside_the_configured_range_are_rejected(string flag, SslProtocols allowed, SslProtocols refused)
     {
         await using RunningServer server = await StartAsync(flag);
         Assert.Equal(allowed, (await server.AskAsync(_place.ClientPort, protocol: allowed)).Protocol);
@@ -49,7 +49,7 @@ public sealed class ClientTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task Only_the_given_suites_are_used()
+    public async Task Only_the_configured_cipher_suites_are_used_for_TLS_1_2()
     {
         await using RunningServer server = await StartAsync("--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256");
         Assert.Equal(TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
@@ -58,17 +58,17 @@ public sealed class ClientTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_client_must_have_a_certificate_of_the_authority()
+    public async Task A_client_needs_a_valid_unrevoked_certificate_from_the_trusted_CA()
     {
         using X509Certificate2 revoked = _authority.Sign("revoked"), known = _authority.Sign("known"),
             expired = _authority.Sign("expired", days: -1);
-        using X509Certificate2 foreign = _stranger.Sign("foreign"), wrong = _authority.Sign("wrong", isForClients: false);
-        using X509Certificate2 behind = _between.Sign("behind");
+        using X509Certificate2 foreign = _untrusted.Sign("foreign"), wrong = _authority.Sign("wrong", isForClients: false);
+        using X509Certificate2 behind = _intermediate.Sign("behind");
         _authority.Revoke(revoked);
         await using RunningServer server =
             await StartAsync($"--trusted-ca-file={_authority.CaFile}", $"--client-crl-file={_authority.CrlFile}");
         await server.AskAsync(_place.ClientPort, known);
-        await server.AskAsync(_place.ClientPort, behind, SslProtocols.None, _between.Certificate);
+        await server.AskAsync(_place.ClientPort, behind, SslProtocols.None, _intermediate.Certificate);
         await server.RefusesAsync(_place.ClientPort, "tls: client didn't provide a certificate");
         await server.RefusesAsync(_place.ClientPort, "x509: certificate signed by unknown authority", foreign);
         await server.RefusesAsync(_place.ClientPort, "x509: certificate has expired or is not yet valid: current time", expired);
@@ -76,24 +76,24 @@ public sealed class ClientTlsTests : IDisposable
         await server.RefusesAsync(_place.ClientPort,
             $"transport: certificate serial {revoked.SerialNumber.ToLowerInvariant()} revoked", revoked);
 
-        // The list is read at every connection, and counts for all that a client sends.
-        _authority.Revoke(_between.Certificate);
-        await server.RefusesAsync(_place.ClientPort, $"serial {_between.Certificate.SerialNumber.ToLowerInvariant()} revoked",
-            behind, _between.Certificate);
+        // The revocation list is read for each connection, and applies to every certificate in the client's chain.
+        _authority.Revoke(_intermediate.Certificate);
+        await server.RefusesAsync(_place.ClientPort, $"serial {_intermediate.Certificate.SerialNumber.ToLowerInvariant()} revoked",
+            behind, _intermediate.Certificate);
         await server.AskAsync(_place.ClientPort, known);
     }
 
     [Fact]
-    public async Task An_authority_between_is_trusted_by_itself()
+    public async Task An_intermediate_CA_can_be_trusted_without_its_root()
     {
-        using X509Certificate2 behind = _between.Sign("behind"), known = _authority.Sign("known");
-        await using RunningServer server = await StartAsync($"--trusted-ca-file={_between.CaFile}");
+        using X509Certificate2 behind = _intermediate.Sign("behind"), known = _authority.Sign("known");
+        await using RunningServer server = await StartAsync($"--trusted-ca-file={_intermediate.CaFile}");
         await server.AskAsync(_place.ClientPort, behind);
         await server.RefusesAsync(_place.ClientPort, "x509: certificate signed by unknown authority", known);
     }
 
     [Fact]
-    public async Task Only_allowed_host_names_come_in()
+    public async Task Only_client_certificates_with_an_allowed_host_name_are_accepted()
     {
         using X509Certificate2 named = _authority.Sign("named", host: "a.example"),
             other = _authority.Sign("other", host: "b.example");
@@ -104,9 +104,9 @@ public sealed class ClientTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_renewed_certificate_holds_for_the_next_connection()
+    public async Task A_renewed_server_certificate_is_used_for_the_next_connection()
     {
-        // As Kubernetes does it: the file is a link into a directory of links that is exchanged as a whole.
+        // Rotate the files as Kubernetes does: they are symlinks into a directory, and the symlink to that directory is replaced.
         string one = Directory.CreateDirectory(PathOf("one")).FullName, two = Directory.CreateDirectory(PathOf("two")).FullName,
             current = PathOf("current");
         Move("server", one);
@@ -134,7 +134,7 @@ public sealed class ClientTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_port_may_be_given_with_TLS_and_without()
+    public async Task One_port_can_serve_both_TLS_and_plain_HTTP()
     {
         string plain = $"http://{_place.Address}:{_place.ClientPort}", tls = $"https://{_place.Address}:{_place.ClientPort}";
         await using RunningServer server = await StartAsync($"--listen-client-urls={tls},{plain}");
@@ -144,7 +144,7 @@ public sealed class ClientTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_port_that_is_taken_refuses_the_start_and_leaves_no_file()
+    public async Task Startup_fails_without_creating_the_data_directory_if_the_port_is_in_use()
     {
         using var other = new TcpListener(_place.Address, _place.ClientPort);
         other.Start();
@@ -154,7 +154,7 @@ public sealed class ClientTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task Who_does_not_speak_TLS_is_told_of()
+    public async Task A_plain_HTTP_request_to_a_TLS_port_is_logged_as_rejected()
     {
         await using RunningServer server = await StartAsync();
         using var socket = new TcpClient();
@@ -165,7 +165,7 @@ public sealed class ClientTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task Wrong_files_refuse_the_start_and_are_named()
+    public async Task Startup_fails_with_a_specific_error_for_invalid_TLS_files_or_cipher_suites()
     {
         string missing = PathOf("missing.crt"), cert = PathOf("server.crt");
         using X509Certificate2 other = _authority.Sign("other");

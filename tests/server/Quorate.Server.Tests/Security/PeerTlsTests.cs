@@ -3,18 +3,18 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Quorate.Server.Tests.Security;
 
-/// <summary>TLS of the peer port, and certificates that make themselves (spec 06 §10.3, §10.6).</summary>
+/// <summary>TLS on the peer port, and automatically generated certificates (spec 06 §10.3, §10.6).</summary>
 public sealed class PeerTlsTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-tls").FullName;
     private readonly TestAuthority _authority;
-    private readonly TestAuthority _stranger;
+    private readonly TestAuthority _untrusted;
     private readonly Place _place = Place.Find();
 
     public PeerTlsTests()
     {
         _authority = new TestAuthority(_directory);
-        _stranger = new TestAuthority(_directory, "stranger");
+        _untrusted = new TestAuthority(_directory, "untrusted");
         _authority.Sign("server", _place.Address);
     }
 
@@ -28,17 +28,17 @@ public sealed class PeerTlsTests : IDisposable
     public void Dispose()
     {
         _authority.Dispose();
-        _stranger.Dispose();
+        _untrusted.Dispose();
         Directory.Delete(_directory, recursive: true);
     }
 
     [Fact]
-    public async Task A_peer_must_call_from_where_its_certificate_is_for()
+    public async Task A_peer_certificate_must_be_valid_and_match_the_address_that_the_peer_connects_from()
     {
         using X509Certificate2 right = _authority.Sign("right", _place.Address),
             wrong = _authority.Sign("wrong", IPAddress.Parse("9.9.9.9")), silent = _authority.Sign("silent");
         using X509Certificate2 named = _authority.Sign("named", host: "nowhere.invalid");
-        using X509Certificate2 foreign = _stranger.Sign("foreign", _place.Address),
+        using X509Certificate2 foreign = _untrusted.Sign("foreign", _place.Address),
             revoked = _authority.Sign("revoked", _place.Address);
         _authority.Revoke(revoked);
         await using RunningServer server =
@@ -54,7 +54,7 @@ public sealed class PeerTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task The_address_is_not_looked_at_where_that_is_wished()
+    public async Task The_peer_address_is_not_checked_when_SAN_verification_is_skipped()
     {
         using X509Certificate2 wrong = _authority.Sign("wrong", IPAddress.Parse("9.9.9.9"));
         await using RunningServer server =
@@ -65,7 +65,7 @@ public sealed class PeerTlsTests : IDisposable
     [Theory]
     [InlineData("--peer-cert-allowed-cn=m1,m2", "m2", "m3")]
     [InlineData("--peer-cert-allowed-hostname=m2.example", "m2", "m3")]
-    public async Task Only_allowed_names_come_in(string flag, string allowed, string refused)
+    public async Task Only_peer_certificates_with_an_allowed_name_are_accepted(string flag, string allowed, string refused)
     {
         using X509Certificate2 one = _authority.Sign(allowed, _place.Address, allowed + ".example"),
             other = _authority.Sign(refused, _place.Address, refused + ".example");
@@ -75,7 +75,7 @@ public sealed class PeerTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task Certificates_make_themselves_once()
+    public async Task Auto_TLS_generates_certificates_once_and_reuses_them_after_a_restart()
     {
         string[] flags = ["--auto-tls", "--peer-auto-tls", "--self-signed-cert-validity=3"];
         string fixtures = Path.Combine(_directory, "data", "fixtures"), serial;

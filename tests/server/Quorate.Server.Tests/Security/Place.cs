@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace Quorate.Server.Tests.Security;
 
-/// <summary>A loopback address of a test's own: a port that was free there a moment ago is still.</summary>
+/// <summary>A random loopback address with two free ports. No other test uses the address, so the ports stay free.</summary>
 internal sealed record Place(IPAddress Address, int ClientPort, int PeerPort)
 {
     public static Place Find()

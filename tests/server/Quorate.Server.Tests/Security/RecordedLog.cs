@@ -4,7 +4,7 @@ using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Security;
 
-/// <summary>Keeps a server's log lines, and waits for the ones to come.</summary>
+/// <summary>Records the log lines of a server, and lets a test wait for a line.</summary>
 internal sealed class RecordedLog : ILogOutput
 {
     private readonly Lock _lock = new();
@@ -37,7 +37,7 @@ internal sealed class RecordedLog : ILogOutput
         }
     }
 
-    /// <summary>The first line that has all these parts, when it is there.</summary>
+    /// <summary>Waits for the first line that contains all the given parts, and returns it.</summary>
     public async Task<string> LineAsync(params string[] parts)
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(20));
@@ -67,6 +67,6 @@ internal sealed class RecordedLog : ILogOutput
 
     public void Dispose()
     {
-        // Nothing is held.
+        // There is nothing to release.
     }
 }

@@ -8,8 +8,9 @@ using Quorate.Server.Hosting;
 
 namespace Quorate.Server.Tests.Security;
 
-/// <summary>A server of one member at a loopback address of its own, with TLS on both sides unless the flags say
-/// otherwise.</summary>
+/// <summary>
+/// A single-member server on its own loopback address. The client and peer ports use TLS unless the flags say otherwise.
+/// </summary>
 internal sealed class RunningServer : IAsyncDisposable
 {
     private readonly EtcdServer _server;
@@ -25,7 +26,7 @@ internal sealed class RunningServer : IAsyncDisposable
 
     public RecordedLog Log { get; }
 
-    /// <param name="flags">Beside those that name the member, its directory and its URLs.</param>
+    /// <param name="flags">Flags in addition to those for the member's name, data directory and URLs.</param>
     public static async Task<RunningServer> StartAsync(string directory, Place place, params string[] flags)
     {
         var log = new RecordedLog();
@@ -43,8 +44,10 @@ internal sealed class RunningServer : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
-    /// <summary>Asks for /version, over TLS; throws where it is refused. With TLS 1.3 a client learns that only by its first
-    /// read.</summary>
+    /// <summary>
+    /// Requests /version over TLS, and throws if the server rejects the connection. The request is needed because a TLS 1.3
+    /// client learns of a rejection only when it first reads.
+    /// </summary>
     public async Task<(SslProtocols Protocol, TlsCipherSuite Suite, X509Certificate2 Certificate)> AskAsync(int port,
         X509Certificate2? certificate = null,
         SslProtocols protocol = SslProtocols.None, params X509Certificate2[] following)
@@ -70,7 +73,7 @@ internal sealed class RunningServer : IAsyncDisposable
         return (stream.SslProtocol, stream.NegotiatedCipherSuite, (X509Certificate2)stream.RemoteCertificate!);
     }
 
-    /// <summary>Asks, is refused, and the log says why.</summary>
+    /// <summary>Asserts that the server rejects the connection and logs the reason.</summary>
     public async Task RefusesAsync(int port, string reason, X509Certificate2? certificate = null,
         params X509Certificate2[] following)
     {

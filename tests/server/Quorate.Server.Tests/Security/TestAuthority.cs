@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Quorate.Server.Tests.Security;
 
-/// <summary>An authority of a test's own, and the files of certificates that it signs.</summary>
+/// <summary>A certificate authority for one test. It writes the certificates that it signs to files.</summary>
 public sealed class TestAuthority : IDisposable
 {
     private const string ServerUsage = "1.3.6.1.5.5.7.3.1";
@@ -25,15 +25,15 @@ public sealed class TestAuthority : IDisposable
 
     public string CaFile { get; }
 
-    /// <summary>Is there when something was revoked.</summary>
+    /// <summary>The path of the revocation list. The file exists only after a call of <see cref="Revoke"/>.</summary>
     public string CrlFile { get; }
 
     public void Dispose() => Certificate.Dispose();
 
     /// <summary>Signs a certificate and writes NAME.crt and NAME.key.</summary>
-    /// <param name="days">Until it ends; below 0 for one that has ended.</param>
-    /// <param name="isForClients">A server's certificate alone may not be shown by a client.</param>
-    /// <param name="following">What comes behind it in its file.</param>
+    /// <param name="days">The number of days until the certificate expires; negative for an expired one.</param>
+    /// <param name="isForClients">Whether the certificate is also valid for client authentication.</param>
+    /// <param name="following">Certificates to append to the file, such as intermediate CAs.</param>
     public X509Certificate2 Sign(string name, IPAddress? address = null, string? host = null, int days = 10,
         bool isForClients = true,
         params X509Certificate2[] following)
@@ -45,7 +45,7 @@ public sealed class TestAuthority : IDisposable
         return certificate;
     }
 
-    /// <summary>Writes a list with one more certificate that is revoked.</summary>
+    /// <summary>Adds a certificate to the revocation list, and writes the list.</summary>
     public void Revoke(X509Certificate2 certificate)
     {
         _revoked.AddEntry(certificate);

@@ -7,8 +7,8 @@ using static Quorate.Server.Tests.Api.Calls;
 namespace Quorate.Server.Tests.Api.Errors;
 
 /// <summary>
-/// The rows of <see cref="ErrorRows"/> that need several members, or members in trouble: under virtual time, so that they come
-/// for certain.
+/// Produces the errors in <see cref="ErrorRows"/> that need several members or a failure. The cluster runs in virtual time, so
+/// each error occurs deterministically.
 /// </summary>
 public sealed class ClusterErrorTests
 {
@@ -20,14 +20,14 @@ public sealed class ClusterErrorTests
     private const string Promote = "/v3/cluster/member/promote";
     private const string Move = "/v3/maintenance/transfer-leadership";
 
-    /// <summary>After so long connections count as steady, and changes of the membership are allowed.</summary>
+    /// <summary>After this time, the connections between members count as stable and membership changes are allowed.</summary>
     private static readonly TimeSpan s_untilHealthy = TimeSpan.FromSeconds(6);
 
     private static readonly PutRequest s_put = new() { Key = Bytes("a") };
     private static readonly RangeRequest s_range = new() { Key = Bytes("a") };
 
     [Fact]
-    public void A_member_that_knows_no_version_of_its_cluster()
+    public void Requests_fail_as_not_capable_until_the_cluster_version_is_known()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[1].CompatVersion = new Version(3, 5);
@@ -38,7 +38,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_learner()
+    public void A_learner_rejects_linearizable_reads_and_serves_serializable_ones()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember learner = cluster.AddMachine("b");
@@ -50,7 +50,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_member_on_its_own()
+    public void An_isolated_follower_rejects_requests_that_need_a_leader()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember lone = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -69,7 +69,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_member_that_stops()
+    public void A_stopping_member_fails_pending_and_new_requests()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -81,7 +81,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_leader_that_has_lost_the_others()
+    public void An_isolated_leader_does_not_renew_leases()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader;
@@ -90,7 +90,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_read_during_which_another_one_is_elected()
+    public void A_read_during_an_election_fails_with_leader_changed()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -100,7 +100,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_write_that_went_down_with_its_leader()
+    public void A_write_forwarded_to_a_failed_leader_times_out_and_names_the_leader_failure()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -110,7 +110,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_write_that_was_lost_on_the_way()
+    public void A_write_lost_in_a_disconnect_times_out_and_names_the_lost_connection()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -122,7 +122,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_leader_that_is_slow_to_apply()
+    public void Lease_and_promote_requests_time_out_when_the_leader_is_slow_to_apply()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader;
@@ -144,7 +144,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void Two_members_that_add_the_same_one()
+    public void Only_one_of_two_concurrent_additions_of_the_same_member_succeeds()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);

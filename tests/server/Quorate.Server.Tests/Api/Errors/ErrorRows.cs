@@ -3,15 +3,15 @@ using System.Runtime.CompilerServices;
 namespace Quorate.Server.Tests.Api.Errors;
 
 /// <summary>
-/// The rows of the tables of errors (spec 02 §13, 03 §1), and which test produces each. A test says at its end what it has seen,
-/// so that no row is here in name only.
+/// The errors in the tables of spec 02 §13 and 03 §1, and the test that produces each. Each of these tests ends by calling
+/// <see cref="Check"/>, which proves that it has really produced its errors.
 /// </summary>
 internal static class ErrorRows
 {
-    /// <summary>The name of the test by the text of the error.</summary>
+    /// <summary>Maps the text of an error to the name of the test that produces it.</summary>
     public static readonly IReadOnlyDictionary<string, string> Tests = new (string Test, string[] Texts)[]
     {
-        (nameof(ErrorTableTests.Rows_of_keys_transactions_leases_and_revisions),
+        (nameof(ErrorTableTests.Invalid_key_transaction_and_lease_requests_return_etcds_errors),
         [
             "etcdserver: key is not provided",
             "etcdserver: key not found",
@@ -27,7 +27,7 @@ internal static class ErrorRows
             "etcdserver: too large lease TTL",
             "etcdserver: request is too large",
         ]),
-        (nameof(ErrorTableTests.Rows_of_the_cluster_and_its_upkeep),
+        (nameof(ErrorTableTests.Invalid_cluster_and_maintenance_requests_return_etcds_errors),
         [
             "etcdserver: given member URLs are invalid",
             "etcdserver: Peer URLs already exists",
@@ -43,7 +43,7 @@ internal static class ErrorRows
             "etcdserver: mvcc: database space exceeded",
             "etcdserver: corrupt cluster",
         ]),
-        (nameof(ErrorTableTests.Rows_of_users_and_roles),
+        (nameof(ErrorTableTests.Invalid_user_and_role_requests_return_etcds_errors),
         [
             "etcdserver: root user does not exist",
             "etcdserver: root user does not have root role",
@@ -64,43 +64,44 @@ internal static class ErrorRows
             "auth: authentication failed, password was given for no password user",
             "bcrypt: password length exceeds 72 bytes",
         ]),
-        (nameof(ErrorTableTests.Rows_of_web_tokens),
+        (nameof(ErrorTableTests.An_outdated_JWT_and_a_verify_only_key_return_etcds_errors),
         [
             "etcdserver: revision of auth store is old",
             "auth: token signing attempted with verify-only key",
         ]),
-        (nameof(ErrorTableTests.Rows_of_downgrades),
+        (nameof(ErrorTableTests.Downgrade_requests_in_the_wrong_state_return_etcds_errors),
         [
             "etcdserver: cluster has a downgrade job in progress",
             "etcdserver: no inflight downgrade job",
         ]),
-        (nameof(ErrorTableTests.A_version_that_is_no_text), ["etcdserver: invalid client api version"]),
-        (nameof(ErrorTableTests.A_watch_that_is_given_up), ["etcdserver: watch canceled"]),
-        (nameof(ErrorTableTests.Too_many_requests), ["etcdserver: too many requests"]),
-        (nameof(ClusterErrorTests.A_member_that_knows_no_version_of_its_cluster), ["etcdserver: not capable"]),
-        (nameof(ClusterErrorTests.A_learner), ["etcdserver: rpc not supported for learner"]),
-        (nameof(ClusterErrorTests.A_member_on_its_own),
+        (nameof(ErrorTableTests.A_client_API_version_that_is_not_UTF8_is_rejected), ["etcdserver: invalid client api version"]),
+        (nameof(ErrorTableTests.A_watch_that_the_client_cancels_ends_with_watch_canceled), ["etcdserver: watch canceled"]),
+        (nameof(ErrorTableTests.Writes_are_rejected_when_too_many_entries_wait_to_be_applied), ["etcdserver: too many requests"]),
+        (nameof(ClusterErrorTests.Requests_fail_as_not_capable_until_the_cluster_version_is_known), ["etcdserver: not capable"]),
+        (nameof(ClusterErrorTests.A_learner_rejects_linearizable_reads_and_serves_serializable_ones), ["etcdserver: rpc not supported for learner"]),
+        (nameof(ClusterErrorTests.An_isolated_follower_rejects_requests_that_need_a_leader),
         [
             "etcdserver: no leader",
             "etcdserver: not leader",
             "etcdserver: unhealthy cluster",
             "etcdserver: request timed out",
         ]),
-        (nameof(ClusterErrorTests.A_member_that_stops), ["etcdserver: server stopped"]),
-        (nameof(ClusterErrorTests.A_leader_that_has_lost_the_others), ["not a primary lessor"]),
-        (nameof(ClusterErrorTests.A_read_during_which_another_one_is_elected), ["etcdserver: leader changed"]),
-        (nameof(ClusterErrorTests.A_write_that_went_down_with_its_leader),
+        (nameof(ClusterErrorTests.A_stopping_member_fails_pending_and_new_requests), ["etcdserver: server stopped"]),
+        (nameof(ClusterErrorTests.An_isolated_leader_does_not_renew_leases), ["not a primary lessor"]),
+        (nameof(ClusterErrorTests.A_read_during_an_election_fails_with_leader_changed), ["etcdserver: leader changed"]),
+        (nameof(ClusterErrorTests.A_write_forwarded_to_a_failed_leader_times_out_and_names_the_leader_failure),
             ["etcdserver: request timed out, possibly due to previous leader failure"]),
-        (nameof(ClusterErrorTests.A_write_that_was_lost_on_the_way),
+        (nameof(ClusterErrorTests.A_write_lost_in_a_disconnect_times_out_and_names_the_lost_connection),
             ["etcdserver: request timed out, possibly due to connection lost"]),
-        (nameof(ClusterErrorTests.A_leader_that_is_slow_to_apply),
+        (nameof(ClusterErrorTests.Lease_and_promote_requests_time_out_when_the_leader_is_slow_to_apply),
             ["etcdserver: request timed out, waiting for the applied index took too long"]),
-        (nameof(ClusterErrorTests.Two_members_that_add_the_same_one), ["etcdserver: member ID already exist"]),
+        (nameof(ClusterErrorTests.Only_one_of_two_concurrent_additions_of_the_same_member_succeeds), ["etcdserver: member ID already exist"]),
     }.SelectMany(test => test.Texts, (test, text) => (text, test.Test)).ToDictionary();
 
     /// <summary>
-    /// Rows that no member sends: peers tell of another cluster over HTTP, a call that was given up has gRPC's own error, and
-    /// before the version of a cluster is known every call is refused as "not capable". Clients know them all the same.
+    /// Errors that clients know but a member never sends over gRPC. A cluster ID mismatch is reported between peers over HTTP, a
+    /// cancelled or expired call gets gRPC's own error, and until the cluster version is known every call fails with "not
+    /// capable".
     /// </summary>
     public static readonly string[] Unsent =
     [
@@ -110,7 +111,7 @@ internal static class ErrorRows
         "etcdserver: cluster version not found during downgrade",
     ];
 
-    /// <summary>Fails if a test has not produced a row that is said to be its own.</summary>
+    /// <summary>Fails if the calling test has not produced every error that <see cref="Tests"/> assigns to it.</summary>
     public static void Check(IEnumerable<string> produced, [CallerMemberName] string test = "") =>
         Assert.Empty(Tests.Where(row => row.Value == test).Select(row => row.Key).Except(produced));
 }

@@ -12,15 +12,13 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api.Errors;
 
-/// <summary>
-/// The rows of <see cref="ErrorRows"/> that one member can be brought to, each produced by a call.
-/// </summary>
+/// <summary>Produces the errors in <see cref="ErrorRows"/> that a single member can return.</summary>
 public sealed class ErrorTableTests
 {
     private readonly HashSet<string> _produced = [];
 
     [Fact]
-    public async Task Rows_of_keys_transactions_leases_and_revisions()
+    public async Task Invalid_key_transaction_and_lease_requests_return_etcds_errors()
     {
         await using TestServer server = await TestServer.StartAsync();
         var leases = new Lease.LeaseClient(server.Channel);
@@ -59,7 +57,7 @@ public sealed class ErrorTableTests
     }
 
     [Fact]
-    public async Task Rows_of_the_cluster_and_its_upkeep()
+    public async Task Invalid_cluster_and_maintenance_requests_return_etcds_errors()
     {
         await using TestServer server = await TestServer.StartAsync();
         var cluster = new Cluster.ClusterClient(server.Channel);
@@ -110,7 +108,7 @@ public sealed class ErrorTableTests
     }
 
     [Fact]
-    public async Task Rows_of_users_and_roles()
+    public async Task Invalid_user_and_role_requests_return_etcds_errors()
     {
         await using TestServer server = await TestServer.StartAsync();
         var auth = new Protocol.Auth.AuthClient(server.Channel);
@@ -162,7 +160,7 @@ public sealed class ErrorTableTests
     }
 
     [Fact]
-    public async Task Rows_of_web_tokens()
+    public async Task An_outdated_JWT_and_a_verify_only_key_return_etcds_errors()
     {
         DirectoryInfo directory = Directory.CreateTempSubdirectory("quorate-tokens-");
         using var pair = RSA.Create(2048);
@@ -197,13 +195,13 @@ public sealed class ErrorTableTests
     }
 
     [Fact]
-    public async Task Rows_of_downgrades()
+    public async Task Downgrade_requests_in_the_wrong_state_return_etcds_errors()
     {
         await using TestServer old = await TestServer.StartAsync(options => options with { CompatVersion = new Version(3, 5) });
         Check((9, "etcdserver: no inflight downgrade job", () =>
             Downgrade(old, DowngradeRequest.Types.DowngradeAction.Cancel, "")));
 
-        // One of the two is the version before that of the cluster, whether it has been lowered by now or not.
+        // The cluster version may or may not have been lowered yet, so validate the downgrade target for both cases.
         await using TestServer server = await TestServer.StartAsync();
         Downgrade(server, DowngradeRequest.Types.DowngradeAction.Enable, "3.6");
         string[] outcomes = [.. ((string[])["3.6", "3.5"]).Select(version =>
@@ -218,7 +216,7 @@ public sealed class ErrorTableTests
     }
 
     [Fact]
-    public async Task A_version_that_is_no_text()
+    public async Task A_client_API_version_that_is_not_UTF8_is_rejected()
     {
         await using TestServer server = await TestServer.StartAsync();
         using var client = new FrameClient(server.Connect("h2"));
@@ -228,16 +226,16 @@ public sealed class ErrorTableTests
         ErrorRows.Check([Text]);
     }
 
-    /// <summary>The client does not hear it, since it has gone; it is what the call ends with for who counts and logs.</summary>
+    /// <summary>The client has already left, so this error is only visible in metrics and logs.</summary>
     [Fact]
-    public async Task A_watch_that_is_given_up()
+    public async Task A_watch_that_the_client_cancels_ends_with_watch_canceled()
     {
         await using TestServer server = await TestServer.StartAsync();
         using var canceled = new CancellationTokenSource();
         var call = new GatewayCall(new DefaultHttpContext(), new Method<string,
             string>(MethodType.DuplexStreaming, "etcdserverpb.Watch", "Watch",
             Marshallers.StringMarshaller, Marshallers.StringMarshaller), DateTime.MaxValue, canceled.Token);
-        Task watch = new GrpcServices(new ServiceContext(server.Member, new ApiOptions())).Watches.Watch(new Silence(), null!,
+        Task watch = new GrpcServices(new ServiceContext(server.Member, new ApiOptions())).Watches.Watch(new IdleRequestStream(), null!,
             call);
         await canceled.CancelAsync();
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => watch);
@@ -245,21 +243,22 @@ public sealed class ErrorTableTests
         ErrorRows.Check([error.Message]);
     }
 
-    /// <summary>More is committed than the applier can follow: it is held up here until the call is refused.</summary>
+    /// <summary>The test blocks the applier, so that committed entries pile up until the member rejects a request.</summary>
     [Fact]
-    public async Task Too_many_requests()
+    public async Task Writes_are_rejected_when_too_many_entries_wait_to_be_applied()
     {
         await using TestServer server = await TestServer.StartAsync();
         await server.Keys.PutAsync(new PutRequest { Key = Bytes("a") });
         using var free = new ManualResetEventSlim();
         server.Member.Keyspace.Changed += (_, _) => free.Wait();
 
-        // One connection alone is not read as far: each has a part of the requests.
+        // The server limits the open requests of one connection, so spread them over several.
         const int Part = 400;
         KV.KVClient[] clients = [.. Enumerable.Range(0, 20).Select(_ => new KV.KVClient(server.OpenChannel()))];
         try
         {
-            // A range, as the applier leaves single keys to the writer of the log.
+            // Delete a range, so that the applier's thread blocks. A single-key write could be applied on the WAL writer's
+            // thread.
             var waiting = new List<Task> { server.Keys.DeleteRangeAsync(
                 new DeleteRangeRequest { Key = Bytes("a"), RangeEnd = Bytes("b") }).ResponseAsync };
             (int Code, string Text)? refusal = null;
@@ -323,8 +322,8 @@ public sealed class ErrorTableTests
         return txn;
     }
 
-    /// <summary>A client that says nothing.</summary>
-    private sealed class Silence : IAsyncStreamReader<WatchRequest>
+    /// <summary>A request stream on which the client never sends anything.</summary>
+    private sealed class IdleRequestStream : IAsyncStreamReader<WatchRequest>
     {
         public WatchRequest Current => throw new InvalidOperationException("there is none");
 

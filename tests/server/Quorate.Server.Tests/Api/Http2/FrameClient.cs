@@ -4,7 +4,7 @@ using Quorate.Http.Http2;
 
 namespace Quorate.Server.Tests.Api.Http2;
 
-/// <summary>A client that says exactly which frames it sends, for what no well-behaved one does.</summary>
+/// <summary>An HTTP/2 client that sends raw frames, so that tests can do what client libraries never do.</summary>
 internal sealed class FrameClient : IDisposable
 {
     private readonly Stream _stream;
@@ -21,8 +21,8 @@ internal sealed class FrameClient : IDisposable
     public void Send(FrameType type, FrameFlags flags, uint stream, params byte[] payload) =>
         _stream.Write([.. Bytes((uint)payload.Length)[1..], (byte)type, (byte)flags, .. Bytes(stream), .. payload]);
 
-    /// <summary>Sends a call of gRPC.</summary>
-    /// <param name="metadata">Each character is a byte.</param>
+    /// <summary>Sends a gRPC request.</summary>
+    /// <param name="metadata">Extra headers. Each character is sent as one byte (Latin-1).</param>
     public void Call(uint stream, string path, IMessage request, params (string Name, string Value)[] metadata) =>
         Call(stream, "application/grpc", path, request, metadata);
 
@@ -39,7 +39,7 @@ internal sealed class FrameClient : IDisposable
         Send(FrameType.Data, FrameFlags.EndStream, stream, [0, .. Bytes((uint)message.Length), .. message]);
     }
 
-    /// <summary>The next frame that is not about settings or windows.</summary>
+    /// <summary>Reads the next frame, skipping SETTINGS and WINDOW_UPDATE.</summary>
     public (FrameType Type, FrameFlags Flags, uint Stream, byte[] Payload) Read()
     {
         while (true)
@@ -55,7 +55,7 @@ internal sealed class FrameClient : IDisposable
         }
     }
 
-    /// <summary>Reads frames up to one with fields; the bytes of data before it, and the fields.</summary>
+    /// <summary>Reads up to the next HEADERS frame. Returns the number of DATA bytes before it, and its header fields.</summary>
     public (int Data, string Fields) ReadToFields()
     {
         int data = 0;

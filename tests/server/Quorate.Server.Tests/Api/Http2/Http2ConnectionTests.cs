@@ -5,7 +5,7 @@ using Quorate.Protocol.Locks;
 
 namespace Quorate.Server.Tests.Api.Http2;
 
-/// <summary>What a client may do that clients' libraries do not (RFC 9113).</summary>
+/// <summary>The server handles unusual and invalid HTTP/2 frames that client libraries do not send (RFC 9113).</summary>
 public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) : IClassFixture<Http2ConnectionTests.Running>
 {
     private const ushort HeaderTable = 1;
@@ -14,7 +14,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     private const string Range = "/etcdserverpb.KV/Range";
 
     [Fact]
-    public void Not_a_byte_more_is_sent_than_the_client_takes()
+    public void The_server_never_exceeds_the_clients_flow_control_window()
     {
         using FrameClient client = Connect((InitialWindow, 10));
         client.Call(1, Put, new PutRequest
@@ -47,7 +47,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     }
 
     [Fact]
-    public void A_client_without_a_table_reads_the_same_fields()
+    public void A_client_with_an_HPACK_table_size_of_zero_gets_the_same_headers()
     {
         using FrameClient client = Connect((HeaderTable, 0));
         for (uint stream = 1; stream < 7; stream += 2)
@@ -59,7 +59,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     }
 
     [Fact]
-    public void A_good_answer_ends_in_the_same_way_whoever_gives_it()
+    public void A_successful_MemberList_ends_with_the_same_trailers_as_a_KV_call()
     {
         using FrameClient client = Connect();
         client.Call(1, "/etcdserverpb.Cluster/MemberList", new MemberListRequest());
@@ -68,7 +68,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     }
 
     [Fact]
-    public void A_request_may_come_in_pieces()
+    public void A_request_may_be_split_across_many_frames()
     {
         using FrameClient client = Connect();
         byte[] head = Head(Range);
@@ -93,7 +93,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     }
 
     [Fact]
-    public void A_deadline_that_passes_has_the_same_words_everywhere()
+    public void A_waiting_lock_request_fails_at_its_deadline_with_context_deadline_exceeded()
     {
         const string Lock = "/v3lockpb.Lock/Lock";
         var request = new LockRequest { Name = ByteString.CopyFromUtf8("held") };
@@ -112,7 +112,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     [InlineData("10 S", "400", 13, "malformed grpc-timeout: strconv.ParseInt: parsing \"10 \": invalid syntax")]
     [InlineData("0S", "200", 4, "context deadline exceeded")]
     [InlineData("-5S", "200", 4, "context deadline exceeded")]
-    public void A_timeout_that_is_none_or_is_over_is_told(string timeout, string status, int code, string message)
+    public void A_malformed_or_expired_timeout_header_is_rejected(string timeout, string status, int code, string message)
     {
         using FrameClient client = Connect();
         client.Call(1, Range, new RangeRequest { Key = ByteString.CopyFromUtf8("none") }, ("grpc-timeout", timeout));
@@ -125,18 +125,18 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     [InlineData("application/grpc+proto", "application/grpc+proto")]
     [InlineData("application/grpc;x=1", "application/grpc+x=1")]
     [InlineData("application/grpc+", "application/grpc")]
-    public void An_answer_names_the_form_of_messages_as_the_request_does(string asked, string told)
+    public void A_response_repeats_the_content_subtype_of_the_request(string requested, string expected)
     {
         using FrameClient client = Connect();
-        client.Call(1, asked, Range, new RangeRequest { Key = ByteString.CopyFromUtf8("none") });
-        Assert.Contains($"content-type: {told}", client.ReadToFields().Fields + ",");
+        client.Call(1, requested, Range, new RangeRequest { Key = ByteString.CopyFromUtf8("none") });
+        Assert.Contains($"content-type: {expected}", client.ReadToFields().Fields + ",");
         Assert.Equal("grpc-status: 0, grpc-message: ", client.ReadToFields().Fields);
-        client.Call(3, asked, "/etcdserverpb.KV/None", new RangeRequest());
-        Assert.Contains($"content-type: {told}, grpc-status: 12", client.ReadToFields().Fields);
+        client.Call(3, requested, "/etcdserverpb.KV/None", new RangeRequest());
+        Assert.Contains($"content-type: {expected}, grpc-status: 12", client.ReadToFields().Fields);
     }
 
     [Fact]
-    public void What_a_client_gives_up_does_not_hold_the_others()
+    public void Streams_that_the_client_resets_do_not_block_later_ones()
     {
         using FrameClient client = Connect((InitialWindow, 0));
         for (uint stream = 1; stream < 200; stream += 2)
@@ -156,7 +156,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     }
 
     [Fact]
-    public void A_client_that_pings_without_need_is_disconnected()
+    public void A_client_that_pings_too_often_is_disconnected()
     {
         const int First = 4, EnhanceYourCalm = 11;
         using FrameClient client = Connect();
@@ -170,25 +170,25 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
             Assert.Equal(FrameType.Ping, client.Read().Type);
         }
 
-        (FrameType told, _, _, byte[] payload) = client.Read();
+        (FrameType received, _, _, byte[] payload) = client.Read();
         Assert.Equal((FrameType.GoAway, EnhanceYourCalm, "too_many_pings"),
-            (told, payload[7], System.Text.Encoding.ASCII.GetString(payload, 8, payload.Length - 8)));
+            (received, payload[7], System.Text.Encoding.ASCII.GetString(payload, 8, payload.Length - 8)));
     }
 
     [Theory]
-    [InlineData((int)FrameType.Data, 0u, 1)] // data of no stream
-    [InlineData((int)FrameType.Data, 5u, 1)] // data of a stream that was not opened
-    [InlineData((int)FrameType.Headers, 2u, 1)] // a number that is the server's
-    [InlineData((int)FrameType.Ping, 0u, 6)] // of a wrong length
-    [InlineData((int)FrameType.Continuation, 1u, 1)] // of nothing
+    [InlineData((int)FrameType.Data, 0u, 1)] // DATA on stream 0
+    [InlineData((int)FrameType.Data, 5u, 1)] // DATA on a stream that was never opened
+    [InlineData((int)FrameType.Headers, 2u, 1)] // an even stream id, which only servers may use
+    [InlineData((int)FrameType.Ping, 0u, 6)] // a PING with the wrong length
+    [InlineData((int)FrameType.Continuation, 1u, 1)] // CONTINUATION without HEADERS
     [InlineData((int)FrameType.PushPromise, 1u, 1)]
-    [InlineData((int)FrameType.Headers, 1u, 9)] // fields that cannot be read
-    public void What_breaks_the_protocol_ends_the_connection_with_the_reason(int type, uint stream, int error)
+    [InlineData((int)FrameType.Headers, 1u, 9)] // invalid HPACK
+    public void A_protocol_violation_closes_the_connection_with_a_GOAWAY_error_code(int type, uint stream, int error)
     {
         using FrameClient client = Connect();
         client.Send((FrameType)type, FrameFlags.EndHeaders, stream, 0x80);
-        (FrameType told, _, _, byte[] payload) = client.Read();
-        Assert.Equal((FrameType.GoAway, error), (told, payload[7]));
+        (FrameType received, _, _, byte[] payload) = client.Read();
+        Assert.Equal((FrameType.GoAway, error), (received, payload[7]));
         Assert.Throws<EndOfStreamException>(() => { client.Read(); });
     }
 
