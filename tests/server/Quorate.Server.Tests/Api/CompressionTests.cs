@@ -43,8 +43,8 @@ public sealed class CompressionTests : IAsyncLifetime
         using HttpResponseMessage watch = await CallAsync("Watch/Watch", encoding,
             new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("a"), StartRevision = 1 } });
         Assert.True((await ReadAsync(watch, isCompressed, WatchResponse.Parser)).Created);
-        Assert.Equal(s_value, Assert.Single((await ReadAsync(watch, isCompressed,
-            WatchResponse.Parser)).Events).Kv.Value.ToStringUtf8());
+        WatchResponse replayed = await ReadAsync(watch, isCompressed, WatchResponse.Parser);
+        Assert.Equal(s_value, Assert.Single(replayed.Events).Kv.Value.ToStringUtf8());
     }
 
     [Fact]

@@ -188,8 +188,8 @@ public sealed class ServiceTests : IAsyncLifetime
 
         Assert.Equal((2, "etcdserver: unknown method"),
             Failure(() => _maintenance.Downgrade(new DowngradeRequest { Action = (DowngradeRequest.Types.DowngradeAction)9 })));
-        Assert.Equal("3.7", _maintenance.Downgrade(new DowngradeRequest { Action = DowngradeRequest.Types.DowngradeAction.Cancel })
-            .Version);
+        Assert.Equal("3.7",
+            _maintenance.Downgrade(new DowngradeRequest { Action = DowngradeRequest.Types.DowngradeAction.Cancel }).Version);
     }
 
     [Fact]

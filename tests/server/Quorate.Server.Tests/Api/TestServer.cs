@@ -57,9 +57,11 @@ public sealed class TestServer : IAsyncDisposable
 
     public MemberMetrics Metrics => _member.Options.Metrics;
 
-    public List<(LogLevel Level, string Message,
-        IReadOnlyList<(string Key, object? Value)> Fields)> Lines
-    { get; private set; } = [];
+    public List<(LogLevel Level, string Message, IReadOnlyList<(string Key, object? Value)> Fields)> Lines
+    {
+        get;
+        private set;
+    } = [];
 
     public static async Task<TestServer> StartAsync(Func<MemberOptions, MemberOptions>? adjust = null, ApiOptions? api = null,
         bool isExtensive = false)

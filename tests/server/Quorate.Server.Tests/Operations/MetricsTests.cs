@@ -121,8 +121,8 @@ public sealed partial class MetricsTests
         await using TestServer server = await TestServer.StartAsync();
         server.Keys.Put(new PutRequest { Key = ByteString.CopyFromUtf8("a") });
         long revision = server.Keys.Put(new PutRequest { Key = ByteString.CopyFromUtf8("a") }).Header.Revision;
-        using (Grpc.Core.AsyncDuplexStreamingCall<WatchRequest,
-            WatchResponse> watch = new Watch.WatchClient(server.Channel).Watch())
+        using (Grpc.Core.AsyncDuplexStreamingCall<WatchRequest, WatchResponse> watch =
+            new Watch.WatchClient(server.Channel).Watch())
         {
             await watch.RequestStream.WriteAsync(new WatchRequest
             {

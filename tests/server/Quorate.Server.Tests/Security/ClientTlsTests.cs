@@ -40,11 +40,11 @@ public sealed class ClientTlsTests : IDisposable
     [Theory]
     [InlineData("--tls-min-version=TLS1.3", SslProtocols.Tls13, SslProtocols.Tls12)]
     [InlineData("--tls-max-version=TLS1.2", SslProtocols.Tls12, SslProtocols.Tls13)]
-    public async Task TLS_versions_outside_the_configured_range_are_rejected(string flag, SslProtocols allowed, SslProtocols refused)
+    public async Task TLS_versions_outside_the_allowed_range_are_rejected(string flag, SslProtocols allowed, SslProtocols refused)
     {
         await using RunningServer server = await StartAsync(flag);
-        Assert.Equal(allowed, (await server.AskAsync(_place.ClientPort, protocol: allowed)).Protocol);
-        await Assert.ThrowsAnyAsync<Exception>(() => server.AskAsync(_place.ClientPort, protocol: refused));
+        Assert.Equal(allowed, (await server.ConnectAsync(_place.ClientPort, protocol: allowed)).Protocol);
+        await Assert.ThrowsAnyAsync<Exception>(() => server.ConnectAsync(_place.ClientPort, protocol: refused));
         await server.Log.LineAsync("rejected connection on client endpoint", "tls: client offered only unsupported versions");
     }
 
@@ -53,8 +53,8 @@ public sealed class ClientTlsTests : IDisposable
     {
         await using RunningServer server = await StartAsync("--cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256");
         Assert.Equal(TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
-            (await server.AskAsync(_place.ClientPort, protocol: SslProtocols.Tls12)).Suite);
-        Assert.Equal(SslProtocols.Tls13, (await server.AskAsync(_place.ClientPort)).Protocol);
+            (await server.ConnectAsync(_place.ClientPort, protocol: SslProtocols.Tls12)).Suite);
+        Assert.Equal(SslProtocols.Tls13, (await server.ConnectAsync(_place.ClientPort)).Protocol);
     }
 
     [Fact]
@@ -67,20 +67,21 @@ public sealed class ClientTlsTests : IDisposable
         _authority.Revoke(revoked);
         await using RunningServer server =
             await StartAsync($"--trusted-ca-file={_authority.CaFile}", $"--client-crl-file={_authority.CrlFile}");
-        await server.AskAsync(_place.ClientPort, known);
-        await server.AskAsync(_place.ClientPort, behind, SslProtocols.None, _intermediate.Certificate);
-        await server.RefusesAsync(_place.ClientPort, "tls: client didn't provide a certificate");
-        await server.RefusesAsync(_place.ClientPort, "x509: certificate signed by unknown authority", foreign);
-        await server.RefusesAsync(_place.ClientPort, "x509: certificate has expired or is not yet valid: current time", expired);
-        await server.RefusesAsync(_place.ClientPort, "x509: certificate specifies an incompatible key usage", wrong);
-        await server.RefusesAsync(_place.ClientPort,
+        await server.ConnectAsync(_place.ClientPort, known);
+        await server.ConnectAsync(_place.ClientPort, behind, SslProtocols.None, _intermediate.Certificate);
+        await server.AssertRejectsAsync(_place.ClientPort, "tls: client didn't provide a certificate");
+        await server.AssertRejectsAsync(_place.ClientPort, "x509: certificate signed by unknown authority", foreign);
+        await server.AssertRejectsAsync(_place.ClientPort,
+            "x509: certificate has expired or is not yet valid: current time", expired);
+        await server.AssertRejectsAsync(_place.ClientPort, "x509: certificate specifies an incompatible key usage", wrong);
+        await server.AssertRejectsAsync(_place.ClientPort,
             $"transport: certificate serial {revoked.SerialNumber.ToLowerInvariant()} revoked", revoked);
 
         // The revocation list is read for each connection, and applies to every certificate in the client's chain.
         _authority.Revoke(_intermediate.Certificate);
-        await server.RefusesAsync(_place.ClientPort, $"serial {_intermediate.Certificate.SerialNumber.ToLowerInvariant()} revoked",
-            behind, _intermediate.Certificate);
-        await server.AskAsync(_place.ClientPort, known);
+        await server.AssertRejectsAsync(_place.ClientPort,
+            $"serial {_intermediate.Certificate.SerialNumber.ToLowerInvariant()} revoked", behind, _intermediate.Certificate);
+        await server.ConnectAsync(_place.ClientPort, known);
     }
 
     [Fact]
@@ -88,8 +89,8 @@ public sealed class ClientTlsTests : IDisposable
     {
         using X509Certificate2 behind = _intermediate.Sign("behind"), known = _authority.Sign("known");
         await using RunningServer server = await StartAsync($"--trusted-ca-file={_intermediate.CaFile}");
-        await server.AskAsync(_place.ClientPort, behind);
-        await server.RefusesAsync(_place.ClientPort, "x509: certificate signed by unknown authority", known);
+        await server.ConnectAsync(_place.ClientPort, behind);
+        await server.AssertRejectsAsync(_place.ClientPort, "x509: certificate signed by unknown authority", known);
     }
 
     [Fact]
@@ -99,8 +100,8 @@ public sealed class ClientTlsTests : IDisposable
             other = _authority.Sign("other", host: "b.example");
         await using RunningServer server =
             await StartAsync($"--trusted-ca-file={_authority.CaFile}", "--client-cert-allowed-hostname=a.example");
-        await server.AskAsync(_place.ClientPort, named);
-        await server.RefusesAsync(_place.ClientPort, "client certificate authentication failed", other);
+        await server.ConnectAsync(_place.ClientPort, named);
+        await server.AssertRejectsAsync(_place.ClientPort, "client certificate authentication failed", other);
     }
 
     [Fact]
@@ -114,7 +115,7 @@ public sealed class ClientTlsTests : IDisposable
         File.CreateSymbolicLink(PathOf("server.crt"), Path.Combine(current, "server.crt"));
         File.CreateSymbolicLink(PathOf("server.key"), Path.Combine(current, "server.key"));
         await using RunningServer server = await StartAsync();
-        string before = (await server.AskAsync(_place.ClientPort)).Certificate.SerialNumber;
+        string before = (await server.ConnectAsync(_place.ClientPort)).Certificate.SerialNumber;
 
         string link = PathOf("server.crt"), key = PathOf("server.key");
         using X509Certificate2 renewed = _authority.Sign("renewed", _place.Address);
@@ -122,14 +123,14 @@ public sealed class ClientTlsTests : IDisposable
         File.Move(PathOf("renewed.key"), Path.Combine(two, "server.key"));
         Directory.Delete(current);
         Directory.CreateSymbolicLink(current, two);
-        Assert.Equal(renewed.SerialNumber, (await server.AskAsync(_place.ClientPort)).Certificate.SerialNumber);
+        Assert.Equal(renewed.SerialNumber, (await server.ConnectAsync(_place.ClientPort)).Certificate.SerialNumber);
         Assert.NotEqual(before, renewed.SerialNumber);
 
         File.Delete(key);
-        await Assert.ThrowsAnyAsync<Exception>(() => server.AskAsync(_place.ClientPort));
+        await Assert.ThrowsAnyAsync<Exception>(() => server.ConnectAsync(_place.ClientPort));
         await server.Log.LineAsync("failed to find peer cert files", $"open {key}: no such file or directory");
         File.CreateSymbolicLink(key, Path.Combine(current, "server.key"));
-        await server.AskAsync(_place.ClientPort);
+        await server.ConnectAsync(_place.ClientPort);
         Assert.True(File.Exists(link));
     }
 
@@ -138,7 +139,7 @@ public sealed class ClientTlsTests : IDisposable
     {
         string plain = $"http://{_place.Address}:{_place.ClientPort}", tls = $"https://{_place.Address}:{_place.ClientPort}";
         await using RunningServer server = await StartAsync($"--listen-client-urls={tls},{plain}");
-        await server.AskAsync(_place.ClientPort);
+        await server.ConnectAsync(_place.ClientPort);
         using var client = new HttpClient();
         Assert.Contains("etcdserver", await client.GetStringAsync($"{plain}/version", TestContext.Current.CancellationToken));
     }

@@ -43,14 +43,14 @@ public sealed class PeerTlsTests : IDisposable
         _authority.Revoke(revoked);
         await using RunningServer server =
             await RunningServer.StartAsync(_directory, _place, [.. Files, $"--peer-crl-file={_authority.CrlFile}"]);
-        await server.AskAsync(_place.PeerPort, right);
-        await server.AskAsync(_place.PeerPort, silent);
-        await server.RefusesAsync(_place.PeerPort, "tls: client didn't provide a certificate");
-        await server.RefusesAsync(_place.PeerPort, $"x509: certificate is valid for 9.9.9.9, not {_place.Address}", wrong);
-        await server.RefusesAsync(_place.PeerPort,
+        await server.ConnectAsync(_place.PeerPort, right);
+        await server.ConnectAsync(_place.PeerPort, silent);
+        await server.AssertRejectsAsync(_place.PeerPort, "tls: client didn't provide a certificate");
+        await server.AssertRejectsAsync(_place.PeerPort, $"x509: certificate is valid for 9.9.9.9, not {_place.Address}", wrong);
+        await server.AssertRejectsAsync(_place.PeerPort,
             $"tls: \\\"{_place.Address}\\\" does not match any of DNSNames [\\\"nowhere.invalid\\\"]", named);
-        await server.RefusesAsync(_place.PeerPort, "x509: certificate signed by unknown authority", foreign);
-        await server.RefusesAsync(_place.PeerPort, "revoked", revoked);
+        await server.AssertRejectsAsync(_place.PeerPort, "x509: certificate signed by unknown authority", foreign);
+        await server.AssertRejectsAsync(_place.PeerPort, "revoked", revoked);
     }
 
     [Fact]
@@ -59,7 +59,7 @@ public sealed class PeerTlsTests : IDisposable
         using X509Certificate2 wrong = _authority.Sign("wrong", IPAddress.Parse("9.9.9.9"));
         await using RunningServer server =
             await RunningServer.StartAsync(_directory, _place, [.. Files, "--peer-skip-client-san-verification"]);
-        await server.AskAsync(_place.PeerPort, wrong);
+        await server.ConnectAsync(_place.PeerPort, wrong);
     }
 
     [Theory]
@@ -70,8 +70,8 @@ public sealed class PeerTlsTests : IDisposable
         using X509Certificate2 one = _authority.Sign(allowed, _place.Address, allowed + ".example"),
             other = _authority.Sign(refused, _place.Address, refused + ".example");
         await using RunningServer server = await RunningServer.StartAsync(_directory, _place, [.. Files, flag]);
-        await server.AskAsync(_place.PeerPort, one);
-        await server.RefusesAsync(_place.PeerPort, "client certificate authentication failed", other);
+        await server.ConnectAsync(_place.PeerPort, one);
+        await server.AssertRejectsAsync(_place.PeerPort, "client certificate authentication failed", other);
     }
 
     [Fact]
@@ -81,7 +81,7 @@ public sealed class PeerTlsTests : IDisposable
         string fixtures = Path.Combine(_directory, "data", "fixtures"), serial;
         await using (RunningServer server = await RunningServer.StartAsync(_directory, _place, flags))
         {
-            using X509Certificate2 shown = (await server.AskAsync(_place.ClientPort)).Certificate;
+            using X509Certificate2 shown = (await server.ConnectAsync(_place.ClientPort)).Certificate;
             using X509Certificate2 made =
                 X509CertificateLoader.LoadCertificateFromFile(Path.Combine(fixtures, "client", "cert.pem"));
             serial = shown.SerialNumber;
@@ -94,13 +94,12 @@ public sealed class PeerTlsTests : IDisposable
             Assert.True(made.Extensions.OfType<X509BasicConstraintsExtension>().Single().CertificateAuthority);
             Assert.StartsWith("-----BEGIN EC PRIVATE KEY-----",
                 await File.ReadAllTextAsync(Path.Combine(fixtures, "peer", "key.pem"), TestContext.Current.CancellationToken));
-            Assert.True(OperatingSystem.IsWindows()
-                || File.GetUnixFileMode(Path.Combine(fixtures, "peer",
-                    "key.pem")) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
-            await server.AskAsync(_place.PeerPort);
+            Assert.True(OperatingSystem.IsWindows() || File.GetUnixFileMode(Path.Combine(fixtures, "peer", "key.pem"))
+                == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
+            await server.ConnectAsync(_place.PeerPort);
         }
 
         await using RunningServer again = await RunningServer.StartAsync(_directory, _place, flags);
-        Assert.Equal(serial, (await again.AskAsync(_place.ClientPort)).Certificate.SerialNumber);
+        Assert.Equal(serial, (await again.ConnectAsync(_place.ClientPort)).Certificate.SerialNumber);
     }
 }

@@ -34,7 +34,7 @@ internal sealed class RunningServer : IAsyncDisposable
         string[] given =
         [
             "--name=m", $"--data-dir={Path.Combine(directory, "data")}", $"--listen-client-urls={client}",
-                $"--advertise-client-urls={client}",
+            $"--advertise-client-urls={client}",
             $"--listen-peer-urls={peer}", $"--initial-advertise-peer-urls={peer}", "--unsafe-no-fsync", .. flags,
         ];
         var options = EtcdOptions.FromCommandLine(given, new Dictionary<string, string>());
@@ -48,7 +48,7 @@ internal sealed class RunningServer : IAsyncDisposable
     /// Requests /version over TLS, and throws if the server rejects the connection. The request is needed because a TLS 1.3
     /// client learns of a rejection only when it first reads.
     /// </summary>
-    public async Task<(SslProtocols Protocol, TlsCipherSuite Suite, X509Certificate2 Certificate)> AskAsync(int port,
+    public async Task<(SslProtocols Protocol, TlsCipherSuite Suite, X509Certificate2 Certificate)> ConnectAsync(int port,
         X509Certificate2? certificate = null,
         SslProtocols protocol = SslProtocols.None, params X509Certificate2[] following)
     {
@@ -74,10 +74,10 @@ internal sealed class RunningServer : IAsyncDisposable
     }
 
     /// <summary>Asserts that the server rejects the connection and logs the reason.</summary>
-    public async Task RefusesAsync(int port, string reason, X509Certificate2? certificate = null,
+    public async Task AssertRejectsAsync(int port, string reason, X509Certificate2? certificate = null,
         params X509Certificate2[] following)
     {
-        await Assert.ThrowsAnyAsync<Exception>(() => AskAsync(port, certificate, SslProtocols.None, following));
+        await Assert.ThrowsAnyAsync<Exception>(() => ConnectAsync(port, certificate, SslProtocols.None, following));
         await Log.LineAsync($"rejected connection on {(port == At.PeerPort ? "peer" : "client")} endpoint", reason);
     }
 }

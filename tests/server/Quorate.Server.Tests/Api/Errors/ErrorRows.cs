@@ -78,7 +78,8 @@ internal static class ErrorRows
         (nameof(ErrorTableTests.A_watch_that_the_client_cancels_ends_with_watch_canceled), ["etcdserver: watch canceled"]),
         (nameof(ErrorTableTests.Writes_are_rejected_when_too_many_entries_wait_to_be_applied), ["etcdserver: too many requests"]),
         (nameof(ClusterErrorTests.Requests_fail_as_not_capable_until_the_cluster_version_is_known), ["etcdserver: not capable"]),
-        (nameof(ClusterErrorTests.A_learner_rejects_linearizable_reads_and_serves_serializable_ones), ["etcdserver: rpc not supported for learner"]),
+        (nameof(ClusterErrorTests.A_learner_rejects_linearizable_reads_and_serves_serializable_ones),
+            ["etcdserver: rpc not supported for learner"]),
         (nameof(ClusterErrorTests.An_isolated_follower_rejects_requests_that_need_a_leader),
         [
             "etcdserver: no leader",
@@ -95,7 +96,8 @@ internal static class ErrorRows
             ["etcdserver: request timed out, possibly due to connection lost"]),
         (nameof(ClusterErrorTests.Lease_and_promote_requests_time_out_when_the_leader_is_slow_to_apply),
             ["etcdserver: request timed out, waiting for the applied index took too long"]),
-        (nameof(ClusterErrorTests.Only_one_of_two_concurrent_additions_of_the_same_member_succeeds), ["etcdserver: member ID already exist"]),
+        (nameof(ClusterErrorTests.Only_one_of_two_concurrent_additions_of_the_same_member_succeeds),
+            ["etcdserver: member ID already exist"]),
     }.SelectMany(test => test.Texts, (test, text) => (text, test.Test)).ToDictionary();
 
     /// <summary>

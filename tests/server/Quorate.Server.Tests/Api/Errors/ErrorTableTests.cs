@@ -232,11 +232,11 @@ public sealed class ErrorTableTests
     {
         await using TestServer server = await TestServer.StartAsync();
         using var canceled = new CancellationTokenSource();
-        var call = new GatewayCall(new DefaultHttpContext(), new Method<string,
-            string>(MethodType.DuplexStreaming, "etcdserverpb.Watch", "Watch",
-            Marshallers.StringMarshaller, Marshallers.StringMarshaller), DateTime.MaxValue, canceled.Token);
-        Task watch = new GrpcServices(new ServiceContext(server.Member, new ApiOptions())).Watches.Watch(new IdleRequestStream(), null!,
-            call);
+        var method = new Method<string, string>(MethodType.DuplexStreaming, "etcdserverpb.Watch", "Watch",
+            Marshallers.StringMarshaller, Marshallers.StringMarshaller);
+        var call = new GatewayCall(new DefaultHttpContext(), method, DateTime.MaxValue, canceled.Token);
+        var service = new WatchService(new ServiceContext(server.Member, new ApiOptions()));
+        Task watch = service.Watch(new IdleRequestStream(), null!, call);
         await canceled.CancelAsync();
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => watch);
         Assert.Equal((StatusCode.Cancelled, "etcdserver: watch canceled"), (error.Code, error.Message));
