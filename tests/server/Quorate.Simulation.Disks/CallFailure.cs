@@ -1,20 +1,20 @@
 namespace Quorate.Simulation.Disks;
 
-/// <summary>How a call of the file system can go wrong.</summary>
+/// <summary>The ways in which a file system call can fail.</summary>
 public enum CallFailure
 {
-    /// <summary>EIO, from any call.</summary>
+    /// <summary>EIO, which any call can return.</summary>
     InputOutput,
 
-    /// <summary>ENOSPC, from what needs space.</summary>
+    /// <summary>ENOSPC, from calls that allocate space.</summary>
     NoSpace,
 
     /// <summary>EMFILE, from opening a file.</summary>
     TooManyFiles,
 
-    /// <summary>Half of a write is done, and then the disk is full.</summary>
+    /// <summary>Only part of a write succeeds, and then the disk is full.</summary>
     ShortWrite,
 
-    /// <summary>It does not come back. The process answers nobody, until somebody kills it.</summary>
+    /// <summary>The call never returns. The process stops responding until it is killed.</summary>
     Hang,
 }

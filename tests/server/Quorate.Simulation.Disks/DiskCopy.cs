@@ -1,6 +1,9 @@
 namespace Quorate.Simulation.Disks;
 
-/// <summary>The copies of a disk's files and directories, each made when it is first asked for; or the disk's own.</summary>
+/// <summary>
+/// Maps the files and directories of a disk to their copies, which it creates on first use. <see cref="None"/> maps each to
+/// itself.
+/// </summary>
 internal sealed class DiskCopy(bool isItself = false)
 {
     public static readonly DiskCopy None = new(isItself: true);
@@ -49,7 +52,7 @@ internal sealed class DiskCopy(bool isItself = false)
         return (SimulatedContent)copy;
     }
 
-    /// <summary>Gives the memory of all copies back.</summary>
+    /// <summary>Frees the memory of all copies.</summary>
     public void Free()
     {
         foreach (SimulatedContent content in _copies.Values.OfType<SimulatedContent>())

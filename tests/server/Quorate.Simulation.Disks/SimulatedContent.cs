@@ -4,13 +4,13 @@ using Quorate.Storage.Files;
 namespace Quorate.Simulation.Disks;
 
 /// <summary>
-/// The bytes of a file, as the system's cache has them. They lie in one region of memory that never moves, so that mappings see
-/// what is written; of each sector that the disk has not got yet the durable content is kept aside.
+/// The bytes of a file as the page cache holds them. They are in one memory region that never moves, so mappings show later
+/// writes. For each unsynced sector, the content that is durable on the disk is kept separately.
 /// </summary>
 internal sealed unsafe partial class SimulatedContent
 {
     private const int Sector = 512;
-    private const long Reserved = 16L << 30; // address space only
+    private const long Reserved = 16L << 30; // This reserves address space, not memory.
     private const int PageSize = 4096;
     private const int Nothing = 0;
     private const int ReadWrite = 3;
@@ -20,16 +20,16 @@ internal sealed unsafe partial class SimulatedContent
 
     private readonly byte* _memory;
 
-    /// <summary>Sectors that the next sync writes.</summary>
+    /// <summary>The sectors that the next sync will write, each with its current durable content.</summary>
     private readonly Dictionary<long, byte[]> _unsynced = [];
 
     /// <summary>
-    /// Sectors that a failed sync gave up: the cache has them and counts them as written, so no later sync writes them.
+    /// The sectors that a failed sync dropped. The cache still holds them but marks them clean, so no later sync writes them.
     /// </summary>
-    private readonly Dictionary<long, byte[]> _givenUp = [];
+    private readonly Dictionary<long, byte[]> _dropped = [];
 
     /// <summary>
-    /// Pages that the disk cannot read. A touch of them through a mapping ends the process, as on a real machine.
+    /// Pages that the disk cannot read. Accessing one through a mapping kills the process, as on a real machine.
     /// </summary>
     private readonly HashSet<long> _unreadable = [];
 
@@ -44,7 +44,7 @@ internal sealed unsafe partial class SimulatedContent
 
     ~SimulatedContent() => munmap((nint)_memory, unchecked((nuint)Reserved));
 
-    /// <summary>The same bytes, synced or not, in memory of their own.</summary>
+    /// <summary>Returns an independent copy, including the unsynced data.</summary>
     public SimulatedContent Copy()
     {
         var copy = new SimulatedContent { Length = Length, _durableLength = _durableLength, _written = _written };
@@ -62,15 +62,15 @@ internal sealed unsafe partial class SimulatedContent
             copy._unsynced[sector] = durable;
         }
 
-        foreach ((long sector, byte[] durable) in _givenUp)
+        foreach ((long sector, byte[] durable) in _dropped)
         {
-            copy._givenUp[sector] = durable;
+            copy._dropped[sector] = durable;
         }
 
         return copy;
     }
 
-    /// <summary>Gives the memory back before the garbage collector would. Nobody may use the content any more.</summary>
+    /// <summary>Frees the memory without waiting for the garbage collector. The content must not be used afterwards.</summary>
     public void Free()
     {
         GC.SuppressFinalize(this);
@@ -79,7 +79,7 @@ internal sealed unsafe partial class SimulatedContent
 
     public long Length { get; private set; }
 
-    /// <summary>The end of what was ever written.</summary>
+    /// <summary>The offset after the last byte that was ever written.</summary>
     public long Written => Math.Min(_written, Length);
 
     public byte* Memory => _memory;
@@ -109,13 +109,13 @@ internal sealed unsafe partial class SimulatedContent
 
         if (offset >= _written && data.IndexOfAnyExcept((byte)0) < 0)
         {
-            // Zeros on zeros: memory that nobody touched need not be.
+            // Memory that was never written is zero already. Skipping the write avoids allocating it.
             Length = Math.Max(Length, offset + data.Length);
             return;
         }
 
         MakeReadable(offset, offset + data.Length);
-        SetAside(offset, offset + data.Length);
+        SaveDurable(offset, offset + data.Length);
         data.CopyTo(new Span<byte>(_memory + offset, data.Length));
         Length = Math.Max(Length, offset + data.Length);
         _written = Math.Max(_written, offset + data.Length);
@@ -126,7 +126,7 @@ internal sealed unsafe partial class SimulatedContent
         if (length < _written)
         {
             MakeReadable(length, _written);
-            SetAside(length, _written);
+            SaveDurable(length, _written);
             Zero(length, _written);
             _written = length;
         }
@@ -134,7 +134,7 @@ internal sealed unsafe partial class SimulatedContent
         Length = length;
     }
 
-    /// <summary>Makes the page of a place unreadable until it is written again.</summary>
+    /// <summary>Makes the page that contains an offset unreadable until it is written again.</summary>
     public void MakeUnreadable(long offset)
     {
         _unreadable.Add(offset / PageSize);
@@ -148,8 +148,8 @@ internal sealed unsafe partial class SimulatedContent
     }
 
     /// <summary>
-    /// The disk refused some of the sectors, or all. Linux reports that once and marks their pages clean: the file reads as if it
-    /// had been written, and later syncs succeed without those sectors.
+    /// Simulates a sync in which the disk rejects some or all sectors. Linux reports that once and marks their pages clean, so
+    /// reads still return the new data, and later syncs succeed without writing those sectors.
     /// </summary>
     public void FailSync(Random random)
     {
@@ -158,7 +158,7 @@ internal sealed unsafe partial class SimulatedContent
         {
             if (refusesAll || random.Next(2) == 0)
             {
-                _givenUp[sector] = durable;
+                _dropped[sector] = durable;
             }
         }
 
@@ -166,23 +166,23 @@ internal sealed unsafe partial class SimulatedContent
     }
 
     /// <summary>
-    /// The process ended, the machine did not: what is not written yet will be. The cache may drop any page that it counts as
-    /// written.
+    /// Simulates a crash of only the process. Unsynced writes stay in the cache, but the cache may evict sectors that a failed
+    /// sync dropped.
     /// </summary>
     public void EndProcess(Random random)
     {
         Locks.Clear();
-        if (_givenUp.Count > 0 && random.Next(2) == 0)
+        if (_dropped.Count > 0 && random.Next(2) == 0)
         {
-            LoseGivenUp();
+            LoseDropped();
         }
     }
 
-    /// <summary>Loses what was not synced; returns the number of sectors that fell back.</summary>
+    /// <summary>Discards unsynced writes, and returns the number of sectors that reverted to their durable content.</summary>
     public int Crash(CrashLoss loss, Random random)
     {
         Locks.Clear();
-        int lost = LoseGivenUp();
+        int lost = LoseDropped();
         long length = loss == CrashLoss.All || (loss != CrashLoss.LastSector && random.Next(2) == 0) ? _durableLength : Length;
         int kept = loss == CrashLoss.LastSector ? _unsynced.Count - 1 : random.Next(_unsynced.Count + 1), i = 0;
         foreach ((long sector, byte[] durable) in _unsynced.OrderBy(pair => pair.Key))
@@ -230,15 +230,15 @@ internal sealed unsafe partial class SimulatedContent
         }
     }
 
-    private int LoseGivenUp()
+    private int LoseDropped()
     {
-        int lost = _givenUp.Count;
-        foreach ((long sector, byte[] durable) in _givenUp)
+        int lost = _dropped.Count;
+        foreach ((long sector, byte[] durable) in _dropped)
         {
             Restore(sector, durable);
         }
 
-        _givenUp.Clear();
+        _dropped.Clear();
         return lost;
     }
 
@@ -258,11 +258,11 @@ internal sealed unsafe partial class SimulatedContent
         }
     }
 
-    private void SetAside(long from, long to)
+    private void SaveDurable(long from, long to)
     {
         for (long sector = from / Sector; sector * Sector < to; sector++)
         {
-            if (_givenUp.Remove(sector, out byte[]? durable))
+            if (_dropped.Remove(sector, out byte[]? durable))
             {
                 _unsynced[sector] = durable;
             }

@@ -1,7 +1,7 @@
 namespace Quorate.Simulation.Disks;
 
 /// <summary>
-/// The machine lost its power during a disk operation. This incarnation must not continue. So the exception is no
+/// The machine lost power during a disk operation, so the code that runs on it must stop. This is deliberately not an
 /// <see cref="IOException"/>: a member that tolerates some failed calls must not survive its own power failure.
 /// </summary>
 public sealed class SimulatedCrashException(string operation) : Exception($"crash at {operation}");

@@ -1,6 +1,6 @@
 namespace Quorate.Simulation.Disks;
 
-/// <summary>Names of files and directories.</summary>
+/// <summary>A directory of the simulated disk: its files and subdirectories by name.</summary>
 internal sealed class SimulatedDirectory
 {
     public SortedDictionary<string, SimulatedDirectory> Directories { get; } = new(StringComparer.Ordinal);

@@ -1,9 +1,9 @@
 namespace Quorate.Simulation.Disks;
 
 /// <summary>
-/// What remains of a machine between its incarnations. Contents are durable after a sync of the file, names after a sync of the
-/// directory; what a crash does to the rest is decided by its seed. The end of a process makes nothing durable, and a sync that
-/// failed is not made up for by a later one, as on Linux. One user at a time.
+/// A simulated disk, which outlives the incarnations of its machine (each run from a start to a crash). File contents are durable
+/// after a sync of the file, and names after a sync of the directory; the seed decides what a crash does to the rest. As on
+/// Linux, a process crash makes nothing durable, and a later sync does not write what a failed sync dropped. Not thread-safe.
 /// </summary>
 public sealed class SimulatedDisk(int seed)
 {
@@ -19,38 +19,40 @@ public sealed class SimulatedDisk(int seed)
     internal SimulatedDirectory Root { get; private init; } = new();
 
     /// <summary>
-    /// Called before each operation that changes something: the place to <see cref="Copy"/> what a crash there would find.
+    /// Called before each operation that changes the disk. A handler can <see cref="Copy"/> the disk to simulate a crash there.
     /// </summary>
     public Action<string>? Operating { get; set; }
 
-    /// <summary>Bytes that files may have together; a write beyond is a <see cref="SimulatedFaultException"/>.</summary>
+    /// <summary>
+    /// The maximum total size of all files in bytes. A write beyond it throws a <see cref="SimulatedFaultException"/>.
+    /// </summary>
     public long Capacity { get; set; } = long.MaxValue;
 
-    /// <summary>The disk says that it synced, and did not: for seeing that this is noticed.</summary>
+    /// <summary>Makes syncs report success without persisting anything, to prove that the crash tests can fail.</summary>
     public bool LiesAboutSync { get; set; }
 
-    /// <summary>Number of operations that changed something, over all incarnations.</summary>
+    /// <summary>The number of operations that changed the disk, over all incarnations.</summary>
     public long Operations { get; private set; }
 
     public long Syncs { get; private set; }
 
-    /// <summary>Sectors that crashes took back.</summary>
+    /// <summary>The number of unsynced sectors that crashes have discarded.</summary>
     public long LostSectors { get; private set; }
 
     internal int Incarnation { get; private set; }
 
-    /// <summary>Calls of the file system so far, over all incarnations, those included that change nothing.</summary>
+    /// <summary>The number of file system calls over all incarnations, including those that change nothing.</summary>
     public long Calls { get; private set; }
 
-    /// <summary>The call that failed as <see cref="FailCall"/> asked for; null if none did.</summary>
+    /// <summary>The call that failed because of <see cref="FailCall"/>; null if none did.</summary>
     public string? FailedCall { get; private set; }
 
-    /// <summary>A file system for the incarnation that begins.</summary>
+    /// <summary>Returns a file system that is valid until the next crash.</summary>
     public SimulatedFileSystem Mount() => new(this, Incarnation);
 
     /// <summary>
-    /// A disk of its own in the same state, with what is not synced on it: for trying several crashes at one moment. To be given
-    /// back with <see cref="Discard"/>.
+    /// Returns an independent copy of the disk, including its unsynced data, so that several crashes can be tried at the same
+    /// point. Free it with <see cref="Discard"/>.
     /// </summary>
     public SimulatedDisk Copy(int copySeed)
     {
@@ -61,16 +63,18 @@ public sealed class SimulatedDisk(int seed)
         return copy;
     }
 
-    /// <summary>Gives a copy's memory back; nobody may use it, or a mapping of it, any more.</summary>
+    /// <summary>Frees the memory of a copy. The copy and its mappings must not be used afterwards.</summary>
     public void Discard() => _origin?.Free();
 
-    /// <summary>Lets the machine crash at an operation that many ahead.</summary>
+    /// <summary>Crashes the machine after the given number of further operations.</summary>
     public void CrashAfter(long operations) => _operationsLeft = operations;
 
-    /// <summary>Lets one operation fail, that many ahead; of a sync that fails nobody knows what it wrote.</summary>
+    /// <summary>
+    /// Fails one operation after the given number of further ones. A failed sync persists a random part of its data.
+    /// </summary>
     public void FailAfter(long operations) => _operationsToFault = operations;
 
-    /// <summary>The disk refuses what is not synced yet, as in a sync that fails: it may have taken some of it.</summary>
+    /// <summary>Simulates a failed sync of every file: only a random part of the unsynced data becomes durable.</summary>
     public void RefuseUnsynced()
     {
         foreach (SimulatedContent content in Root.AllContents())
@@ -80,11 +84,11 @@ public sealed class SimulatedDisk(int seed)
     }
 
     /// <summary>
-    /// Lets one call fail, by its number in <see cref="Calls"/>. If it is one that cannot fail so, nothing happens.
+    /// Fails the call with the given number in <see cref="Calls"/>. Nothing happens if that call cannot fail in the given way.
     /// </summary>
     public void FailCall(long number, CallFailure failure) => (_failingCall, _failure) = (number, failure);
 
-    /// <summary>Ends the incarnation: its files are closed, its locks are free, and what was not synced may be lost.</summary>
+    /// <summary>Ends the incarnation: closes its files, releases its locks, and may discard unsynced writes.</summary>
     public void Crash(CrashLoss loss)
     {
         Incarnation++;
@@ -107,12 +111,12 @@ public sealed class SimulatedDisk(int seed)
         }
     }
 
-    /// <summary>Flips one bit of a file, as a disk may; false if the file has no bytes.</summary>
+    /// <summary>Flips one bit of a file. Returns false if the file does not exist or is shorter than the offset.</summary>
     public bool FlipBit(string path, long offset, int bit) =>
         Root.Find(path) is { } content && content.FlipBit(offset, bit);
 
     /// <summary>
-    /// The disk cannot read a place of a file any more, until it is written again; false if the file is shorter.
+    /// Makes the page at an offset unreadable until it is written again. Returns false if the file is missing or too short.
     /// </summary>
     public bool MakeUnreadable(string path, long offset)
     {
@@ -125,13 +129,15 @@ public sealed class SimulatedDisk(int seed)
         return true;
     }
 
-    /// <summary>An earlier write went to the wrong place: one sector of a file has what another one should have.</summary>
+    /// <summary>Simulates a misdirected write by copying one sector of a file over another.</summary>
     public void Misdirect(string path, long from, long to) => Root.Find(path)?.Misdirect(from, to);
 
-    /// <summary>Bytes of a file up to the last one that was ever written; 0 for an unknown file.</summary>
+    /// <summary>Returns the offset after the last byte that was ever written to a file; 0 if the file does not exist.</summary>
     public long WrittenOf(string path) => Root.Find(path)?.Written ?? 0;
 
-    /// <summary>The same without the zeros at the end, such as those that a log writes ahead of its records.</summary>
+    /// <summary>
+    /// Like <see cref="WrittenOf"/>, but without trailing zeros, such as those that a WAL writes ahead of its records.
+    /// </summary>
     public long EndOfDataOf(string path) => Root.Find(path)?.EndOfData() ?? 0;
 
     public IReadOnlyList<string> AllFiles() => [.. Root.AllPaths("")];
@@ -154,7 +160,7 @@ public sealed class SimulatedDisk(int seed)
         }
     }
 
-    /// <summary>Counts a call, and lets it fail if it is its turn. True for a write that is to be cut short.</summary>
+    /// <summary>Counts a call, and fails it if <see cref="FailCall"/> selected it. Returns true for a short write.</summary>
     internal bool Call(string operation, params ReadOnlySpan<CallFailure> possible)
     {
         if (++Calls != _failingCall || (_failure is not (CallFailure.InputOutput or CallFailure.Hang)
@@ -182,10 +188,10 @@ public sealed class SimulatedDisk(int seed)
         }
     }
 
-    /// <summary>Bytes that files may still have.</summary>
+    /// <summary>The free space in bytes.</summary>
     public long Free => Capacity == long.MaxValue ? long.MaxValue : Capacity - Used;
 
-    /// <summary>Bytes that all files have together.</summary>
+    /// <summary>The total size of all files in bytes.</summary>
     public long Used => Root.AllContents().Sum(content => content.Length);
 
     internal void Reserve(long bytes, string path)
@@ -207,7 +213,7 @@ public sealed class SimulatedDisk(int seed)
 
     private void LoseNames(CrashLoss loss)
     {
-        // A journal keeps its order: what is lost is the end of it.
+        // A journaling file system commits directory changes in order, so a crash loses only the most recent ones.
         int kept = loss == CrashLoss.All ? 0 : _random.Next(_unsyncedNames.Count + 1);
         for (int i = _unsyncedNames.Count - 1; i >= kept; i--)
         {

@@ -1,4 +1,4 @@
 namespace Quorate.Simulation.Disks;
 
-/// <summary>The disk refused an operation: it is full, or it failed.</summary>
+/// <summary>A disk operation failed because the disk is full or broken.</summary>
 public class SimulatedFaultException(string message) : IOException(message);

@@ -2,7 +2,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Simulation.Disks;
 
-/// <summary>An open file of one incarnation of a machine.</summary>
+/// <summary>An open file on a <see cref="SimulatedDisk"/>. It is valid until the next crash.</summary>
 internal sealed class SimulatedFile(SimulatedDisk disk, int incarnation, string path, SimulatedContent content, bool readOnly)
     : IFile
 {
@@ -31,7 +31,7 @@ internal sealed class SimulatedFile(SimulatedDisk disk, int incarnation, string 
         Begin("write");
         if (disk.Call($"write {path}", CallFailure.NoSpace, CallFailure.ShortWrite))
         {
-            // The system copies page by page, and stops between two of them.
+            // The kernel copies a write page by page, so a short write ends at a page boundary.
             const int PageSize = 4096;
             long end = (offset + data.Length - 1) / PageSize * PageSize;
             content.Write(offset, data[..(int)Math.Max(end - offset, 0)]);

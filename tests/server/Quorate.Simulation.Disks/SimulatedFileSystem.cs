@@ -3,7 +3,7 @@ using Quorate.Storage.Files;
 namespace Quorate.Simulation.Disks;
 
 /// <summary>
-/// The file system of one incarnation of a machine; after its crash every call is a <see cref="SimulatedCrashException"/>.
+/// A mounted <see cref="SimulatedDisk"/>. After the next crash, every call throws a <see cref="SimulatedCrashException"/>.
 /// </summary>
 public sealed class SimulatedFileSystem : IFileSystem
 {

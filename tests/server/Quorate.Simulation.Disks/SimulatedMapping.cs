@@ -2,7 +2,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Simulation.Disks;
 
-/// <summary>A view of a simulated file; it keeps the file's memory alive.</summary>
+/// <summary>A memory mapping of a simulated file. It keeps the file's memory from being freed by the garbage collector.</summary>
 internal sealed unsafe class SimulatedMapping(SimulatedContent content, long length) : IFileMapping
 {
     public byte* Pointer => content.Memory;

@@ -1,15 +1,15 @@
 namespace Quorate.Simulation.Histories;
 
 /// <summary>
-/// Linearizability of what clients saw (Herlihy and Wing 1990). Every answer carries a revision of the store, and each change has
-/// a revision of its own: that order is the witness. It is a linearization if the changes of the store, taken in this order,
-/// explain every answer, and if no operation that began after another one was answered comes before it.
+/// Checks that the operations of clients are linearizable (Herlihy and Wing 1990). Every response has a revision, and every
+/// change has its own revision, so the revisions propose an order. That order is a linearization if the store's changes explain
+/// every response, and if no operation comes before one that had completed when it started.
 /// </summary>
 public static class HistoryChecker
 {
-    /// <param name="operations">In the order of their begin.</param>
-    /// <param name="changes">What the store went through, in the order of revisions; the value is null for a deletion.</param>
-    /// <returns>What is wrong; empty if nothing is.</returns>
+    /// <param name="operations">The operations, ordered by their start time.</param>
+    /// <param name="changes">The store's changes, ordered by revision. The value of a deletion is null.</param>
+    /// <returns>A description of each violation; empty if there is none.</returns>
     public static IReadOnlyList<string> Check(IReadOnlyList<Operation> operations, IReadOnlyList<StoredChange> changes)
     {
         var faults = new List<string>();
@@ -19,7 +19,7 @@ public static class HistoryChecker
         {
             string? fault = operation.Answered is not null ? Explain(operation, byKey, written)
                 : operation.IsRefused && operation.Value is not null && written.ContainsKey(operation.Value)
-                ? "what was refused took effect"
+                ? "a rejected write took effect"
                 : null;
             if (fault is not null)
             {
@@ -58,11 +58,11 @@ public static class HistoryChecker
                 }
 
                 return operation.Kind != OperationKind.Put && (before?.LiveRevision ?? 0) != operation.ExpectedRevision
-                    ? $"a condition held that did not, at {before}"
+                    ? $"a condition was reported true but was false, at {before}"
                     : null;
             case OperationKind.PutIfUnchanged or OperationKind.Transaction:
                 return (before?.LiveRevision ?? 0) == operation.ExpectedRevision
-                    ? $"a condition did not hold that did, at {before}" : null;
+                    ? $"a condition was reported false but was true, at {before}" : null;
             case OperationKind.Delete:
                 bool existed = before?.Value is not null;
                 return existed != operation.HasChanged ? $"a deletion found {operation.HasChanged}, after {before}"
@@ -75,7 +75,10 @@ public static class HistoryChecker
         }
     }
 
-    /// <summary>An operation that began after another one's answer has no lower revision, and a change a higher one.</summary>
+    /// <summary>
+    /// Checks real-time order: an operation that starts after another has completed must not have a lower revision, and must have
+    /// a higher one if it changes the store.
+    /// </summary>
     private static void CheckOrder(IReadOnlyList<Operation> operations, List<string> faults)
     {
         Operation[] answered = [.. operations.Where(each => each.Answered is not null
@@ -95,7 +98,7 @@ public static class HistoryChecker
             if (newest is not null && (operation.Revision < newest.Revision
                 || (mustBeNew && operation.Revision == newest.Revision)))
             {
-                faults.Add($"it comes before what was answered before it began, {newest}: {operation}");
+                faults.Add($"it is ordered before an operation that had already completed, {newest}: {operation}");
             }
         }
     }

@@ -1,16 +1,16 @@
 namespace Quorate.Simulation.Histories;
 
-/// <summary>What an operation means for one key: what it must find, and what it leaves.</summary>
-/// <param name="Ended">The end of time for one that has no answer: it may take effect at any later time, or never.</param>
-/// <param name="Written">The value that it leaves; null if it leaves none.</param>
-/// <param name="Revision">Of the written value, by which conditional puts name it.</param>
+/// <summary>The effect of an operation on one key: the state that it requires, and the state that it leaves.</summary>
+/// <param name="Ended">TimeSpan.MaxValue if there was no response: the step may take effect at any later time, or never.</param>
+/// <param name="Written">The value that the step writes; null if it writes none.</param>
+/// <param name="Revision">The revision of the written value, which conditional puts compare against.</param>
 internal sealed record KeyStep(string Key, TimeSpan Begun, TimeSpan Ended, StepKind Kind, string? Written, long Revision,
     string? Found, long Expected)
 {
     public bool MayBeLeftOut => Ended == TimeSpan.MaxValue;
 
-    /// <summary>The steps of an operation; none if it did nothing that can be said.</summary>
-    /// <param name="revisions">Of all values that were ever in the store.</param>
+    /// <summary>Returns the steps of an operation; none if the operation does not constrain the order.</summary>
+    /// <param name="revisions">The revision of each value that was ever stored.</param>
     public static IEnumerable<KeyStep> Of(Operation operation, IReadOnlyDictionary<string, long> revisions)
     {
         if (operation.Kind is OperationKind.SerializableRead or OperationKind.ReadInThePast || operation.IsRefused)
@@ -40,7 +40,9 @@ internal sealed record KeyStep(string Key, TimeSpan Begun, TimeSpan Ended, StepK
         }
     }
 
-    /// <summary>Whether the step can be at a state of the key, and the state after it; null stands for no value.</summary>
+    /// <summary>
+    /// Returns whether the step is possible in a state of the key, and the state after it. Null means that the key is absent.
+    /// </summary>
     public bool TryApply(KeyStep? state, out KeyStep? after)
     {
         after = state;

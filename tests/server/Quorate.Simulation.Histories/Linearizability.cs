@@ -1,14 +1,14 @@
 namespace Quorate.Simulation.Histories;
 
 /// <summary>
-/// Looks for an order of the operations on each key that explains every answer and respects real time, by trying (Wing and Gong
-/// 1993) with a memory of what was tried (Lowe 2017). Unlike <see cref="HistoryChecker"/> it does not rely on the revisions
-/// in answers. It uses only those of stored values: for their order, and for the write that a conditional put names.
+/// Searches for an order of the operations on each key that explains every response and respects real time. It backtracks (Wing
+/// and Gong 1993) and remembers visited states (Lowe 2017). Unlike <see cref="HistoryChecker"/>, it does not trust the revisions
+/// in responses. It uses only the revisions of stored values, to order the writes and to evaluate conditional puts.
 /// </summary>
 public static class Linearizability
 {
-    /// <param name="operations">Reads that were not asked to be linearizable are left out.</param>
-    /// <param name="changes">What the store went through: it tells which unanswered writes took effect.</param>
+    /// <param name="operations">The operations of all clients. Reads that were not requested as linearizable are ignored.</param>
+    /// <param name="changes">The store's changes, which show whether a write without a response took effect.</param>
     /// <returns>One line for each key whose operations have no such order.</returns>
     public static IReadOnlyList<string> Check(IReadOnlyList<Operation> operations, IReadOnlyList<StoredChange> changes)
     {

@@ -1,8 +1,9 @@
 namespace Quorate.Simulation.Histories;
 
 /// <summary>
-/// The search for one key: calls and answers lie in a list in the order of time. A call that can come next is taken out together
-/// with its answer; where an answer is reached whose call could not be taken, the last choice was wrong.
+/// The backtracking search for one key. Calls and responses form a list in time order. A call that can take effect next is
+/// removed together with its response. If the search reaches a response whose call it could not remove, it undoes its last
+/// choice.
 /// </summary>
 internal sealed class LinearizationSearch
 {
@@ -10,7 +11,7 @@ internal sealed class LinearizationSearch
     private readonly HashSet<Position> _seen = [];
     private readonly ulong[] _taken;
 
-    /// <summary>For some steps, the number of one that must be taken before.</summary>
+    /// <summary>Maps the number of a step to the number of a step that must be taken before it.</summary>
     private readonly Dictionary<int, int> _predecessors = [];
 
     private int _answersLeft;
@@ -31,13 +32,13 @@ internal sealed class LinearizationSearch
             }
         }
 
-        // Unanswered writes could otherwise be tried in all orders and subsets. Stored values have the order of their revisions,
-        // and of two unanswered deletions the earlier one can do whatever the later one can.
+        // Without these constraints, writes without a response would be tried in every order and subset. Stored values must
+        // follow the order of their revisions. Of two deletions without a response, the earlier can do whatever the later can.
         IEnumerable<int> numbers = Enumerable.Range(0, steps.Count);
         Chain([.. numbers.Where(i => steps[i].Revision > 0).OrderBy(i => steps[i].Revision)]);
         Chain([.. numbers.Where(i => steps[i].Kind == StepKind.DeleteAnything).OrderBy(i => steps[i].Begun)]);
 
-        // What begins at the moment of an answer counts as beside it.
+        // A call that starts at the same instant as a response counts as concurrent with it.
         Node last = _head;
         foreach ((_, _, Node node) in events.OrderBy(each => each.Time).ThenBy(each => each.IsAnswer))
         {
@@ -129,7 +130,7 @@ internal sealed class LinearizationSearch
 
     private sealed class Node(KeyStep? step, int number)
     {
-        /// <summary>Of a call; null for an answer.</summary>
+        /// <summary>The step of a call; null if this node is a response.</summary>
         public KeyStep? Step => step;
 
         public int Number => number;
@@ -159,7 +160,7 @@ internal sealed class LinearizationSearch
         }
     }
 
-    /// <summary>Which steps were taken, and where that led; from there everything continues in the same way.</summary>
+    /// <summary>The set of steps taken and the resulting state. The search need not visit the same position twice.</summary>
     private sealed record Position(ulong[] Taken, KeyStep? State)
     {
         public bool Equals(Position? other) =>

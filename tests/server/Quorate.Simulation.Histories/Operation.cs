@@ -1,7 +1,7 @@
 namespace Quorate.Simulation.Histories;
 
 /// <summary>
-/// What a client did and what came of it. Each value is written once in a run, so that a value names the write it comes from.
+/// A client's request and its outcome. Each value is written only once in a run, so a value identifies its write.
 /// </summary>
 public sealed class Operation
 {
@@ -11,36 +11,36 @@ public sealed class Operation
 
     public required string Key { get; init; }
 
-    /// <summary>Written, or read; null for a deletion and for an absent key.</summary>
+    /// <summary>The value that was written or read; null for a deletion and for an absent key.</summary>
     public string? Value { get; set; }
 
-    /// <summary>Of a transaction: the key that it puts beside the first one.</summary>
+    /// <summary>For a transaction: the second key that it puts.</summary>
     public string? SecondKey { get; init; }
 
     public string? SecondValue => SecondKey is null ? null : Value + "+";
 
-    /// <summary>For a read in the past: the revision that it asks for.</summary>
+    /// <summary>For a read of an old revision: the requested revision.</summary>
     public long AtRevision { get; init; }
 
-    /// <summary>It was refused in a way that says that nothing was done.</summary>
+    /// <summary>Whether the request failed with an error that guarantees that it had no effect.</summary>
     public bool IsRefused { get; set; }
 
-    /// <summary>For a conditional put: the revision of the key that it asks for.</summary>
+    /// <summary>For a conditional put: the modification revision that the key must have.</summary>
     public long ExpectedRevision { get; init; }
 
-    /// <summary>Time of the call, virtual in a simulation.</summary>
+    /// <summary>The time of the request. In a simulation it is virtual time.</summary>
     public required TimeSpan Begun { get; init; }
 
-    /// <summary>Time of the answer; null while there is none, and for one that left open what happened.</summary>
+    /// <summary>The time of the response; null if there is none yet, or if the outcome is unknown.</summary>
     public TimeSpan? Answered { get; set; }
 
-    /// <summary>The revision of the answer's header.</summary>
+    /// <summary>The revision in the response header.</summary>
     public long Revision { get; set; }
 
-    /// <summary>The key's revision that was read.</summary>
+    /// <summary>For a read: the modification revision of the key.</summary>
     public long ModRevision { get; set; }
 
-    /// <summary>Of a conditional put: whether the condition held. Of a deletion: whether there was something to delete.</summary>
+    /// <summary>For a conditional put: whether the condition held. For a deletion: whether the key existed.</summary>
     public bool HasChanged { get; set; }
 
     public override string ToString() =>

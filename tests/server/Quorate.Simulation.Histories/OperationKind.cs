@@ -8,7 +8,7 @@ public enum OperationKind
     Read,
     SerializableRead,
 
-    /// <summary>Of an older revision, without being linearizable.</summary>
+    /// <summary>A serializable read of an older revision.</summary>
     ReadInThePast,
 
     /// <summary>Puts two keys if the first is unchanged.</summary>

@@ -1,19 +1,19 @@
 namespace Quorate.Simulation.Histories;
 
-/// <summary>How a step of a key is judged.</summary>
+/// <summary>What a <see cref="KeyStep"/> requires of the key's state, and how it changes it.</summary>
 internal enum StepKind
 {
     Put,
     PutIfUnchanged,
 
-    /// <summary>A condition did not hold.</summary>
+    /// <summary>A conditional put whose condition did not hold.</summary>
     FindChanged,
     Delete,
 
-    /// <summary>A deletion without an answer.</summary>
+    /// <summary>A deletion without a response, so it is unknown whether the key existed.</summary>
     DeleteAnything,
 
-    /// <summary>A deletion that found nothing.</summary>
+    /// <summary>A deletion of a key that did not exist.</summary>
     FindNothing,
     Read,
 }

@@ -1,8 +1,8 @@
 namespace Quorate.Simulation.Histories;
 
-/// <summary>One change of one key, as the store went through it; the value is null for a deletion.</summary>
+/// <summary>One change of one key in the store's history. The value of a deletion is null.</summary>
 public sealed record StoredChange(long Revision, string Key, string? Value)
 {
-    /// <summary>The modification revision of the key after it; 0 if there is none then.</summary>
+    /// <summary>The modification revision of the key after this change; 0 after a deletion.</summary>
     public long LiveRevision => Value is null ? 0 : Revision;
 }

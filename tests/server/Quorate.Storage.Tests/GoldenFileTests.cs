@@ -7,10 +7,12 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Storage.Tests;
 
-/// <summary>Files that etcd wrote are read by ours, and ours by the rules of the format alone (spec 05 §2, §4.6a).</summary>
+/// <summary>
+/// Quorate reads files that etcd wrote, and an independent decoder of the format reads Quorate's (spec 05 §2, §4.6a).
+/// </summary>
 public sealed class GoldenFileTests
 {
-    /// <summary>The log's beginning of a cluster of one member, as etcd 3.5.30 wrote it (§2.10).</summary>
+    /// <summary>The start of the WAL of a single-member cluster, as etcd 3.5.30 wrote it (§2.10).</summary>
     private static readonly byte[] FirstSegment =
     [
         .. Bytes("0400000000000084 08041000 00000000"),
@@ -24,7 +26,7 @@ public sealed class GoldenFileTests
     ];
 
     [Fact]
-    public void The_log_of_a_new_cluster_is_read()
+    public void A_WAL_written_by_etcd_for_a_new_cluster_is_read_correctly()
     {
         using var directory = new TemporaryDirectory();
         WriteSegment(directory, FirstSegment);
@@ -36,7 +38,7 @@ public sealed class GoldenFileTests
     }
 
     [Fact]
-    public void A_record_that_was_cut_off_is_repaired_and_what_was_there_is_kept_beside_it()
+    public void A_truncated_last_record_is_repaired_and_the_original_is_saved_as_a_broken_file()
     {
         using var directory = new TemporaryDirectory();
         WriteSegment(directory, FirstSegment[..^12]);
@@ -48,7 +50,7 @@ public sealed class GoldenFileTests
     }
 
     [Fact]
-    public void A_flipped_bit_is_refused_with_the_file_and_changes_nothing()
+    public void A_flipped_bit_fails_with_an_error_that_names_the_segment_and_leaves_it_unchanged()
     {
         byte[] damaged = [.. FirstSegment];
         damaged[0x70] ^= 1;
@@ -62,7 +64,7 @@ public sealed class GoldenFileTests
     }
 
     [Fact]
-    public void Our_log_is_read_by_the_rules_of_the_format_alone()
+    public void A_WAL_written_by_Quorate_is_readable_by_an_independent_decoder()
     {
         using var directory = new TemporaryDirectory();
         string path = directory["wal"];
@@ -97,7 +99,7 @@ public sealed class GoldenFileTests
     }
 
     [Fact]
-    public void A_database_of_three_pages_is_read()
+    public void A_minimal_three_page_database_in_bbolts_format_is_read_correctly()
     {
         var file = new byte[12288];
         void At(int offset, string hex) => Bytes(hex).CopyTo(file, offset);
@@ -123,7 +125,7 @@ public sealed class GoldenFileTests
         Assert.Empty(BoltCheck.Run(reader));
     }
 
-    /// <summary>Frames and checksums by §2.1 and §2.3, with no code of the product.</summary>
+    /// <summary>Decodes frames and verifies checksums according to §2.1 and §2.3, without using Quorate's code.</summary>
     private static List<(ulong Type, byte[] Data)> Decode(byte[] file)
     {
         var records = new List<(ulong, byte[])>();

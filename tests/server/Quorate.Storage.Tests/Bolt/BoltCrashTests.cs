@@ -4,11 +4,11 @@ using Quorate.Storage.Bolt;
 
 namespace Quorate.Storage.Tests.Bolt;
 
-/// <summary>The database on a disk that loses, keeps or tears what was not synced.</summary>
+/// <summary>The database recovers on a disk that loses, keeps or tears unsynced writes.</summary>
 public sealed class BoltCrashTests
 {
     [Fact]
-    public void After_any_crash_the_database_is_that_of_the_last_commit_or_of_the_one_that_was_going_on()
+    public void After_a_crash_the_database_has_the_last_completed_commit_or_the_one_in_progress()
     {
         for (int seed = 1; seed <= 60; seed++)
         {

@@ -4,7 +4,10 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Tests.Bolt;
 
-/// <summary>Random transactions against a sorted dictionary, with readers of older states and reopening in between.</summary>
+/// <summary>
+/// Compares the database with a sorted dictionary over random transactions, with readers of older states and with reopening in
+/// between.
+/// </summary>
 public sealed class BoltModelTests
 {
     [Theory]
@@ -14,7 +17,7 @@ public sealed class BoltModelTests
     [InlineData(4)]
     [InlineData(5)]
     [InlineData(6)]
-    public void A_database_is_a_sorted_dictionary(int seed)
+    public void Random_transactions_give_the_same_content_as_a_sorted_dictionary(int seed)
     {
         using var directory = new TemporaryDirectory();
         var random = new Random(seed);
@@ -72,7 +75,7 @@ public sealed class BoltModelTests
             reader.Dispose();
             if (random.Next(10) == 0)
             {
-                // Also while the free pages are searched for.
+                // A copy must also work while the background search for free pages is running.
                 using (BoltReadTransaction source = database.BeginCopy())
                 using (FileStream target = File.Create(directory["copy"]))
                 {
@@ -94,7 +97,7 @@ public sealed class BoltModelTests
             }
         }
 
-        // The search came to the same free pages as a look at the whole file, but for what the last commits gave up.
+        // The background search must find the same free pages as a full scan, except for those that the last commits freed.
         while (database.IsSearching)
         {
             database.SearchStep(5);
@@ -113,7 +116,7 @@ public sealed class BoltModelTests
         Assert.True(searches > 3, $"only {searches} searches");
     }
 
-    /// <summary>Keys in runs from anywhere, some of which are not there.</summary>
+    /// <summary>Looks up runs of neighbouring keys from random starting points. Some of the keys do not exist.</summary>
     private static void AssertFound(SortedDictionary<string, string> model, BoltReadTransaction reader, Random random)
     {
         if (reader.Bucket("key"u8) is not { } bucket)
@@ -135,7 +138,7 @@ public sealed class BoltModelTests
     }
 
     [Fact]
-    public void A_cursor_seeks_and_goes_both_ways()
+    public void A_cursor_seeks_and_moves_in_both_directions()
     {
         using var directory = new TemporaryDirectory();
         using BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"]);

@@ -4,13 +4,16 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Tests.Bolt;
 
-/// <summary>Free space goes back to the file system in small steps, whatever the sizes of the values.</summary>
+/// <summary>
+/// The shrinker returns free space to the file system in small steps, and the background search finds the free pages after a
+/// restart.
+/// </summary>
 public sealed class BoltShrinkerTests
 {
     private static readonly BoltOptions s_options = new() { InitialMapSize = 1 << 28, GrowthStep = 1 << 16, UnsafeNoSync = true };
 
     [Fact]
-    public void A_free_end_of_the_file_is_cut_off_in_pieces()
+    public void Free_space_at_the_end_of_the_file_is_truncated_in_small_steps()
     {
         using var directory = new TemporaryDirectory();
         const int GrowthStep = 4 << 20;
@@ -32,7 +35,7 @@ public sealed class BoltShrinkerTests
     [InlineData(256, 256)]
     [InlineData(10, 3_000)]
     [InlineData(5_000, 20_000)]
-    public void A_file_becomes_as_small_as_its_content(int least, int most)
+    public void Shrinking_reduces_the_file_to_about_the_size_of_its_content(int least, int most)
     {
         using var directory = new TemporaryDirectory();
         string path = directory["db"];
@@ -52,7 +55,7 @@ public sealed class BoltShrinkerTests
                 });
             }
 
-            // What a compaction leaves: three of four are gone, everywhere.
+            // Delete three of every four keys throughout the file, as a compaction would.
             for (int from = 0; from < count; from += 1000)
             {
                 Write(database, bucket =>
@@ -91,7 +94,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void Nothing_is_cut_off_that_a_reader_may_still_copy()
+    public void Shrinking_keeps_the_pages_of_an_open_read_transaction()
     {
         using var directory = new TemporaryDirectory();
         using BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options);
@@ -118,7 +121,7 @@ public sealed class BoltShrinkerTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Free_pages_are_room_before_they_are_found_however_often_the_database_is_opened(bool isCounted)
+    public void Free_pages_do_not_count_as_data_after_a_restart_even_before_the_search_finds_them(bool isCounted)
     {
         using var directory = new TemporaryDirectory();
         long size;
@@ -156,7 +159,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void Writes_do_not_prolong_the_search()
+    public void Writes_do_not_prolong_the_search_for_free_pages()
     {
         using var directory = new TemporaryDirectory();
         using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))
@@ -169,7 +172,7 @@ public sealed class BoltShrinkerTests
             s_options with { HasStoredIndex = _ => true });
         for (int step = 1; opened.IsSearching; step++)
         {
-            // Each round adds more pages than it checks.
+            // Each round adds more pages than the search visits, yet the search must finish.
             Assert.InRange(step, 1, 20);
             Append(opened, step * 10_000, 2000);
             opened.SearchStep(200);
@@ -182,7 +185,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void The_search_finds_exactly_the_unused_pages_whatever_is_written_meanwhile()
+    public void The_search_finds_exactly_the_free_pages_despite_concurrent_writes()
     {
         for (int seed = 1; seed <= 40; seed++)
         {
@@ -228,7 +231,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void An_old_reader_may_read_pages_without_checksums_after_the_search()
+    public void A_reader_opened_before_the_free_page_search_ends_can_still_read_pages_without_checksums()
     {
         using var directory = new TemporaryDirectory();
         using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))
@@ -236,7 +239,7 @@ public sealed class BoltShrinkerTests
             Append(database, 0, 100);
         }
 
-        // Remove what another program would not have written: the mark in the meta pages, and the seals.
+        // Make the file look as if etcd had written it: clear Quorate's mark in the meta pages and the page checksums.
         byte[] file = File.ReadAllBytes(directory["db"]);
         for (int page = 0; page < file.Length / 4096; page++)
         {

@@ -11,7 +11,7 @@ public sealed class IncrementalCopyTests
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    public async Task The_target_gets_the_last_state_despite_commits_and_lost_parts(int seed)
+    public async Task The_copy_equals_the_final_state_despite_concurrent_commits_and_lost_parts(int seed)
     {
         using var directory = new TemporaryDirectory();
         using BoltDatabase source = BoltDatabase.Open(LocalFileSystem.Instance, directory["source"], s_options);
@@ -29,7 +29,7 @@ public sealed class IncrementalCopyTests
             using var part = new MemoryStream();
             copy.Read(state, part, random.Next(1, 300_000));
 
-            // A part is lost, or stored without a confirmation, or confirmed now or later.
+            // Each part is either lost, or stored but never confirmed, or confirmed now, or confirmed later.
             int fate = random.Next(6);
             await StoreAsync(fate == 0 ? [] : part.ToArray(), target);
             if (fate < 2)

@@ -7,14 +7,15 @@ using Quorate.Storage.Wal;
 namespace Quorate.Storage.Tests.Crashes;
 
 /// <summary>
-/// A flipped bit anywhere in a file is an error that names it, is without effect, or is repaired as the format says.
+/// A flipped bit anywhere in a file either causes an error that names the file, has no effect, or is repaired as the file format
+/// prescribes.
 /// </summary>
 public sealed class DamageTests
 {
     private const string Segment = "0000000000000000-0000000000000000.wal";
 
     [Fact]
-    public void A_flipped_bit_of_the_log_never_gives_other_entries()
+    public void A_flipped_bit_in_the_WAL_never_yields_wrong_entries()
     {
         using var directory = new TemporaryDirectory();
         string path = directory["wal"];
@@ -29,12 +30,12 @@ public sealed class DamageTests
             }
         }
 
-        byte[] sound = File.ReadAllBytes($"{path}/{Segment}")[..4096];
-        long end = End(sound);
+        byte[] intact = File.ReadAllBytes($"{path}/{Segment}")[..4096];
+        long end = End(intact);
         int refused = 0;
         for (int offset = 0; offset < end; offset++)
         {
-            byte[] damaged = [.. sound];
+            byte[] damaged = [.. intact];
             damaged[offset] ^= (byte)(1 << (offset % 8));
             File.WriteAllBytes($"{path}/{Segment}", damaged);
             try
@@ -44,7 +45,7 @@ public sealed class DamageTests
                     && contents.Entries.Select((entry, index) => entry.Index == (ulong)index + 1
                     && entry.Data.Length == (index + 1) * 30).All(same => same);
 
-                // Only of the last write nothing tells whether it was synced.
+                // Only the last batch may be dropped, because damage there looks the same as a write that was never synced.
                 Assert.True(isWhole || (offset >= lastBatch && contents.Entries.Count == 11),
                     $"offset {offset}: {contents.Entries.Count} entries");
             }
@@ -59,7 +60,7 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public void A_flipped_bit_of_the_database_is_found_or_leaves_the_last_commit_or_the_one_before()
+    public void A_flipped_bit_in_the_database_is_detected_or_leaves_one_of_the_last_two_commits()
     {
         using var directory = new TemporaryDirectory();
         string path = directory["db"];
@@ -84,11 +85,11 @@ public sealed class DamageTests
             }
         }
 
-        byte[] sound = File.ReadAllBytes(path);
+        byte[] intact = File.ReadAllBytes(path);
         int refused = 0;
-        for (int offset = 0; offset < sound.Length; offset++)
+        for (int offset = 0; offset < intact.Length; offset++)
         {
-            byte[] damaged = [.. sound];
+            byte[] damaged = [.. intact];
             damaged[offset] ^= (byte)(1 << (offset % 8));
             File.WriteAllBytes(path, damaged);
             try
@@ -103,12 +104,12 @@ public sealed class DamageTests
             }
         }
 
-        Assert.InRange(refused, 2 * 1024, sound.Length);
+        Assert.InRange(refused, 2 * 1024, intact.Length);
     }
 
-    /// <summary>As "bbolt surgery clear-page-elements" does it: in place, and without a new checksum.</summary>
+    /// <summary>Edits a page in place without updating its checksum, as "bbolt surgery clear-page-elements" does.</summary>
     [Fact]
-    public void A_page_that_another_tool_changed_is_named_with_the_remedy()
+    public void The_error_for_a_page_edited_by_another_tool_names_the_page_and_the_remedy()
     {
         const int PageSize = 4096, Count = 10, Kind = 8, Leaf = 2;
         using var directory = new TemporaryDirectory();
@@ -135,22 +136,22 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public void A_flipped_bit_of_a_snapshot_file_is_found_or_changes_nothing()
+    public void A_flipped_bit_in_a_snapshot_file_is_detected_or_has_no_effect()
     {
         using var directory = new TemporaryDirectory();
         var snapshots = new SnapshotFiles(LocalFileSystem.Instance, directory.Path);
         snapshots.Save(new Snapshot(new SnapshotMetadata(7, 2, new ConfState { Voters = [1] }), Encoding.ASCII.GetBytes("""{"Root":{}}""")));
         string path = Assert.Single(Directory.GetFiles(directory.Path));
-        byte[] sound = File.ReadAllBytes(path);
+        byte[] intact = File.ReadAllBytes(path);
         int unnoticed = 0;
-        for (int bit = 0; bit < sound.Length * 8; bit++)
+        for (int bit = 0; bit < intact.Length * 8; bit++)
         {
-            byte[] damaged = [.. sound];
+            byte[] damaged = [.. intact];
             damaged[bit / 8] ^= (byte)(1 << (bit % 8));
             File.WriteAllBytes(path, damaged);
             try
             {
-                // Bits beyond the 32 of the checksum's number say nothing.
+                // A flip goes unnoticed only in the unused bits of the varint that holds the 32-bit checksum.
                 Assert.Equal((7UL, 2UL), (snapshots.Load(path).Metadata.Index, snapshots.Load(path).Metadata.Term));
                 unnoticed++;
             }

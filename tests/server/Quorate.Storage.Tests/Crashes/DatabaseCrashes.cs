@@ -4,7 +4,7 @@ using Quorate.Storage.Bolt;
 
 namespace Quorate.Storage.Tests.Crashes;
 
-/// <summary>One long history of a database, from its making, with a crash at every step of it.</summary>
+/// <summary>Creates a database and runs many transactions, with a simulated crash before every disk operation.</summary>
 public sealed class DatabaseCrashes
 {
     private const string Path = "/data/db";
@@ -12,7 +12,7 @@ public sealed class DatabaseCrashes
     private static readonly BoltOptions s_options = new() { InitialMapSize = 1 << 20, GrowthStep = 1 << 16 };
 
     [Fact]
-    public void Every_crash_leaves_the_last_commit_or_the_one_that_was_going_on()
+    public void A_crash_at_any_disk_operation_leaves_the_last_completed_commit_or_the_one_in_progress()
     {
         var random = new Random(5);
         var disk = new SimulatedDisk(5);

@@ -3,12 +3,12 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Storage.Tests.Crashes;
 
 /// <summary>
-/// Lets a history crash at each of its writes and syncs, in each way that a disk may lose what was not synced. What is found
-/// after that is relied upon: so it must be found again after a loss of power.
+/// Simulates a crash before each write and sync of a workload, in every way that a disk can lose unsynced data. A restarted
+/// process relies on the state that it recovers, so that state must also survive a later power failure.
 /// </summary>
 internal sealed class EveryCrash : IDisposable
 {
-    /// <summary>The first is the end of the process alone, after a sync that failed.</summary>
+    /// <summary>The first entry stands for a crash of only the process, after a failed sync.</summary>
     private static readonly CrashLoss[] s_losses =
         [CrashLoss.None, CrashLoss.All, CrashLoss.None, CrashLoss.Tail, CrashLoss.Tail, CrashLoss.AnySector, CrashLoss.AnySector,
             CrashLoss.AnySector];
@@ -18,8 +18,8 @@ internal sealed class EveryCrash : IDisposable
     private bool _isChecking;
 
     /// <param name="check">
-    /// Reopens what a crash left and compares it with what the history knows at that moment; with a name for it. Returns what it
-    /// found.
+    /// Reopens the files that a crash has left and compares them with the expected state. Its second argument describes the crash
+    /// for failure messages. It returns a description of the recovered state.
     /// </param>
     public EveryCrash(SimulatedDisk disk, Func<SimulatedFileSystem, string, string> check)
     {

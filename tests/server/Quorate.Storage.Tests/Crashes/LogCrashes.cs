@@ -5,7 +5,7 @@ using Quorate.Storage.Wal;
 namespace Quorate.Storage.Tests.Crashes;
 
 /// <summary>
-/// One long history of a log and its snapshot files, from their making over many segments, with a crash at every step of it.
+/// Creates a WAL and snapshot files and writes many segments, with a simulated crash before every disk operation.
 /// </summary>
 public sealed class LogCrashes
 {
@@ -14,7 +14,7 @@ public sealed class LogCrashes
     private const long Segment = 16 * 1024;
 
     [Fact]
-    public void Every_crash_leaves_all_that_was_synced_and_nothing_that_was_never_written()
+    public void A_crash_at_any_disk_operation_keeps_all_synced_records_and_invents_none()
     {
         var disk = new SimulatedDisk(3);
         int count = Run(disk);
@@ -23,7 +23,7 @@ public sealed class LogCrashes
     }
 
     [Fact]
-    public void A_disk_that_lies_about_its_syncs_is_found_out() =>
+    public void The_crash_check_fails_on_a_disk_that_ignores_syncs() =>
         Assert.ThrowsAny<Exception>(() => Run(new SimulatedDisk(3) { LiesAboutSync = true }));
 
     private static int Run(SimulatedDisk disk)
@@ -68,7 +68,7 @@ public sealed class LogCrashes
         return crashes.Count;
     }
 
-    /// <summary>All that was written, and how much of it must be there.</summary>
+    /// <summary>Every record that was written, and how many of them were synced and so must survive a crash.</summary>
     private sealed class History
     {
         private readonly List<object> _records = [];
@@ -84,7 +84,7 @@ public sealed class LogCrashes
         {
             _term += (ulong)random.Next(6) / 5;
 
-            // Now and then a new leader replaces the end, but never what a snapshot covers.
+            // Sometimes a new leader overwrites the tail of the log, but never entries that a snapshot covers.
             ulong least = (_recorded?.Index ?? 0) + 1;
             ulong first = random.Next(5) == 0 ? Math.Max(least, _last - Math.Min(_last, (ulong)random.Next(4))) : _last + 1;
             var entries = new Entry[random.Next(1, 5)];

@@ -10,8 +10,8 @@ using Quorate.Storage.Wal;
 namespace Quorate.Storage.Tests.Crashes;
 
 /// <summary>
-/// What the disk cannot read, and what somebody cut off, is damage that is reported with its place. A touch of the mapping there
-/// would end this process.
+/// Unreadable sectors and truncated files are reported as errors with their location. They must be detected before the memory
+/// mapping is accessed there, because that would kill the process.
 /// </summary>
 public sealed partial class UnreadableFileTests
 {
@@ -34,14 +34,14 @@ public sealed partial class UnreadableFileTests
             {
                 using BoltDatabase database = BoltDatabase.Open(copy.Mount(), Path, s_options);
 
-                // Without the newest meta page it is the state of the commit before, for which the log has what follows.
+                // If the newest meta page is unreadable, the database falls back to the previous commit; the WAL has the rest.
                 Assert.Equal(Keys, Count(database, page < 2 ? "bc" : "c"));
                 using BoltReadTransaction whole = database.BeginCopy();
                 whole.CopyTo(_ => { });
             }
             catch (BoltException error)
             {
-                // A value of several pages is named by the first of them.
+                // For a value that spans several pages, the error names the first page.
                 Assert.Matches($"{Path}: page ({page}|{page - 1}|{page - 2}) at offset [0-9]+: it cannot be read: input/output error", error.Message);
                 refused++;
             }
@@ -53,12 +53,12 @@ public sealed partial class UnreadableFileTests
     }
 
     [Fact]
-    public void A_page_that_becomes_unreadable_is_found_before_it_is_touched_again()
+    public void A_page_that_becomes_unreadable_is_detected_before_its_mapping_is_accessed_again()
     {
         SimulatedDisk disk = Fill();
-        Exception? told = null;
+        Exception? reported = null;
         using BoltDatabase database = BoltDatabase.Open(disk.Mount(), Path,
-            s_options with { FoundDamage = error => told = error });
+            s_options with { FoundDamage = error => reported = error });
         Assert.Equal(Keys, Count(database));
         for (int page = 2; page < disk.WrittenOf(Path) / PageSize; page++)
         {
@@ -67,17 +67,17 @@ public sealed partial class UnreadableFileTests
 
         database.Recheck();
         Assert.Contains("it cannot be read", Assert.Throws<BoltException>(() => Count(database)).Message);
-        Assert.NotNull(told);
+        Assert.NotNull(reported);
     }
 
     [Fact]
-    public void A_file_that_is_cut_off_under_an_open_database_is_found_by_its_length()
+    public void Truncating_the_file_of_an_open_database_is_detected_by_the_length_check()
     {
         using var directory = new TemporaryDirectory();
         string path = directory["db"];
-        Exception? told = null;
+        Exception? reported = null;
         using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, path,
-            s_options with { FoundDamage = error => told = error }))
+            s_options with { FoundDamage = error => reported = error }))
         {
             Fill(database);
             database.CheckLength();
@@ -85,7 +85,7 @@ public sealed partial class UnreadableFileTests
 
             Assert.Contains("page 5 at offset 20480: the file has 20480 bytes",
                 Assert.Throws<BoltException>(database.CheckLength).Message);
-            Assert.NotNull(told);
+            Assert.NotNull(reported);
             database.Recheck();
             Assert.Contains("it was cut off", Assert.Throws<BoltException>(() => Count(database)).Message);
         }
@@ -95,7 +95,7 @@ public sealed partial class UnreadableFileTests
     }
 
     [Fact]
-    public void A_copy_checks_each_page_when_it_comes_to_it()
+    public void A_copy_fails_when_it_reaches_a_page_with_a_wrong_checksum()
     {
         SimulatedDisk disk = Fill();
         using BoltDatabase database = BoltDatabase.Open(disk.Mount(), Path, s_options);
@@ -117,7 +117,7 @@ public sealed partial class UnreadableFileTests
     [InlineData(1000)]
     [InlineData(64 * 1024)]
     [InlineData(3 * PageSize)]
-    public void A_copy_in_parts_of_any_length_is_a_database_with_the_same_content(int length)
+    public void A_copy_read_in_chunks_of_any_size_is_a_database_with_the_same_content(int length)
     {
         SimulatedDisk disk = Fill();
         SimulatedFileSystem files = disk.Mount();
@@ -138,7 +138,7 @@ public sealed partial class UnreadableFileTests
     }
 
     [Fact]
-    public void A_log_with_an_unreadable_place_is_refused_with_the_place()
+    public void Opening_a_WAL_with_an_unreadable_sector_fails_and_names_the_segment()
     {
         var disk = new SimulatedDisk(1);
         disk.Mount().CreateDirectory("/data");
@@ -154,7 +154,7 @@ public sealed partial class UnreadableFileTests
             WriteAheadLog.Open(disk.Mount(), "/data/wal", default)).Message);
     }
 
-    /// <summary>By itself, since .NET opens no file that is locked.</summary>
+    /// <summary>Calls libc directly, because .NET refuses to open a locked file.</summary>
     [LibraryImport("libc", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int truncate(string path, long length);
 
@@ -167,7 +167,7 @@ public sealed partial class UnreadableFileTests
         return disk;
     }
 
-    /// <summary>With some values that take several pages, and pages that became free.</summary>
+    /// <summary>Fills the database so that it has some multi-page values and some free pages.</summary>
     private static void Fill(BoltDatabase database)
     {
         for (int round = 0; round < 3; round++)

@@ -3,16 +3,16 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Tests.Files;
 
-/// <summary>The quick loops give what the definitions give, byte by byte.</summary>
+/// <summary>The optimized checksum routines agree with the byte-by-byte definitions.</summary>
 public sealed class Crc32CTests
 {
     [Fact]
-    public void A_checksum_continues_at_any_byte()
+    public void A_checksum_can_be_computed_in_two_parts_split_at_any_byte()
     {
         ReadOnlySpan<byte> text = "123456789"u8;
         for (int split = 0; split <= text.Length; split++)
         {
-            // The check value of CRC-32C in the catalogues of CRC algorithms.
+            // The standard check value of CRC-32C for this input.
             Assert.Equal(0xe3069283, Crc32C.Update(Crc32C.Update(0, text[..split]), text[split..]));
         }
     }
@@ -21,7 +21,7 @@ public sealed class Crc32CTests
     [InlineData(4088)]
     [InlineData(32)]
     [InlineData(8)]
-    public void The_checksum_of_a_page_has_a_lane_for_every_fourth_word(int length)
+    public void The_page_checksum_interleaves_four_CRCs_over_8_byte_words(int length)
     {
         byte[] page = new byte[length];
         new Random(length).NextBytes(page);

@@ -5,7 +5,9 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Tests.Files;
 
-/// <summary>A file is emptied piece by piece only if this process has deleted it and nobody can read it any more.</summary>
+/// <summary>
+/// A deleted file is truncated in steps only if this process deleted it and no other link or open handle can still read it.
+/// </summary>
 public sealed class DeletedFileTests : IDisposable
 {
     private const long Size = 20 << 20;
@@ -13,7 +15,7 @@ public sealed class DeletedFileTests : IDisposable
     private readonly TemporaryDirectory _directory = new();
     private readonly string _path;
 
-    /// <summary>Shows the length of the file, but does not count as having it open.</summary>
+    /// <summary>An O_PATH handle: it lets the test read the file's length, but does not count as having the file open.</summary>
     private readonly SafeFileHandle _observer;
 
     public DeletedFileTests()
@@ -46,7 +48,7 @@ public sealed class DeletedFileTests : IDisposable
     }
 
     [Fact]
-    public async Task A_file_is_kept_if_it_has_another_name()
+    public async Task A_deleted_file_is_not_truncated_if_it_has_another_hard_link()
     {
         using (Process link = Process.Start("ln", [_path, _directory["backup"]]))
         {
@@ -57,9 +59,9 @@ public sealed class DeletedFileTests : IDisposable
         Assert.Equal(Size, Length);
     }
 
-    /// <summary>Some FUSE file systems report no links for any file.</summary>
+    /// <summary>Some FUSE file systems report a link count of zero for every file.</summary>
     [Fact]
-    public async Task A_file_is_kept_if_it_reported_no_links_before()
+    public async Task A_deleted_file_is_not_truncated_if_its_link_count_was_already_zero()
     {
         string alias = _directory["alias"];
         File.Delete(_path);
@@ -74,7 +76,7 @@ public sealed class DeletedFileTests : IDisposable
     }
 
     [Fact]
-    public async Task A_file_is_emptied_after_its_last_reader()
+    public async Task A_deleted_file_is_truncated_only_after_its_last_reader_closes_it()
     {
         Task freed;
         using (SafeFileHandle reader = Posix.Open(_path, OpenMode.Read))

@@ -5,7 +5,7 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Storage.Tests.Files;
 
-/// <summary>The errors and locks of real files.</summary>
+/// <summary>Errors, locks and memory mappings on the real file system.</summary>
 public sealed class LocalFileTests : IDisposable
 {
     private static readonly LocalFileSystem s_files = LocalFileSystem.Instance;
@@ -15,9 +15,9 @@ public sealed class LocalFileTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
-    public void A_refusal_is_an_IOException_that_names_the_path()
+    public void A_failed_file_operation_throws_an_IOException_that_names_the_path()
     {
-        // Not even root may do these.
+        // These operations fail even for root.
         string path = _directory["directory"];
         s_files.CreateDirectory(path);
         Assert.Contains(path, Assert.Throws<IOException>(() => s_files.Open(path, OpenMode.ReadWrite)).Message);
@@ -32,7 +32,7 @@ public sealed class LocalFileTests : IDisposable
     [Fact]
     public void A_full_disk_is_reported_with_the_name_of_the_file()
     {
-        // Unlike a disk, this file system refuses more than its size without filling up first.
+        // Unlike a disk, tmpfs rejects an allocation above its size without filling up first.
         var memory = new DriveInfo("/dev/shm");
         Assert.SkipUnless(memory is { IsReady: true, DriveType: DriveType.Ram, TotalSize: > 0 }, "needs a tmpfs of limited size");
         string path = $"/dev/shm/quorate-{Guid.NewGuid():n}";
@@ -43,14 +43,14 @@ public sealed class LocalFileTests : IDisposable
     }
 
     [Fact]
-    public void A_file_system_that_reports_no_size_is_not_taken_for_full()
+    public void A_file_system_that_reports_no_size_is_not_treated_as_full()
     {
         Assert.Equal(long.MaxValue, s_files.FreeSpace("/proc"));
         Assert.InRange(s_files.FreeSpace(_directory.Path), 1, new DriveInfo(_directory.Path).TotalSize);
     }
 
     [Fact]
-    public void A_database_opens_with_less_address_space_than_it_would_like()
+    public void A_database_opens_even_if_its_initial_map_size_exceeds_the_address_space()
     {
         using var database = BoltDatabase.Open(s_files, _directory["db"], new BoltOptions { InitialMapSize = 1L << 60 });
         using BoltReadTransaction reader = database.BeginRead();
@@ -65,7 +65,7 @@ public sealed class LocalFileTests : IDisposable
     }
 
     [Fact]
-    public void An_outgrown_mapping_is_released_when_its_last_reader_has_ended()
+    public void A_mapping_replaced_by_a_larger_one_is_released_after_its_last_reader_ends()
     {
         string path = _directory["db"];
         using var database = BoltDatabase.Open(s_files, path, new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
@@ -93,7 +93,7 @@ public sealed class LocalFileTests : IDisposable
     }
 
     [Fact]
-    public void A_snapshot_file_that_cannot_be_opened_is_set_aside()
+    public void A_snapshot_file_that_cannot_be_opened_is_skipped_when_loading_the_newest()
     {
         // Not even root can open a link to itself.
         string path = _directory["0000000000000001-0000000000000002.snap"];
@@ -102,7 +102,7 @@ public sealed class LocalFileTests : IDisposable
         Assert.Null(new SnapshotFiles(s_files, _directory.Path).LoadNewest([]));
     }
 
-    /// <summary>On NFS, a lock taken by an open would also collide with the record locks of the log.</summary>
+    /// <summary>On NFS, a lock taken when a file is opened would also conflict with the record locks of the WAL.</summary>
     [Fact]
     public void Opening_a_file_takes_no_lock()
     {
@@ -114,7 +114,7 @@ public sealed class LocalFileTests : IDisposable
     }
 
     [Fact]
-    public Task The_log_is_locked_on_a_kernel_without_record_locks() => Task.Factory.StartNew(() =>
+    public Task The_WAL_is_locked_even_on_a_kernel_without_OFD_record_locks() => Task.Factory.StartNew(() =>
     {
         RefuseRecordLocksOnThisThread();
         using (WriteAheadLog.Create(s_files, _directory["wal"], [], segmentLimit: 4096))
@@ -127,7 +127,7 @@ public sealed class LocalFileTests : IDisposable
         Assert.Single(WriteAheadLog.Purge(s_files, _directory["wal"], keep: 0));
     }, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
-    /// <summary>Installs a seccomp filter that answers EINVAL to fcntl(F_OFD_SETLK).</summary>
+    /// <summary>Installs a seccomp filter that makes fcntl(F_OFD_SETLK) fail with EINVAL.</summary>
     private static void RefuseRecordLocksOnThisThread()
     {
         const ushort Load = 0x20, SkipUnlessEqual = 0x15, Return = 0x06;

@@ -3,11 +3,11 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Tests.Files;
 
-/// <summary>The disk that everything else is tried on has to lose what a real one may lose, and nothing else.</summary>
+/// <summary>The crash tests rely on the simulated disk, so it must lose exactly what a real disk can lose.</summary>
 public sealed class SimulatedDiskTests
 {
     [Fact]
-    public void A_crash_takes_unsynced_bytes_back_and_leaves_synced_ones()
+    public void A_power_failure_discards_unsynced_writes_and_keeps_synced_ones()
     {
         SimulatedDisk disk = Create(out IFile file);
         file.Write(0, Filled(2048, 1));
@@ -38,7 +38,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void Names_are_durable_when_their_directory_was_synced()
+    public void Created_and_renamed_files_are_durable_only_after_a_directory_sync()
     {
         SimulatedDisk disk = Create(out IFile file);
         SimulatedFileSystem files = disk.Mount();
@@ -57,7 +57,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void The_end_of_a_process_loses_nothing_and_frees_its_locks()
+    public void A_process_crash_loses_no_data_and_releases_its_locks()
     {
         SimulatedDisk disk = Create(out IFile file);
         Assert.True(file.TryLock(LockKind.Whole));
@@ -70,7 +70,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void The_end_of_a_process_makes_nothing_durable()
+    public void A_process_crash_does_not_make_unsynced_writes_durable()
     {
         SimulatedDisk disk = Create(out IFile file);
         file.Write(0, Filled(10, 1));
@@ -81,7 +81,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void What_a_failed_sync_did_not_write_reads_as_written_and_no_later_sync_writes_it()
+    public void Data_dropped_by_a_failed_sync_stays_readable_but_later_syncs_do_not_persist_it()
     {
         var seen = new HashSet<string>();
         for (int seed = 0; seed < 40; seed++)
@@ -111,7 +111,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void A_crash_comes_at_the_operation_it_was_asked_for()
+    public void A_scheduled_crash_happens_after_the_given_number_of_operations()
     {
         SimulatedDisk disk = Create(out IFile file);
         disk.CrashAfter(1);
@@ -122,7 +122,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public unsafe void A_mapping_sees_what_is_written_later()
+    public unsafe void A_memory_mapping_shows_later_writes()
     {
         Create(out IFile file);
         using IFileMapping mapping = file.Map(1 << 20);

@@ -4,13 +4,13 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Storage.Tests.Wal;
 
-/// <summary>The log on a disk that loses, keeps or tears what was not synced.</summary>
+/// <summary>The WAL recovers on a disk that loses, keeps or tears unsynced writes.</summary>
 public sealed class WalCrashTests
 {
     private const string Directory = "/data/member/wal";
 
     [Fact]
-    public void After_any_crash_the_log_is_what_was_synced_and_perhaps_some_more_of_what_followed()
+    public void After_a_crash_the_WAL_is_a_prefix_of_the_written_records_that_includes_all_synced_ones()
     {
         for (int seed = 1; seed <= 60; seed++)
         {
@@ -44,7 +44,7 @@ public sealed class WalCrashTests
     }
 
     [Fact]
-    public void The_end_of_the_log_that_a_received_snapshot_replaced_does_not_come_back()
+    public void Entries_discarded_by_a_received_snapshot_do_not_reappear_after_a_crash()
     {
         var disk = new SimulatedDisk(1);
         Create(disk);
@@ -57,7 +57,7 @@ public sealed class WalCrashTests
         disk.Crash(CrashLoss.All);
         Assert.Empty(WriteAheadLog.Read(disk.Mount(), Directory, new WalSnapshot(20, 5, null)).Entries);
 
-        // Nor when the log went on behind the snapshot, and a later snapshot is begun with.
+        // They also stay discarded if the log continues after the snapshot and is then read from a later snapshot.
         (log, _) = WriteAheadLog.Open(disk.Mount(), Directory, new WalSnapshot(20, 5, null));
         log.Append(new HardState(7, 0, 23), [.. Range(21, 23, term: 7)]);
         log.SaveSnapshot(new WalSnapshot(23, 7, new ConfState { Voters = [1] }));
@@ -82,7 +82,7 @@ public sealed class WalCrashTests
         }
     }
 
-    /// <summary>All records in the order in which they were written, and how many of them must be there after a crash.</summary>
+    /// <summary>All records in the order in which they were written, and how many of them must survive a crash.</summary>
     private sealed class Model
     {
         private readonly List<object> _records = [];

@@ -6,7 +6,9 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Storage.Tests.Wal;
 
-/// <summary>What is left of a damaged log, for a database that has the entries up to <see cref="Applied"/>.</summary>
+/// <summary>
+/// Salvages entries from a damaged WAL, for a database that has applied the entries up to <see cref="Applied"/>.
+/// </summary>
 public sealed class WalSalvageTests
 {
     private const string Directory = "/wal";
@@ -21,7 +23,7 @@ public sealed class WalSalvageTests
     [InlineData(5, -40, 200, Last)]
     [InlineData(25, 0, 1, 24)]
     [InlineData(21, 0, 1, Applied)]
-    public void Entries_are_kept_up_to_the_first_lost_one(ulong damaged, int offset, int length, ulong last)
+    public void Salvage_keeps_unapplied_entries_up_to_the_first_damaged_one(ulong damaged, int offset, int length, ulong last)
     {
         Write(Entries(2, 1, Last));
         Erase($"<2 {damaged}>", offset, length);
@@ -31,7 +33,7 @@ public sealed class WalSalvageTests
     }
 
     [Fact]
-    public void Entries_of_a_new_leader_do_not_follow_one_that_a_lost_record_replaced()
+    public void Salvage_drops_a_new_leaders_entries_if_the_first_of_them_is_damaged()
     {
         Write([.. Entries(2, 1, 25), .. Entries(3, 25, Last)]);
         Erase("<3 25>", 0, 1);
@@ -39,7 +41,7 @@ public sealed class WalSalvageTests
     }
 
     [Fact]
-    public void Damage_before_the_database_does_not_hide_later_terms()
+    public void Damage_in_already_applied_entries_does_not_hide_entries_of_later_terms()
     {
         Write([.. Entries(2, 1, 25), .. Entries(3, 24, Last)]);
         Erase("<2 3>", 0, 1);
