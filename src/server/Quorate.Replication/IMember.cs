@@ -81,8 +81,8 @@ public interface IMember
     event Action<ulong>? LeaderChanged;
 
     /// <summary>
-    /// Proposes a request and waits until it is applied on this member. Returns the response; throws an <see
-    /// cref="EtcdException"/> if the request is refused or times out. The caller sets the user name and auth revision in the
+    /// Proposes a request and waits until it is applied on this member. Returns the response; throws an
+    /// <see cref="EtcdException"/> if the request is refused or times out. The caller sets the user name and auth revision in the
     /// request's header; this method sets the rest.
     /// </summary>
     ValueTask<object> ProposeAsync(InternalRaftRequest request, CancellationToken cancellation);

@@ -36,8 +36,8 @@ public interface IPeerHandler
         Task.FromResult<Standing?>(IsRemoved(id) ? Standing.Removed : Standing.Unlisted);
 
     /// <summary>
-    /// The directory for databases of received snapshots. The file has to be complete before its message is passed to <see
-    /// cref="Receive"/>; SnapshotFiles.DatabasePathOf gives its name.
+    /// The directory for databases of received snapshots. The file has to be complete before its message is passed to
+    /// <see cref="Receive"/>; SnapshotFiles.DatabasePathOf gives its name.
     /// </summary>
     string SnapshotDirectory { get; }
 }

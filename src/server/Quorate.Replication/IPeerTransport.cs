@@ -68,8 +68,8 @@ public interface IPeerTransport
     /// <summary>
     /// Asks the member at a peer URL to send a copy of its database to this member, which has lost its own. The other member
     /// sends it to the peer URLs that the cluster has stored for <paramref name="memberId"/>. Returns false if no complete copy
-    /// arrives: etcd's members do not support the request, and a transfer can break off or stall. It works before <see
-    /// cref="Start"/>.
+    /// arrives: etcd's members do not support the request, and a transfer can break off or stall. It works before
+    /// <see cref="Start"/>.
     /// </summary>
     Task<bool> RequestDatabaseAsync(string peerUrl, ulong clusterId, ulong memberId, Storage.Files.IFile target,
         CancellationToken cancellation) =>

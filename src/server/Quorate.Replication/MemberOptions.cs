@@ -109,11 +109,19 @@ public sealed record MemberOptions
 
     /// <summary>
     /// The key index is stored again when a start would have to read more than this many bytes of rows, but at most once per
-    /// <see cref="CheckpointInterval"/>, unless it would be several times as many.
+    /// <see cref="StoredIndexInterval"/>, unless it would be several times as many.
     /// </summary>
-    public long CheckpointBytes { get; init; } = 64L * 1024 * 1024;
+    public long StoredIndexBytes { get; init; } = 64L * 1024 * 1024;
 
-    public TimeSpan CheckpointInterval { get; init; } = TimeSpan.FromMinutes(1);
+    public TimeSpan StoredIndexInterval { get; init; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>The former name of <see cref="StoredIndexBytes"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public long CheckpointBytes { get => StoredIndexBytes; init => StoredIndexBytes = value; }
+
+    /// <summary>The former name of <see cref="StoredIndexInterval"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public TimeSpan CheckpointInterval { get => StoredIndexInterval; init => StoredIndexInterval = value; }
 
     /// <summary>Resolves host names to compare URLs at the first start. Null compares the URLs as text.</summary>
     public ResolveUrl? ResolveUrl { get; init; }
@@ -138,7 +146,7 @@ public sealed record MemberOptions
 
     public Random Random { get; init; } = Random.Shared;
 
-    /// <summary>Whether the member starts threads. If not, the simulator runs it by calling <see cref="Member.Step"/>.</summary>
+    /// <summary>Whether the member starts threads. If not, the simulator runs it by calling <c>Member.Step</c>.</summary>
     public bool HasThreads { get; init; } = true;
 
     /// <summary>
@@ -163,7 +171,11 @@ public sealed record MemberOptions
     /// The path of the stored key index, without the number at its end. It is not next to the database, because etcd up to 3.6
     /// warns about unknown files there.
     /// </summary>
-    public string CheckpointPath => $"{DataDirectory}/member/index";
+    public string StoredIndexPath => $"{DataDirectory}/member/index";
+
+    /// <summary>The former name of <see cref="StoredIndexPath"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public string CheckpointPath => StoredIndexPath;
 
     public string LogDirectory => string.IsNullOrEmpty(WalDirectory) ? $"{DataDirectory}/member/wal" : WalDirectory;
 

@@ -15,13 +15,20 @@ public static class Quota
     /// <summary>
     /// Returns the quota in bytes for a value of --quota-backend-bytes; <see cref="long.MaxValue"/> for no quota.
     /// </summary>
-    public static long Of(long option) => option == 0 ? Default : option < 0 ? long.MaxValue : option;
+    public static long Of(long option) => option switch
+    {
+        0 => Default,
+        < 0 => long.MaxValue,
+        _ => option,
+    };
 
-    public static long CostOf(InternalRaftRequest request) =>
-        request.Put is { } put ? CostOf(put)
-        : request.Txn is { } txn ? CostOf(txn)
-        : request.LeaseGrant is not null ? LeaseCost
-        : 0;
+    public static long CostOf(InternalRaftRequest request) => request switch
+    {
+        { Put: { } put } => CostOf(put),
+        { Txn: { } txn } => CostOf(txn),
+        { LeaseGrant: not null } => LeaseCost,
+        _ => 0,
+    };
 
     public static long CostOf(PutRequest put) => PutOverhead + put.Key.Length + put.Value.Length;
 

@@ -1,6 +1,5 @@
 using Quorate.Raft;
 using Quorate.Raft.Quorum;
-using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -11,21 +10,23 @@ namespace Quorate.Replication.Applying;
 /// <summary>Commits of the database, and snapshots of the committed state.</summary>
 internal sealed partial class Applier
 {
-    /// <summary>The size of rows at which a batch is committed, and the number of batches at which the applier waits.</summary>
+    /// <summary>The size of rows at which a batch is committed.</summary>
     private const int BatchBytes = 4 << 20;
+
+    /// <summary>The number of uncommitted batches at which the applier waits.</summary>
     private const int ManyBatches = 10;
 
-    /// <summary>
-    /// With this many times the usual number of bytes, the index is stored after this part of the usual interval.
-    /// </summary>
-    private const int UrgentCheckpoint = 4;
-    private const int UrgentInterval = 30;
+    /// <summary>With this many times the usual number of bytes, storing the index is urgent.</summary>
+    private const int UrgentBytesFactor = 4;
+
+    /// <summary>If it is urgent, the usual interval is divided by this.</summary>
+    private const int UrgentIntervalDivisor = 30;
 
     private readonly List<Action<CapturedState>> _captures = [];
     private ulong _snapshotIndex;
     private long _bytesSinceSnapshot;
     private bool _mustSnapshot;
-    private long? _lastCheckpoint;
+    private long? _lastStoredIndex;
 
     /// <summary>
     /// Passes the state at the current index to an action as soon as the database is committed at that index. The applier
@@ -50,18 +51,18 @@ internal sealed partial class Applier
     }
 
     /// <summary>Lets the committer store the key index, if the next start would have to read many rows without it.</summary>
-    private void CheckpointIfDue()
+    private void StoreIndexIfDue()
     {
         // A start after a crash has to be quick even if much was written, or compacted, within the usual interval.
-        long many = UrgentCheckpoint * _options.CheckpointBytes;
-        bool isUrgent = _backend.NeedsCheckpoint(many)
-            || (_backend.Size >= many && _backend.IsCheckpointOlderThan(_keyspace.CompactedRevision));
-        TimeSpan interval = isUrgent ? _options.CheckpointInterval / UrgentInterval : _options.CheckpointInterval;
-        if ((isUrgent || _backend.NeedsCheckpoint(_options.CheckpointBytes))
-            && (_lastCheckpoint is not { } last || _time.GetElapsedTime(last) >= interval))
+        long many = UrgentBytesFactor * _options.StoredIndexBytes;
+        bool isUrgent = _backend.NeedsStoredIndex(many)
+            || (_backend.Size >= many && _backend.IsStoredIndexOlderThan(_keyspace.CompactedRevision));
+        TimeSpan interval = isUrgent ? _options.StoredIndexInterval / UrgentIntervalDivisor : _options.StoredIndexInterval;
+        if ((isUrgent || _backend.NeedsStoredIndex(_options.StoredIndexBytes))
+            && (_lastStoredIndex is not { } last || _time.GetElapsedTime(last) >= interval))
         {
-            _lastCheckpoint = _time.GetTimestamp();
-            _keyspace.BeginCheckpoint();
+            _lastStoredIndex = _time.GetTimestamp();
+            _keyspace.BeginStoringIndex();
             Committer.Wake();
         }
     }
@@ -147,26 +148,8 @@ internal sealed partial class Applier
                     "failed to open snapshot backend: failed to find database snapshot file (snap: snapshot file doesn't exist)");
             }
 
-            _keyspace.Replace(
-                () =>
-                {
-                    _backend.Replace(path);
-                    if (_backend.ConsistentIndex < metadata.Index && _backend.ConsistentIndex != 0)
-                    {
-                        throw new MemberFailedException(
-                            $"database file ({_backend.Path} index {_backend.ConsistentIndex}) does not match with snapshot (index {metadata.Index})");
-                    }
-                },
-                () =>
-                {
-                    if (!IsPlanted(Bug.AuthIsNotReloaded))
-                    {
-                        _auth.Reload(_backend);
-                    }
-                });
+            StateMachine.Restore(snapshot, path);
             _compactionBegan = null;
-            _alarms.Reload();
-            _cluster.Reload(_backend, MembershipHistory.DocumentOf(snapshot, _backend));
             _configuration = Configuration.From(metadata.ConfState);
             _applied = _snapshotIndex = metadata.Index;
             _bytesSinceSnapshot = 0;

@@ -1,7 +1,6 @@
 using Quorate.Auth;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
-using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Raft.Quorum;
@@ -33,9 +32,6 @@ internal sealed partial class Applier : Worker
     private readonly MemberOptions _options;
     private readonly Backend _backend;
     private readonly Keyspace _keyspace;
-    private readonly Lessor _lessor;
-    private readonly AuthStore _auth;
-    private readonly AlarmStore _alarms;
     private readonly ClusterStore _cluster;
     private readonly LocalHistory _history;
     private readonly RequestApplier _requests;
@@ -53,30 +49,28 @@ internal sealed partial class Applier : Worker
     private long _lastFreeze;
     private volatile bool _isApplying;
 
-    public Applier(MemberOptions options, Backend backend, Keyspace keyspace, Lessor lessor, AuthStore auth, AlarmStore alarms,
-        ClusterStore cluster,
-        RequestApplier requests, ProposalTable table, AppliedWaiters waiters, Completions completions, MemberState state,
-        SnapshotFiles snapshots, MemberLog log, Bootstrapped start)
+    public Applier(LocalMember local, StateMachine machine, Committer committer, Bootstrapped start)
         : base("applier")
     {
-        _options = options;
-        _backend = backend;
-        _keyspace = keyspace;
-        _lessor = lessor;
-        _auth = auth;
-        _alarms = alarms;
-        _cluster = cluster;
+        StateMachine = machine;
+        Committer = committer;
+        committer.Applier = this;
+        Inbox = local.Inbox;
+        _options = local.Options;
+        _backend = machine.Backend;
+        _keyspace = machine.Keyspace;
+        _cluster = machine.Cluster;
+        _requests = machine.Requests;
         _history = start.History;
-        _requests = requests;
-        _table = table;
-        _waiters = waiters;
-        _completions = completions;
-        _state = state;
-        _snapshots = snapshots;
-        _log = log;
-        _time = options.Time;
-        _quota = Quota.Of(options.QuotaBackendBytes);
-        _observer = new ApplyObserver(options.Metrics, options);
+        _table = local.Queues.Proposals;
+        _waiters = local.Queues.Waiters;
+        _completions = local.Queues.Completions;
+        _state = local.State;
+        _snapshots = start.Snapshots;
+        _log = local.Log;
+        _time = _options.Time;
+        _quota = Quota.Of(_options.QuotaBackendBytes);
+        _observer = new ApplyObserver(_options.Metrics, _options);
         _configuration = Configuration.From(start.Configuration);
         _applied = start.Applied;
         _snapshotIndex = start.SnapshotIndex;
@@ -85,7 +79,7 @@ internal sealed partial class Applier : Worker
         _lastFreeze = _lastCompactStep = _time.GetTimestamp();
     }
 
-    public required Inbox Inbox { get; init; }
+    public StateMachine StateMachine { get; }
 
     /// <summary>
     /// Whether the applier is applying entries or installing a snapshot. However long that takes, a restart would only repeat it.
@@ -93,7 +87,9 @@ internal sealed partial class Applier : Worker
     /// </summary>
     public bool IsApplying => _isApplying;
 
-    public required Committer Committer { get; init; }
+    private Committer Committer { get; }
+
+    private Inbox Inbox { get; }
 
     public void Enqueue(IReadOnlyList<Entry> entries)
     {
@@ -123,11 +119,10 @@ internal sealed partial class Applier : Worker
         Work();
         _backend.Commit();
         _completions.Release(_finished);
-        _keyspace.StoreCheckpoint(_options.CheckpointBytes);
+        _keyspace.StoreIndex(_options.StoredIndexBytes);
     }
 
-    protected override bool IsShort => !_keyspace.CanRemoveCompacted && _captures.Count == 0
-        && !HasBatches(1)
+    protected override bool IsShort => !_keyspace.CanRemoveCompacted && _captures.Count == 0 && !HasBatches(1)
         && _queue.Count == 1 && _queue.TryPeek(out object? next) && next is IReadOnlyList<Entry> { Count: <= FewEntries } entries
         && entries.All(IsQuick);
 
@@ -191,7 +186,7 @@ internal sealed partial class Applier : Worker
         }
 
         StepCompaction();
-        CheckpointIfDue();
+        StoreIndexIfDue();
         FreezeIfDue();
         TryCapture();
     }
@@ -430,6 +425,7 @@ internal sealed partial class Applier : Worker
     {
         static string Ids(IEnumerable<ulong> ids) => $"=({string.Join(' ', ids.Order().Select(id => id.ToString("x")))})";
         ConfState state = _configuration.ToConfState();
-        _log.Raft($"{_log.LocalId} switched to configuration voters{Ids(state.Voters)}{(state.Learners.Count > 0 ? $" learners{Ids(state.Learners)}" : "")}");
+        string learners = state.Learners.Count > 0 ? $" learners{Ids(state.Learners)}" : "";
+        _log.Raft($"{_log.LocalId} switched to configuration voters{Ids(state.Voters)}{learners}");
     }
 }

@@ -102,8 +102,8 @@ internal sealed class Committer : Worker
     /// <summary>
     /// Ends a running defragmentation because the member stops. Space that was already returned stays returned.
     /// </summary>
-    public void GiveUpDefragmentation() => Interlocked.Exchange(ref _defragmentation,
-        null)?.TrySetException(EtcdErrors.ServerStopped);
+    public void GiveUpDefragmentation() =>
+        Interlocked.Exchange(ref _defragmentation, null)?.TrySetException(EtcdErrors.ServerStopped);
 
     protected override TimeSpan DueIn
     {
@@ -126,7 +126,7 @@ internal sealed class Committer : Worker
         }
     }
 
-    private bool HasSteps => _backend.IsWritingCheckpoint || _backend.HasUncheckedPages;
+    private bool HasSteps => _backend.IsStoringIndex || _backend.HasUncheckedPages;
 
     private bool ShouldShrink => Volatile.Read(ref _defragmentation) is null && _backend.ShouldShrink;
 
@@ -179,10 +179,10 @@ internal sealed class Committer : Worker
         }
     }
 
-    /// <summary>Does a step of background work: writes a part of the checkpoint, or checks some pages.</summary>
+    /// <summary>Does a step of background work: writes a part of the stored index, or checks some pages.</summary>
     private void Step()
     {
-        if (!_backend.IsWritingCheckpoint)
+        if (!_backend.IsStoringIndex)
         {
             _backend.CheckPages(PagesChecked);
             if (!_backend.HasUncheckedPages)
@@ -195,7 +195,7 @@ internal sealed class Committer : Worker
 
         try
         {
-            if (!_backend.StepCheckpoint())
+            if (!_backend.ContinueStoringIndex())
             {
                 // The applier adds its id to the next commit.
                 Applier?.Wake();

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Quorate.Auth;
 using Quorate.Protocol;
+using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Applying;
@@ -10,9 +11,11 @@ namespace Quorate.Replication.Applying;
 /// Refuses requests that members of different versions would apply differently (spec 04 §7.6), before they enter the log. Where
 /// the versions' rules differ, the strictest one decides.
 /// </summary>
-internal sealed class ProposalRules(IMember member)
+internal sealed class ProposalRules(StateMachine machine)
 {
     private static readonly IReadOnlyList<byte[]> s_noKeys = [];
+
+    private ClusterView Cluster => machine.Cluster.View;
 
     /// <summary>
     /// Returns the error for a request that members would judge differently; null if it may be proposed. This member's state may
@@ -32,20 +35,20 @@ internal sealed class ProposalRules(IMember member)
 
     /// <summary>Whether a request needs these checks at all. Most do not.</summary>
     public bool MustCheck(InternalRaftRequest request) => request.Txn is { } txn
-        ? member.Auth.IsEnabled || MustCheck(member, txn)
-        : member.Auth.IsEnabled && HasOldMembers(member);
+        ? machine.Auth.IsEnabled || MustCheck(Cluster, txn)
+        : machine.Auth.IsEnabled && HasOldMembers(Cluster);
 
     /// <summary>
     /// The same for a transaction while auth is off. Up to 3.6, only the proposer checks the revisions of ranges; and before some
     /// patch releases, puts in nested transactions are applied even if the quota is exceeded.
     /// </summary>
-    public static bool MustCheck(IMember member, TxnRequest txn) =>
-        HasOldMembers(member)
-            && Any(txn, operation => operation.RequestRange is { Revision: not 0 } || operation.RequestTxn is not null);
+    public static bool MustCheck(IMember member, TxnRequest txn) => MustCheck(member.Cluster, txn);
+
+    private static bool MustCheck(ClusterView cluster, TxnRequest txn) => HasOldMembers(cluster)
+        && Any(txn, operation => operation.RequestRange is { Revision: not 0 } || operation.RequestTxn is not null);
 
     /// <summary>Whether the cluster may have members before 3.7. All later ones follow the same rules.</summary>
-    private static bool HasOldMembers(IMember member) =>
-        !member.Cluster.IsAtLeast(7) && !IsPlanted(Bug.ProposerIgnoresOldPatches);
+    private static bool HasOldMembers(ClusterView cluster) => !cluster.IsAtLeast(7) && !IsPlanted(Bug.ProposerIgnoresOldPatches);
 
     /// <summary>Whether the predicate holds for any operation of a transaction, including nested transactions.</summary>
     private static bool Any(TxnRequest txn, Func<RequestOp, bool> predicate) => Any(txn.Success, predicate)
@@ -65,25 +68,25 @@ internal sealed class ProposalRules(IMember member)
     }
 
     /// <summary>Whether an outdated state could lead this member to accept a request that must now be refused.</summary>
-    private bool NeedsLatestState(InternalRaftRequest request) => HasOldMembers(member) && request.Txn is { } txn
+    private bool NeedsLatestState(InternalRaftRequest request) => HasOldMembers(Cluster) && request.Txn is { } txn
         && Any(txn, operation => operation.RequestRange is { Revision: not 0 } || operation.RequestPut is { Lease: not 0 });
 
     private Exception? Refusal(InternalRaftRequest request)
     {
         try
         {
-            if (HasOldMembers(member))
+            if (HasOldMembers(Cluster))
             {
-                member.Auth.CheckApplied(request, lease => member.Leases.Find(lease)?.Keys ?? s_noKeys);
+                machine.Auth.CheckApplied(request, lease => machine.Leases.Find(lease)?.Keys ?? s_noKeys);
             }
 
             if (request.Txn is { } txn)
             {
                 CheckEmptyRanges(request.Header?.Username, txn);
-                if (HasOldMembers(member))
+                if (HasOldMembers(Cluster))
                 {
                     CheckSpace(txn);
-                    member.Keyspace.CheckRanges(txn);
+                    machine.Keyspace.CheckRanges(txn);
                 }
             }
 
@@ -97,7 +100,7 @@ internal sealed class ProposalRules(IMember member)
 
     private void CheckSpace(TxnRequest txn)
     {
-        if (Quota.CostOf(txn) > 0 && member.Alarms.Any(alarm => alarm.Alarm == AlarmType.Nospace))
+        if (Quota.CostOf(txn) > 0 && machine.Alarms.All.Any(alarm => alarm.Alarm == AlarmType.Nospace))
         {
             throw EtcdErrors.NoSpace;
         }
@@ -110,7 +113,7 @@ internal sealed class ProposalRules(IMember member)
     /// </summary>
     private void CheckEmptyRanges(string? user, TxnRequest txn)
     {
-        AuthView view = member.Auth.View;
+        AuthView view = machine.Auth.View;
         if (view.IsEnabled && !string.IsNullOrEmpty(user) && !view.HasRootRole(user) && HasEmptyRange(txn)
             && view.CountPermissions(user) > 1)
         {

@@ -25,8 +25,8 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
     public Func<InternalRaftRequest, InternalRaftRequest>? CheckedParts { get; init; }
 
     /// <summary>
-    /// Applies a request and returns its response, with the revision in its header. Throws <see cref="EtcdException"/> or <see
-    /// cref="AuthException"/> if the request is refused.
+    /// Applies a request and returns its response, with the revision in its header. Throws <see cref="EtcdException"/> or
+    /// <see cref="AuthException"/> if the request is refused.
     /// </summary>
     /// <param name="isLocal">
     /// Whether a caller on this member waits for the response. If not, requests that only read are skipped.

@@ -10,9 +10,9 @@ internal interface ILoopOwner
     bool IsNewcomer { get; }
 
     /// <summary>Checks a membership change that is about to be proposed; returns null if the current members allow it.</summary>
-    EtcdException? CheckChange(ConfChangeV2 change);
+    EtcdException? CheckChange(RaftNode node, ConfChangeV2 change);
 
-    void HandleTick();
+    void HandleTick(RaftNode node);
 
     /// <param name="leader">The id of the new leader; 0 for none.</param>
     void HandleLeaderChange(ulong leader);

@@ -139,7 +139,7 @@ internal sealed partial class MemberLoop
     /// </summary>
     private bool EndIfRefused(PendingProposal change)
     {
-        if (_owner.CheckChange(RaftWire.DecodeConfChange(change.Data).ToV2()) is not { } refusal)
+        if (_owner.CheckChange(_node, RaftWire.DecodeConfChange(change.Data).ToV2()) is not { } refusal)
         {
             return false;
         }

@@ -18,6 +18,9 @@ internal sealed partial class MemberLoop
     private bool _leaderEntryApplied;
     private bool _isAlone;
 
+    /// <summary>Whether this is the first start of one of a cluster's initial members, and no leader is known yet.</summary>
+    private bool _isNewCluster;
+
     /// <summary>
     /// The commit index when the configuration last changed. A removed member may have applied and acknowledged entries up to it,
     /// also those after its removal.
@@ -37,22 +40,12 @@ internal sealed partial class MemberLoop
         // Missed ticks are not repeated: otherwise every pause of the process would start an election.
         _lastTick = _time.GetTimestamp();
         _node.Tick();
-        Reads.Retry(now: false);
+        _reads.Retry(now: false);
         Expire();
-        UpdateReplicated();
-        CompactLog();
-        Writer.WakeIfWaiting();
-        _owner.HandleTick();
+        _retention.Tick(_lastTick);
+        _writer.WakeIfWaiting();
+        _owner.HandleTick(_node);
     }
-
-    /// <summary>Advances the election timer when the member starts (spec 04 §9.2).</summary>
-    public void AdvanceElection(int ticks) => _inbox.Call(node =>
-    {
-        for (int tick = 0; tick < ticks && node.Leader == 0; tick++)
-        {
-            node.Tick();
-        }
-    });
 
     /// <summary>Logs heartbeats that are sent too late: the followers may soon elect another leader (spec 06 §12.6).</summary>
     private void WarnOfLateHeartbeats(IReadOnlyList<Message> messages)
@@ -70,10 +63,11 @@ internal sealed partial class MemberLoop
                 && taken > expected)
             {
                 _options.Metrics.HeartbeatFailures.Add();
-                _log.Warn("leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk",
+                _log.Warn(
+                    "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk",
                     ("to", message.To.ToString("x")), ("heartbeat-interval", GoDuration.Format(_options.HeartbeatInterval)),
                     ("expected-duration", GoDuration.Format(expected)),
-                        ("exceeded-duration", GoDuration.Format(taken - expected)));
+                    ("exceeded-duration", GoDuration.Format(taken - expected)));
             }
 
             _heartbeats[message.To] = now;
@@ -95,28 +89,33 @@ internal sealed partial class MemberLoop
         ulong before = _state.Leader, now = _node.Leader;
         if (before != now)
         {
-            _log.Raft(now == 0 ? $"raft.node: {_node.Id:x} lost leader {before:x} at term {_node.Term}"
-                : before == 0 ? $"raft.node: {_node.Id:x} elected leader {now:x} at term {_node.Term}"
-                : $"raft.node: {_node.Id:x} changed leader from {before:x} to {now:x} at term {_node.Term}");
+            _log.Raft($"raft.node: {_node.Id:x} {DescribeLeaderChange(before, now)} at term {_node.Term}");
             if (now != 0)
             {
                 _state.LeaderSince = _time.GetTimestamp();
             }
 
             _state.Leader = now;
-            Reads.LeaderChanged(_finished);
+            _reads.LeaderChanged(_finished);
             _owner.HandleLeaderChange(now);
         }
 
         UpdateCanReadLocally();
     }
 
+    private static string DescribeLeaderChange(ulong before, ulong now) => (before, now) switch
+    {
+        (_, 0) => $"lost leader {before:x}",
+        (0, _) => $"elected leader {now:x}",
+        _ => $"changed leader from {before:x} to {now:x}",
+    };
+
     /// <summary>
     /// Called when the first entry of a leader's term was applied. If this member is the leader, it now starts its leader tasks.
     /// </summary>
     private void HandleLeaderEntry(ulong term)
     {
-        Reads.Retry(now: true);
+        _reads.Retry(now: true);
         if (term > _newestLeaderEntry)
         {
             _newestLeaderEntry = term;
@@ -154,7 +153,7 @@ internal sealed partial class MemberLoop
     /// </summary>
     private void CampaignIfFirst()
     {
-        if (!IsNewCluster || _node.LogEntries.Applied != _node.LogEntries.Committed
+        if (!_isNewCluster || _node.LogEntries.Applied != _node.LogEntries.Committed
             || _node.ConfState.Voters is not { Count: > 1 } voters)
         {
             return;
@@ -162,11 +161,11 @@ internal sealed partial class MemberLoop
 
         if (_node.Leader != 0 || _node.Term > 1 || voters.Min() != _node.Id)
         {
-            IsNewCluster = false;
+            _isNewCluster = false;
         }
         else if (voters.Count(voter => voter == _node.Id || _transport.ActiveSince(voter) is not null) > voters.Count / 2)
         {
-            IsNewCluster = false;
+            _isNewCluster = false;
             _node.Campaign();
         }
     }
@@ -191,24 +190,48 @@ internal sealed partial class MemberLoop
     {
         foreach (PendingProposal proposal in _table.All)
         {
-            Exception? error = proposal.Cancellation.IsCancellationRequested || proposal.Proposer is { IsCancelled: true }
-                ? new OperationCanceledException(proposal.Cancellation)
-                : _time.GetElapsedTime(proposal.Started) >= _options.RequestTimeout
-                && (proposal.Type == EntryType.Normal || proposal.WasProposed)
-                    ? TimeoutOf(proposal)
-                    : WasLostWithLeader(proposal) ? EtcdErrors.TimedOutDueToLeaderFailure : null;
-            if (error is not null && _table.Remove(proposal) && proposal.TryFinish(null, error))
+            if (FindError(proposal) is { } error && _table.Remove(proposal) && proposal.TryFinish(null, error))
             {
                 _finished.Add(proposal);
             }
         }
 
-        Reads.Expire(_options.RequestTimeout, _finished);
-        _waiters.Expire(read => read.Cancellation.IsCancellationRequested ? new OperationCanceledException(read.Cancellation)
-            : _time.GetElapsedTime(read.Started) >= _options.RequestTimeout ? EtcdErrors.TimedOut
-            : _time.GetElapsedTime(read.Confirmed) >= read.ApplyLimit ? EtcdErrors.TimedOutWaitingForApply
-            : null, _finished);
+        _reads.Expire(_options.RequestTimeout, _finished);
+        _waiters.Expire(FindError, _finished);
         _completions.Release(_finished);
+    }
+
+    /// <summary>Returns the error with which a proposal must end now; null if it may keep waiting.</summary>
+    private Exception? FindError(PendingProposal proposal)
+    {
+        if (proposal.Cancellation.IsCancellationRequested || proposal.Proposer is { IsCancelled: true })
+        {
+            return new OperationCanceledException(proposal.Cancellation);
+        }
+
+        if (_time.GetElapsedTime(proposal.Started) >= _options.RequestTimeout
+            && (proposal.Type == EntryType.Normal || proposal.WasProposed))
+        {
+            return TimeoutOf(proposal);
+        }
+
+        return WasLostWithLeader(proposal) ? EtcdErrors.TimedOutDueToLeaderFailure : null;
+    }
+
+    /// <summary>Returns the error with which a confirmed read must end now; null if it may wait for the applier.</summary>
+    private Exception? FindError(PendingRead read)
+    {
+        if (read.Cancellation.IsCancellationRequested)
+        {
+            return new OperationCanceledException(read.Cancellation);
+        }
+
+        if (_time.GetElapsedTime(read.Started) >= _options.RequestTimeout)
+        {
+            return EtcdErrors.TimedOut;
+        }
+
+        return _time.GetElapsedTime(read.Confirmed) >= read.ApplyLimit ? EtcdErrors.TimedOutWaitingForApply : null;
     }
 
     /// <summary>

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
@@ -10,26 +9,30 @@ namespace Quorate.Replication.Loop;
 
 /// <summary>
 /// The loop that owns the consensus core. It handles messages, proposals, ticks and acknowledgements, and passes on what must be
-/// sent, written and applied. It never waits for a disk or a socket. Other threads only add to its concurrent queues and wake it;
-/// everything else belongs to the loop.
+/// sent, written and applied. It never waits for a disk or a socket. Other threads only add to its <see cref="Inbox"/> and to
+/// its waiting reads; everything else belongs to the loop.
 /// </summary>
 internal sealed partial class MemberLoop : Worker
 {
-    private const int MaxMessagesWaiting = 16 * 1024;
     private const int MaxMessagesInStep = 1024;
     private const int MaxEntriesInProposal = 4096;
     private const int MaxForwardedBytes = 512 * 1024;
     private const int MaxProposedBytes = 16 * 1024 * 1024;
 
-    private readonly ConcurrentQueue<PendingProposal> _proposals = new();
-    private readonly WorkQueue<PendingProposal> _configurationProposals = new();
-    private readonly ConcurrentQueue<Message> _messages = new();
+    private readonly ConcurrentQueue<PendingProposal> _proposals;
+    private readonly WorkQueue<PendingProposal> _configurationProposals;
+    private readonly ConcurrentQueue<Message> _messages;
     private readonly Inbox _inbox;
     private readonly ILoopOwner _owner;
     private readonly List<Entry> _batch = [];
     private readonly List<PendingCall> _finished = [];
     private readonly List<PendingProposal> _configurationsApplied = [];
     private readonly RaftNode _node;
+    private readonly ReadIndexBatcher _reads;
+    private readonly WalWriter _writer;
+    private readonly Applier _applier;
+    private readonly SnapshotSender _snapshots;
+    private readonly LogRetention _retention;
     private readonly MemberOptions _options;
     private readonly MemberState _state;
     private readonly IPeerTransport _transport;
@@ -39,71 +42,42 @@ internal sealed partial class MemberLoop : Worker
     private readonly TimeProvider _time;
     private bool _isStopped;
 
-    public MemberLoop(ILoopOwner owner, Inbox inbox, RaftNode node, MemberOptions options, MemberState state,
-        IPeerTransport transport, ProposalTable table, ReadIndexBatcher reads, AppliedWaiters waiters, Completions completions,
-        Lessor lessor, MemberLog log)
+    public MemberLoop(LocalMember local, RaftNode node, ILoopOwner owner, ReadIndexBatcher reads, WalWriter writer,
+        Applier applier)
         : base("member")
     {
-        _owner = owner;
-        _inbox = inbox;
-        inbox.Reader = this;
         _node = node;
-        _options = options;
-        _state = state;
-        _transport = transport;
-        _table = table;
-        Reads = reads;
-        _waiters = waiters;
-        _completions = completions;
-        _lessor = lessor;
-        _log = log;
-        _time = options.Time;
+        _owner = owner;
+        _reads = reads;
+        _writer = writer;
+        _applier = applier;
+        _lessor = applier.StateMachine.Leases;
+        _snapshots = new SnapshotSender(local, node, applier);
+        _retention = new LogRetention(local, node, _snapshots, applier.StateMachine.Backend);
+        _inbox = local.Inbox;
+        _inbox.Reader = this;
+        _messages = _inbox.Messages;
+        _proposals = _inbox.Proposals;
+        _configurationProposals = _inbox.ConfigurationProposals;
+        _table = local.Queues.Proposals;
+        _waiters = local.Queues.Waiters;
+        _completions = local.Queues.Completions;
+        _options = local.Options;
+        _state = local.State;
+        _transport = local.Transport;
+        _log = local.Log;
+        _time = _options.Time;
         _lastTick = _time.GetTimestamp();
-        node.SnapshotSource = DescribeSnapshot;
-        node.MaySendSnapshot = MaySendSnapshot;
-        node.ConfChangeRefusal = change => owner.CheckChange(change)?.Message;
+        _isNewCluster = !local.IsRestart && !_options.JoinsExisting;
+        _state.Term = node.Term;
+        _state.Committed = node.LogEntries.Committed;
+        node.SnapshotSource = _snapshots.Describe;
+        node.MaySendSnapshot = _snapshots.MaySend;
+        node.ConfChangeRefusal = change => owner.CheckChange(node, change)?.Message;
     }
-
-    public ReadIndexBatcher Reads { get; }
 
     /// <summary>The core. Tests and the simulator read it between two steps of a member without threads.</summary>
     public RaftNode Node => _node;
-
-    public required WalWriter Writer { get; init; }
-
-    public required Applier Applier { get; init; }
-
-    /// <summary>Whether this is the first start of one of a cluster's initial members, and no leader is known yet.</summary>
-    public bool IsNewCluster { get; set; }
-
-    public int ProposalsWaiting => _proposals.Count;
-
-    public void Propose(PendingProposal proposal)
-    {
-        if (proposal.Type == EntryType.Normal)
-        {
-            _proposals.Enqueue(proposal);
-        }
-        else
-        {
-            _configurationProposals.Enqueue(proposal);
-        }
-
-        Wake();
-    }
-
-    /// <summary>Queues a message from a peer. Returns false if the queue is full.</summary>
-    public bool Receive(Message message)
-    {
-        if (_messages.Count >= MaxMessagesWaiting)
-        {
-            return false;
-        }
-
-        _messages.Enqueue(message);
-        Wake();
-        return true;
-    }
 
     protected override bool IsShort => true;
 
@@ -122,11 +96,11 @@ internal sealed partial class MemberLoop : Worker
             CampaignIfFirst();
             HandleProposals();
             ProposeConfiguration();
-            Reads.Start();
+            _reads.Start();
             HandleReady();
             _inbox.AwaitsApplied = _node.LogEntries.Applying < Math.Min(_node.LogEntries.Committed, _node.LogEntries.Durable);
         }
-        while (!_inbox.IsEmpty || !_messages.IsEmpty);
+        while (_inbox.HasEvents || !_messages.IsEmpty);
 
         _completions.Release(_finished);
     }
@@ -159,16 +133,16 @@ internal sealed partial class MemberLoop : Worker
                     _owner.RaiseNoSpace();
                     break;
                 case LoopEventKind.SnapshotSaved:
-                    Writer.Record((SnapshotMetadata)next.Payload!);
+                    _writer.Record((SnapshotMetadata)next.Payload!);
                     break;
                 case LoopEventKind.Unreachable:
                     _node.ReportUnreachable(next.Number);
                     break;
                 case LoopEventKind.SnapshotSent:
-                    EndSnapshot(next.Number, failed: false);
+                    _snapshots.End(next.Number, failed: false);
                     break;
                 case LoopEventKind.SnapshotFailed:
-                    EndSnapshot(next.Number, failed: true);
+                    _snapshots.End(next.Number, failed: true);
                     break;
                 case LoopEventKind.Transfer:
                     _node.TransferLeadership(next.Number);
@@ -268,17 +242,17 @@ internal sealed partial class MemberLoop : Worker
 
             if (ready.Append is { } append)
             {
-                Writer.Enqueue(append);
+                _writer.Enqueue(append);
             }
 
             if (ready.Committed.Count > 0)
             {
-                Applier.Enqueue(ready.Committed);
+                _applier.Enqueue(ready.Committed);
             }
 
             foreach (ReadState read in ready.ReadStates)
             {
-                Reads.Answer(read);
+                _reads.Answer(read);
             }
         }
     }
@@ -305,7 +279,7 @@ internal sealed partial class MemberLoop : Worker
         _transport.Send([.. messages.Where(message => message.Type != MessageType.Snap)]);
         foreach (Message message in messages.Where(message => message.Type == MessageType.Snap))
         {
-            BeginSnapshot(message);
+            _snapshots.Begin(message);
         }
     }
 
@@ -315,7 +289,7 @@ internal sealed partial class MemberLoop : Worker
         if (append.Snapshot is { } snapshot)
         {
             // Queue it before the entries that follow it.
-            Applier.Install(snapshot);
+            _applier.Install(snapshot);
         }
     }
 
@@ -333,7 +307,7 @@ internal sealed partial class MemberLoop : Worker
         }
 
         _configurationsApplied.Clear();
-        CompactLog();
+        _retention.Compact();
     }
 
     private void HandleConfiguration(ConfigurationApplied applied)
@@ -366,7 +340,7 @@ internal sealed partial class MemberLoop : Worker
         }
 
         _finished.AddRange(_configurationsApplied);
-        Reads.Fail(() => EtcdErrors.ServerStopped, _finished);
+        _reads.Fail(() => EtcdErrors.ServerStopped, _finished);
         _waiters.Expire(_ => EtcdErrors.ServerStopped, _finished);
         _completions.Release(_finished);
     }

@@ -24,8 +24,6 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
 
     public MemberLog? Log { get; init; }
 
-    public bool HasWaiting => !_waiting.IsEmpty;
-
     public void Add(PendingRead read) => _waiting.Enqueue(read);
 
     /// <summary>Starts a request if reads are waiting and no request is pending.</summary>
@@ -114,13 +112,19 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
     /// <summary>Ends reads that were cancelled or have exceeded the time limit.</summary>
     public void Expire(TimeSpan limit, List<PendingCall> finished)
     {
-        Exception? Over(PendingRead read) =>
-            read.Cancellation.IsCancellationRequested ? new OperationCanceledException(read.Cancellation)
-            : time.GetElapsedTime(read.Started) >= limit ? EtcdErrors.TimedOut
-            : null;
+        Exception? FindError(PendingRead read)
+        {
+            if (read.Cancellation.IsCancellationRequested)
+            {
+                return new OperationCanceledException(read.Cancellation);
+            }
+
+            return time.GetElapsedTime(read.Started) >= limit ? EtcdErrors.TimedOut : null;
+        }
+
         int before = finished.Count;
-        Finish(_round, finished, Over);
-        Finish(_waiting, finished, Over);
+        Finish(_round, finished, FindError);
+        Finish(_waiting, finished, FindError);
         if (finished.Skip(before).Any(read => !read.Cancellation.IsCancellationRequested))
         {
             Log?.Warn("timed out waiting for read index response (local node might have slow network)", ("timeout", limit));

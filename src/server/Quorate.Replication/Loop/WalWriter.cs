@@ -43,11 +43,8 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
     public void Enqueue(Append append)
     {
         _queue.Enqueue(append);
-        bool onlyCommits = append is
-        {
-            MustSync: false, Snapshot: null, HardState: not null, Entries.Count: 0,
-            MessagesAfter.Count: 0
-        };
+        bool onlyCommits = append
+            is { MustSync: false, Snapshot: null, HardState: not null, Entries.Count: 0, MessagesAfter.Count: 0 };
         if (!onlyCommits)
         {
             Wake();

@@ -22,7 +22,8 @@ public sealed record ClusterMember(ulong Id, IReadOnlyList<string> PeerUrls, str
     internal string Label => $"member {(IsStarted ? $"{Name} ({HexId})" : HexId)} at {string.Join(',', PeerUrls)}";
 
     /// <summary>Formats the member as etcd's log does.</summary>
-    public string Describe() => $"{{ID:{HexId} RaftAttributes:{{PeerURLs:[{string.Join(' ', PeerUrls)}] IsLearner:{(IsLearner ? "true" : "false")}}} "
+    public string Describe() => $"{{ID:{HexId} RaftAttributes:{{PeerURLs:[{string.Join(' ', PeerUrls)}] "
+        + $"IsLearner:{(IsLearner ? "true" : "false")}}} "
         + $"Attributes:{{Name:{Name} ClientURLs:[{string.Join(' ', ClientUrls)}]}}}}";
 
     /// <summary>Encodes the member as JSON, for the database, configuration changes and the list that peers request.</summary>

@@ -137,7 +137,12 @@ public sealed class ClusterStore
         switch (change.Type)
         {
             case ConfChangeType.AddNode when isPromotion:
-                return known is null ? EtcdErrors.MemberNotFound : known.IsLearner ? null : EtcdErrors.MemberNotLearner;
+                return known switch
+                {
+                    null => EtcdErrors.MemberNotFound,
+                    { IsLearner: false } => EtcdErrors.MemberNotLearner,
+                    _ => null,
+                };
             case ConfChangeType.AddNode or ConfChangeType.AddLearnerNode:
                 if (known is not null)
                 {
@@ -153,13 +158,22 @@ public sealed class ClusterStore
                     ? EtcdErrors.TooManyLearners
                     : null;
             case ConfChangeType.RemoveNode:
+                if (known is null)
+                {
+                    return EtcdErrors.MemberNotFound;
+                }
+
                 // Without a voter there is no cluster: every member that applied the change would have to stop for good.
-                return known is null ? EtcdErrors.MemberNotFound
-                    : !known.IsLearner && view.Sorted.Count(each => !each.IsLearner) == 1 ? EtcdErrors.NotEnoughStartedMembers
+                return !known.IsLearner && view.Sorted.Count(each => !each.IsLearner) == 1
+                    ? EtcdErrors.NotEnoughStartedMembers
                     : null;
             default:
-                return known is null ? EtcdErrors.MemberNotFound : UsesUrlOfAnother(view, member!) ? EtcdErrors.PeerUrlsExist
-                    : null;
+                if (known is null)
+                {
+                    return EtcdErrors.MemberNotFound;
+                }
+
+                return UsesUrlOfAnother(view, member!) ? EtcdErrors.PeerUrlsExist : null;
         }
     }
 

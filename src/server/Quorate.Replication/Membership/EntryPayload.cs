@@ -4,6 +4,7 @@ using Google.Protobuf;
 using Quorate.Auth;
 using Quorate.Protocol;
 using Quorate.Protocol.Membership;
+using Quorate.Protocol.Wire;
 
 namespace Quorate.Replication.Membership;
 
@@ -33,7 +34,7 @@ internal static class EntryPayload
         int position = 0;
         while (position < data.Length)
         {
-            if (!TryReadVarint(data, ref position, out ulong tag))
+            if (!Varint.TryRead(data, ref position, out ulong tag))
             {
                 return false;
             }
@@ -41,7 +42,7 @@ internal static class EntryPayload
             switch (tag & 7)
             {
                 case 0:
-                    if (!TryReadVarint(data, ref position, out ulong number))
+                    if (!Varint.TryRead(data, ref position, out ulong number))
                     {
                         return false;
                     }
@@ -56,7 +57,7 @@ internal static class EntryPayload
                     position += 8;
                     break;
                 case 2:
-                    if (!TryReadVarint(data, ref position, out ulong length) || length > (ulong)(data.Length - position))
+                    if (!Varint.TryRead(data, ref position, out ulong length) || length > (ulong)(data.Length - position))
                     {
                         return false;
                     }
@@ -131,8 +132,8 @@ internal static class EntryPayload
         // Fields are in ascending order, and the last one is the kind of the request. Only membership requests need parsing.
         ulong last = 0;
         int position = 0;
-        while (position < data.Length && TryReadVarint(data.Span, ref position, out ulong tag)
-            && TryReadVarint(data.Span, ref position, out ulong value))
+        while (position < data.Length && Varint.TryRead(data.Span, ref position, out ulong tag)
+            && Varint.TryRead(data.Span, ref position, out ulong value))
         {
             last = tag >> 3;
             position += (tag & 7) == 2 ? (int)value : 0;
@@ -227,30 +228,13 @@ internal static class EntryPayload
 
     private static bool IsMethod(ReadOnlySpan<byte> text) =>
         text.SequenceEqual("PUT"u8) || text.SequenceEqual("POST"u8) || text.SequenceEqual("DELETE"u8)
-            || text.SequenceEqual("QGET"u8)
-        || text.SequenceEqual("SYNC"u8);
+        || text.SequenceEqual("QGET"u8) || text.SequenceEqual("SYNC"u8);
 
     private static bool TryReadFirst(ReadOnlySpan<byte> header, out ulong id)
     {
         id = 0;
         int position = 0;
-        return header.Length == 0 || header[0] != 0x08 || (TryReadVarint(header, ref position, out _)
-            && TryReadVarint(header, ref position, out id));
-    }
-
-    private static bool TryReadVarint(ReadOnlySpan<byte> data, ref int position, out ulong value)
-    {
-        value = 0;
-        for (int shift = 0; shift < 70 && position < data.Length; shift += 7)
-        {
-            byte next = data[position++];
-            value |= (ulong)(next & 0x7f) << shift;
-            if (next < 0x80)
-            {
-                return true;
-            }
-        }
-
-        return false;
+        return header.Length == 0 || header[0] != 0x08 || (Varint.TryRead(header, ref position, out _)
+            && Varint.TryRead(header, ref position, out id));
     }
 }

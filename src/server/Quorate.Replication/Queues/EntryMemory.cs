@@ -9,6 +9,8 @@ internal static class EntryMemory
 {
     /// <summary>Small enough to stay out of the large object heap, which only a full collection frees.</summary>
     private const int ChunkSize = 64 * 1024;
+
+    /// <summary>Larger data gets an array of its own.</summary>
     private const int MaxPiece = ChunkSize / 8;
 
     [ThreadStatic]

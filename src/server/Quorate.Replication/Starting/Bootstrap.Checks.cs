@@ -98,7 +98,8 @@ internal sealed partial class Bootstrap
         }
 
         IEnumerable<string> failures = urls.Select(url => $"{url}: {transport.LastFailureOf([url]) ?? "no answer"}");
-        throw new BootstrapException("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs")
+        throw new BootstrapException(
+            "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs")
         {
             Advice = urls.Length == 0
                 ? "--initial-cluster must also list the running members: use the settings that `etcdctl member add` prints"
@@ -150,11 +151,12 @@ internal sealed partial class Bootstrap
     {
         if (remote.Members.Count == 0)
         {
-            throw new BootstrapException("cannot fetch cluster info from peer urls: failed to get raft cluster member(s) from the given URLs");
+            throw new BootstrapException(
+                "cannot fetch cluster info from peer urls: failed to get raft cluster member(s) from the given URLs");
         }
 
-        string described = $"{{ClusterID:{remote.ClusterId:x} Members:[{string.Join(' ', remote.Members.OrderBy(member => member.Id).Select(member => $"&{member.Describe()}"))}] "
-            + "RemovedMemberIDs:[]}";
+        IEnumerable<string> listed = remote.Members.OrderBy(member => member.Id).Select(member => $"&{member.Describe()}");
+        string described = $"{{ClusterID:{remote.ClusterId:x} Members:[{string.Join(' ', listed)}] RemovedMemberIDs:[]}}";
         if (remote.Members.Count != options.InitialCluster.Count)
         {
             throw new BootstrapException($"error validating peerURLs {described}: member count is unequal")
@@ -182,7 +184,8 @@ internal sealed partial class Bootstrap
 
             if (match is not { } found)
             {
-                throw new BootstrapException($"error validating peerURLs {described}: PeerURLs: no match found for existing member "
+                throw new BootstrapException(
+                    $"error validating peerURLs {described}: PeerURLs: no match found for existing member "
                     + $"({member.HexId}, [{string.Join(' ', member.PeerUrls)}]), last resolver error (<nil>)")
                 {
                     Advice = Refusals.Mismatch(remote.Members, options),

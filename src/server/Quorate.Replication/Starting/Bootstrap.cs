@@ -35,12 +35,15 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
             throw Refusals.SecondFounding(conflict);
         }
 
-        return isRestart
-            ? await FinishFirstStartAsync(await RestartAsync(snapshots, cancellation).ConfigureAwait(false), cancellation)
-                .ConfigureAwait(false)
-            : options.JoinsExisting
-                ? Join(snapshots, await FindClusterAsync(cancellation).ConfigureAwait(false))
-                : FormCluster(snapshots, await CheckNewClusterAsync(cancellation).ConfigureAwait(false));
+        if (isRestart)
+        {
+            Bootstrapped restarted = await RestartAsync(snapshots, cancellation).ConfigureAwait(false);
+            return await FinishFirstStartAsync(restarted, cancellation).ConfigureAwait(false);
+        }
+
+        return options.JoinsExisting
+            ? Join(snapshots, await FindClusterAsync(cancellation).ConfigureAwait(false))
+            : FormCluster(snapshots, await CheckNewClusterAsync(cancellation).ConfigureAwait(false));
     }
 
     /// <summary>
@@ -162,7 +165,8 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         if (backend.ConsistentIndex > last)
         {
             // Entries are applied only after they are durable here, so acknowledged entries are missing from the log.
-            throw new BootstrapException($"the log {options.LogDirectory} ends at index {last}, but the database {options.DatabasePath} has the "
+            throw new BootstrapException(
+                $"the log {options.LogDirectory} ends at index {last}, but the database {options.DatabasePath} has the "
                 + $"effects of entries up to {backend.ConsistentIndex}: the end of the log is lost; {Remedy}");
         }
 
@@ -212,10 +216,15 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
     }
 
     /// <summary>Returns the configuration at the database's index; it is empty before anything was applied.</summary>
-    private static ConfState ConfigurationAt(ulong applied, ulong consistentIndex, WalSnapshot start, ClusterView view) =>
-        applied == 0 && consistentIndex == 0 ? ConfState.Empty
-        : view.Members.Count > 0 ? view.ToConfState()
-        : start.ConfState ?? ConfState.Empty;
+    private static ConfState ConfigurationAt(ulong applied, ulong consistentIndex, WalSnapshot start, ClusterView view)
+    {
+        if (applied == 0 && consistentIndex == 0)
+        {
+            return ConfState.Empty;
+        }
+
+        return view.Members.Count > 0 ? view.ToConfState() : start.ConfState ?? ConfState.Empty;
+    }
 
     /// <summary>
     /// Waits while another process has the database open, without a time limit, and logs that once (spec 06 §7.3).
@@ -237,10 +246,10 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         long begin = options.Time.GetTimestamp();
         try
         {
-            // Without syncs, a power failure can leave a database that does not match its checkpoint.
+            // Without syncs, a power failure can leave a database that does not match its stored index.
             Backend backend = Backend.Open(_files, options.DatabasePath,
                 DatabaseOptions() with { WaitForLock = () => WaitForLockHolder(begin) },
-                options.UnsafeNoSync ? null : options.CheckpointPath);
+                options.UnsafeNoSync ? null : options.StoredIndexPath);
             if (options.BootstrapDefragThresholdBytes > 0)
             {
                 // How much space is free is known only after the check.
@@ -264,7 +273,7 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
             if (backend.HasUncheckedPages)
             {
                 log.Info("loaded the stored key index; checking the pages of the database in the background",
-                    ("path", options.CheckpointPath));
+                    ("path", options.StoredIndexPath));
             }
 
             return backend;
@@ -285,7 +294,8 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         if (backend.ConsistentIndex is var index and > 0)
         {
             backend.Dispose();
-            throw new BootstrapException($"there is no log in {options.LogDirectory}, but the database {options.DatabasePath} has the effects "
+            throw new BootstrapException(
+                $"there is no log in {options.LogDirectory}, but the database {options.DatabasePath} has the effects "
                 + $"of entries up to {index}: the log is lost; {Remedy}");
         }
 
@@ -321,7 +331,8 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         if (backend.ConsistentIndex < index && backend.ConsistentIndex != 0)
         {
             throw new BootstrapException(
-                $"database file ({options.DatabasePath} index {backend.ConsistentIndex}) does not match with snapshot (index {index})");
+                $"database file ({options.DatabasePath} index {backend.ConsistentIndex}) "
+                + $"does not match with snapshot (index {index})");
         }
     }
 

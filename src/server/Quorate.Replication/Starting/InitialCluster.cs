@@ -53,7 +53,8 @@ public sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<st
 
         string[] missing = [.. initial.Except(advertised)];
         throw new BootstrapException(missing.Length > 0
-            ? $"--initial-cluster has {Pairs(name, missing)} but missing from --initial-advertise-peer-urls={string.Join(',', advertised)} ({difference})"
+            ? $"--initial-cluster has {Pairs(name, missing)} but missing from "
+                + $"--initial-advertise-peer-urls={string.Join(',', advertised)} ({difference})"
             : $"--initial-advertise-peer-urls has {string.Join(',', advertised.Except(initial))} but missing from "
                 + $"--initial-cluster={Pairs(name, advertised)}");
     }

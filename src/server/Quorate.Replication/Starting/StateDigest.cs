@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Quorate.Mvcc.Backing;
+using Quorate.Protocol.Wire;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Schema;
 
@@ -100,22 +101,14 @@ internal static class StateDigest
     /// <summary>Returns the first field of an encoded KeyValue. It is empty in the row that raises the revision.</summary>
     private static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> row)
     {
-        if (row is not [KeyTag, ..])
+        const int MaxPrefix = 6;
+        int position = 1;
+        if (row is not [KeyTag, ..] || !Varint.TryRead(row, ref position, out ulong length) || position > MaxPrefix)
         {
             return [];
         }
 
-        long length = 0;
-        for (int position = 1; position < Math.Min(row.Length, 6); position++)
-        {
-            length |= (long)(row[position] & 0x7f) << (7 * (position - 1));
-            if (row[position] < 0x80)
-            {
-                return row.Slice(position + 1, (int)Math.Min(length, row.Length - position - 1));
-            }
-        }
-
-        return [];
+        return row.Slice(position, (int)Math.Min(length, (ulong)(row.Length - position)));
     }
 
     /// <summary>FNV-1a, with the high half folded into the low one, which selects the part.</summary>

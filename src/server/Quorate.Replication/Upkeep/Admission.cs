@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
@@ -12,7 +13,7 @@ namespace Quorate.Replication.Upkeep;
 /// that could be in this state holds back the messages of a peer until that peer has said that it has never seen it run.
 /// Thread-safe.
 /// </summary>
-internal sealed class Admission(Member member, Bootstrapped start, MemberLog log)
+internal sealed class Admission(LocalMember local, Bootstrapped start, Applier applier)
 {
     private const int MaxHeld = 64;
 
@@ -23,7 +24,7 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
     private readonly bool _foundedAlone = start.Cluster.View.ClusterId == MemberIds.OfCluster([start.Id]);
     private readonly bool _isRestored = start.SnapshotIndex > 0;
     private readonly LocalHistory _history = start.History;
-    private readonly TimeProvider _time = member.Options.Time;
+    private readonly TimeProvider _time = local.Options.Time;
     private readonly Lock _gate = new();
 
     /// <summary>The peers that are being asked, with their messages.</summary>
@@ -32,19 +33,19 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
     /// <summary>When each peer last said that it has never seen this member run. It may learn better, so that expires.</summary>
     private readonly Dictionary<ulong, long> _cleared = [];
 
-    private long _lastLogged = member.Options.Time.GetTimestamp();
+    private long _lastLogged = local.Options.Time.GetTimestamp();
 
     /// <summary>
     /// Whether this member has never followed a leader or led. The first entries of a cluster have term 1, those of leaders
     /// higher terms. A newcomer does not publish itself, so a peer that has seen it do that has seen a former holder of its id.
     /// </summary>
-    public bool IsNewcomer => _startedWithoutLeader && member.AppliedTerm <= 1;
+    public bool IsNewcomer => _startedWithoutLeader && local.State.AppliedTerm <= 1;
 
     /// <summary>
     /// Whether this member has founded its cluster alone, and never had a peer. It needed nobody to start, so it can find out
     /// only later that an older cluster with the same id counts on it.
     /// </summary>
-    private bool IsSoleFounder => _foundedAlone && member.Cluster is { Members.Count: 1, Removed.Count: 0 } && member.IsReady
+    private bool IsSoleFounder => _foundedAlone && local.Cluster is { Members.Count: 1, Removed.Count: 0 } && local.IsReady
         && _history.Current is { Origin: HistoryOrigin.Founded };
 
     /// <summary>Returns false if a message may reach the core now. Otherwise it gets there later, or is dropped.</summary>
@@ -67,7 +68,7 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
     }
 
     /// <summary>Handles a request with this member's cluster id from a server that is not one of its peers.</summary>
-    public void CheckStranger(ulong id, IReadOnlyList<string> urls)
+    public void CheckUnknownPeer(ulong id, IReadOnlyList<string> urls)
     {
         if (IsSoleFounder && !IsPlanted(Bug.EmptyMemberTrustsSilence))
         {
@@ -88,8 +89,8 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
 
     /// <summary>If the transport does not tell where a sender is, another member of --initial-cluster answers for it.</summary>
     private IReadOnlyList<string> UrlsOf(ulong peer) =>
-        member.Cluster.Members.GetValueOrDefault(peer)?.PeerUrls ?? member.Transport.UrlsOf(peer)
-        ?? [.. member.Options.InitialCluster.Where(each => each.Name != member.Options.Name).SelectMany(each => each.PeerUrls)];
+        local.Cluster.Members.GetValueOrDefault(peer)?.PeerUrls ?? local.Transport.UrlsOf(peer)
+        ?? [.. local.Options.InitialCluster.Where(each => each.Name != local.Options.Name).SelectMany(each => each.PeerUrls)];
 
     /// <summary>Asks a peer, unless that is under way. Returns false if it has answered a moment ago.</summary>
     private bool Ask(ulong peer, IReadOnlyList<string> urls, Message? message)
@@ -97,7 +98,7 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
         bool isFirst;
         lock (_gate)
         {
-            if (_cleared.TryGetValue(peer, out long since) && _time.GetElapsedTime(since) < member.Options.ElectionTimeout)
+            if (_cleared.TryGetValue(peer, out long since) && _time.GetElapsedTime(since) < local.Options.ElectionTimeout)
             {
                 return false;
             }
@@ -124,7 +125,7 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
         try
         {
             RemoteCluster? answer = await GetFirstAnswerAsync(urls).ConfigureAwait(false);
-            if (answer?.ClusterId != member.ClusterId)
+            if (answer?.ClusterId != local.ClusterId)
             {
                 LogSilence(peer, urls);
             }
@@ -155,7 +156,7 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
 
         if (isCleared)
         {
-            held!.ForEach(message => member.Loop.Receive(message));
+            held!.ForEach(message => local.Inbox.Receive(message));
         }
     }
 
@@ -163,7 +164,7 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
     private async Task<RemoteCluster?> GetFirstAnswerAsync(IReadOnlyList<string> urls)
     {
         List<Task<RemoteCluster?>> asked =
-            [.. urls.Select(url => member.Transport.GetClusterAsync([url], s_timeout, member.Ending))];
+            [.. urls.Select(url => local.Transport.GetClusterAsync([url], s_timeout, local.Ending))];
         while (asked.Count > 0)
         {
             Task<RemoteCluster?> first = await Task.WhenAny(asked).ConfigureAwait(false);
@@ -182,9 +183,9 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
         if (IsNewcomer && _time.GetElapsedTime(Volatile.Read(ref _lastLogged)) >= s_logInterval)
         {
             Volatile.Write(ref _lastLogged, _time.GetTimestamp());
-            log.Warn("this new member drops the messages of a peer until it can reach that peer", log.Local,
+            local.Log.Warn("this new member drops the messages of a peer until it can reach that peer", local.Log.Local,
                 ("remote-peer-id", peer.ToString("x")), ("remote-peer-urls", urls),
-                ("error", member.Transport.LastFailureOf(urls)),
+                ("error", local.Transport.LastFailureOf(urls)),
                 ("remedy", "check the firewall; if the peer has moved, correct its URL with `etcdctl member update`"));
         }
     }
@@ -192,15 +193,15 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
     /// <summary>Returns true if the messages of the peer that answered may reach the core. Stops the member if need be.</summary>
     private bool Judge(RemoteCluster answer, string url)
     {
-        if (!answer.IsOf(member.ClusterId, _history.Current))
+        if (!answer.IsOf(local.ClusterId, _history.Current))
         {
             return false;
         }
 
-        if (answer.HasSeenStart(member.Id) && IsNewcomer)
+        if (answer.HasSeenStart(local.Id) && IsNewcomer)
         {
-            member.Fail("identity", _isRestored ? Refusals.RestoredBesideOldMember(member.Id, member.Options, url)
-                : Refusals.AlreadyStarted(member.Id, member.Options));
+            local.Lifetime.Fail("identity", _isRestored ? Refusals.RestoredBesideOldMember(local.Id, local.Options, url)
+                : Refusals.AlreadyStarted(local.Id, local.Options));
             return false;
         }
 
@@ -213,12 +214,13 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
     /// </summary>
     private async Task JudgeFoundingAsync(RemoteCluster answer, string url)
     {
-        if (answer.HasSeenStart(member.Id) && (member.Keyspace.Revision == 1 || await IsAliveAsync(answer).ConfigureAwait(false))
+        if (answer.HasSeenStart(local.Id)
+            && (applier.StateMachine.Keyspace.Revision == 1 || await IsAliveAsync(answer).ConfigureAwait(false))
             && IsSoleFounder)
         {
             // Without the record, a service manager would start it again and again, and it would serve for a moment each time.
-            string conflict = Refusals.DescribeSecondFounding(member.Id, member.Options, url);
-            member.Applier.Call(() =>
+            string conflict = Refusals.DescribeSecondFounding(local.Id, local.Options, url);
+            applier.Call(() =>
             {
                 _history.RecordConflict(conflict);
                 throw Refusals.SecondFounding(conflict);
@@ -226,12 +228,12 @@ internal sealed class Admission(Member member, Bootstrapped start, MemberLog log
         }
 
         // The caller tries again many times a second.
-        await _time.PauseAsync(member.Options.ElectionTimeout, member.Ending).ConfigureAwait(false);
+        await _time.PauseAsync(local.Options.ElectionTimeout, local.Ending).ConfigureAwait(false);
     }
 
     private async Task<bool> IsAliveAsync(RemoteCluster older)
     {
-        RemoteCluster?[] answers = await Task.WhenAll(older.Members.Where(each => each.Id != member.Id && !each.IsLearner)
+        RemoteCluster?[] answers = await Task.WhenAll(older.Members.Where(each => each.Id != local.Id && !each.IsLearner)
             .Select(voter => GetFirstAnswerAsync(voter.PeerUrls))).ConfigureAwait(false);
         return answers.Count(answer => answer?.IsOf(older.ClusterId, older.History) == true) > answers.Length / 2;
     }

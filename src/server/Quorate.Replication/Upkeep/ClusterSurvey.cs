@@ -1,3 +1,4 @@
+using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -8,7 +9,7 @@ namespace Quorate.Replication.Upkeep;
 /// Asks the peers about themselves at intervals while something is missing. Without a leader, it logs which members are at
 /// fault and what to do. With one, it learns the cluster's history, if the log has not brought that.
 /// </summary>
-internal sealed class ClusterSurvey(Member member, LocalHistory history, MemberLog log)
+internal sealed class ClusterSurvey(LocalMember local, LocalHistory history, Applier applier)
 {
     private const string Renumbering = "after a change of one address, run `etcdctl member update`; after a change of all, see "
         + "\"Change addresses\" in docs/operating.md";
@@ -16,16 +17,17 @@ internal sealed class ClusterSurvey(Member member, LocalHistory history, MemberL
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
 
-    private readonly MemberOptions _options = member.Options;
+    private readonly MemberOptions _options = local.Options;
+    private readonly MemberLog _log = local.Log;
 
     public async Task RunAsync()
     {
         try
         {
-            if (member.IsRestart && member.Cluster.Members.Count > 1 && DescribeMove() is { } move)
+            if (local.IsRestart && local.Cluster.Members.Count > 1 && DescribeMove() is { } move)
             {
-                log.Warn("this member advertises other peer URLs than its cluster has stored", log.Local, ("error", move),
-                    ("remedy", $"if it has moved, run `etcdctl member update {member.Id:x} "
+                _log.Warn("this member advertises other peer URLs than its cluster has stored", _log.Local, ("error", move),
+                    ("remedy", $"if it has moved, run `etcdctl member update {local.Id:x} "
                         + $"--peer-urls={string.Join(',', _options.PeerUrls)}`"));
             }
 
@@ -33,11 +35,11 @@ internal sealed class ClusterSurvey(Member member, LocalHistory history, MemberL
             bool hadLeader = true;
             while (true)
             {
-                bool hasLeader = member.LeaderId != 0;
+                bool hasLeader = local.LeaderId != 0;
                 bool hasAsked = hasLeader ? await LearnHistoryAsync().ConfigureAwait(false)
                     : !hadLeader && await ExplainAsync().ConfigureAwait(false);
                 hadLeader = hasLeader;
-                await _options.Time.PauseAsync(hasAsked ? s_interval : 2 * _options.ElectionTimeout, member.Ending)
+                await _options.Time.PauseAsync(hasAsked ? s_interval : 2 * _options.ElectionTimeout, local.Ending)
                     .ConfigureAwait(false);
             }
         }
@@ -50,27 +52,27 @@ internal sealed class ClusterSurvey(Member member, LocalHistory history, MemberL
     /// <summary>Returns false if there was no need to ask.</summary>
     private async Task<bool> LearnHistoryAsync()
     {
-        if (history.IsComplete || !member.IsReady)
+        if (history.IsComplete || !local.IsReady)
         {
             return false;
         }
 
-        ClusterMember[] others = [.. member.Cluster.Sorted.Where(each => each.Id != member.Id)];
+        ClusterMember[] others = [.. local.Cluster.Sorted.Where(each => each.Id != local.Id)];
         RemoteCluster?[] answers = await Task.WhenAll(others.Select(AskAsync)).ConfigureAwait(false);
-        RemoteCluster? leader = others.Zip(answers).FirstOrDefault(each => each.First.Id == member.LeaderId).Second;
-        History? found = leader?.ClusterId == member.ClusterId ? leader.History : null;
+        RemoteCluster? leader = others.Zip(answers).FirstOrDefault(each => each.First.Id == local.LeaderId).Second;
+        History? found = leader?.ClusterId == local.ClusterId ? leader.History : null;
 
         // A member that is down, or runs another program, may have a history in its directory.
         History[] known = [.. answers.Select(answer => answer?.History).Append(history.Current).OfType<History>()];
-        History common = known.MaxBy(each => each.IsComplete) ?? History.Inherited(member.ClusterId);
-        if (answers.All(answer => answer is { StandingOfAsker: not null } && answer.IsOf(member.ClusterId, common)))
+        History common = known.MaxBy(each => each.IsComplete) ?? History.Inherited(local.ClusterId);
+        if (answers.All(answer => answer is { StandingOfAsker: not null } && answer.IsOf(local.ClusterId, common)))
         {
             found = common;
         }
 
         if (found is not null)
         {
-            member.Applier.Call(() => history.Learn(found));
+            applier.Call(() => history.Learn(found));
         }
 
         return true;
@@ -82,44 +84,44 @@ internal sealed class ClusterSurvey(Member member, LocalHistory history, MemberL
     /// </summary>
     private async Task<bool> ExplainAsync()
     {
-        ClusterMember[] voters = [.. member.Cluster.Sorted.Where(each => !each.IsLearner)];
-        ClusterMember[] others = [.. voters.Where(each => each.Id != member.Id)];
+        ClusterMember[] voters = [.. local.Cluster.Sorted.Where(each => !each.IsLearner)];
+        ClusterMember[] others = [.. voters.Where(each => each.Id != local.Id)];
         RemoteCluster?[] answers = await Task.WhenAll(others.Select(AskAsync)).ConfigureAwait(false);
         (ClusterMember Peer, RemoteCluster? Answer)[] missing =
-            [.. others.Zip(answers).Where(each => each.Second?.IsOf(member.ClusterId, history.Current) != true)];
-        if (member.LeaderId != 0 || missing.Length == 0 || voters.Length - missing.Length > voters.Length / 2)
+            [.. others.Zip(answers).Where(each => each.Second?.IsOf(local.ClusterId, history.Current) != true)];
+        if (local.LeaderId != 0 || missing.Length == 0 || voters.Length - missing.Length > voters.Length / 2)
         {
             return false;
         }
 
         if (missing.Length == others.Length && missing.FirstOrDefault(each => each.Answer is not null) is (var peer, { } foreign))
         {
-            log.Error("this member is of another cluster than its peers; waiting for members of its own", log.Local, log.Cluster,
-                ("error", DescribeForeign(peer.PeerUrls[0], foreign)));
+            _log.Error("this member is of another cluster than its peers; waiting for members of its own",
+                _log.Local, _log.Cluster, ("error", DescribeForeign(peer.PeerUrls[0], foreign)));
             return true;
         }
 
         string faults = string.Join("; ", missing.Select(each => DescribeMissing(each.Peer, each.Answer)));
-        log.Warn("the cluster has no leader, because this member reaches no majority of the voters", log.Local, log.Cluster,
+        _log.Warn("the cluster has no leader, because this member reaches no majority of the voters", _log.Local, _log.Cluster,
             ("error", faults), ("remedy", Remedy(others)));
         return true;
     }
 
     private Task<RemoteCluster?> AskAsync(ClusterMember peer) =>
-        member.Transport.GetClusterAsync(peer.PeerUrls, s_timeout, member.Ending);
+        local.Transport.GetClusterAsync(peer.PeerUrls, s_timeout, local.Ending);
 
     private string DescribeForeign(string url, RemoteCluster foreign)
     {
-        if (foreign.ClusterId == member.ClusterId)
+        if (foreign.ClusterId == local.ClusterId)
         {
             return $"history mismatch: {url} has the history {foreign.History}, this member {history.Current}; {History.Advice}";
         }
 
-        string remedy = member.IsRestart
+        string remedy = local.IsRestart
             ? "start it with the data directory that belongs to these members, or remove this one and add the member anew"
             : "to join them, register this member there by 'etcdctl member add', and start it with an empty data directory, with "
                 + "the --initial-cluster that this prints and --initial-cluster-state=existing";
-        return $"cluster ID mismatch: {url} is of cluster {foreign.ClusterId:x}, this member of {member.ClusterId:x}; {remedy}";
+        return $"cluster ID mismatch: {url} is of cluster {foreign.ClusterId:x}, this member of {local.ClusterId:x}; {remedy}";
     }
 
     private string DescribeMissing(ClusterMember peer, RemoteCluster? answer)
@@ -130,7 +132,7 @@ internal sealed class ClusterSurvey(Member member, LocalHistory history, MemberL
         }
 
         string state = peer.HasPublished ? "does not answer" : "has never started";
-        return member.Transport.LastFailureOf(peer.PeerUrls) is { } failure
+        return local.Transport.LastFailureOf(peer.PeerUrls) is { } failure
             ? $"{peer.Label} {state} ({failure})"
             : $"{peer.Label} {state}";
     }
@@ -154,7 +156,7 @@ internal sealed class ClusterSurvey(Member member, LocalHistory history, MemberL
     }
 
     private string? DescribeMove() =>
-        member.Cluster.Members.TryGetValue(member.Id, out ClusterMember? own) && !own.PeerUrls.Intersect(_options.PeerUrls).Any()
+        local.Cluster.Members.TryGetValue(local.Id, out ClusterMember? own) && !own.PeerUrls.Intersect(_options.PeerUrls).Any()
             ? $"the cluster knows this member at {string.Join(',', own.PeerUrls)}, but --initial-advertise-peer-urls is "
                 + string.Join(',', _options.PeerUrls)
             : null;

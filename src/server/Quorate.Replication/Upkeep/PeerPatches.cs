@@ -8,11 +8,13 @@ namespace Quorate.Replication.Upkeep;
 /// Warns of members with an old patch release of etcd, which applies some log entries differently: when such a member joins, and
 /// then once a day.
 /// </summary>
-internal sealed class PeerPatches(Member member, TimeProvider time, MemberLog log)
+internal sealed class PeerPatches(LocalMember local)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_warnInterval = TimeSpan.FromDays(1);
 
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly MemberLog _log = local.Log;
     private readonly Dictionary<ulong, (string Version, long Since)> _outdated = [];
     private ClusterView? _checked;
     private long _last;
@@ -24,12 +26,12 @@ internal sealed class PeerPatches(Member member, TimeProvider time, MemberLog lo
     /// <summary>Called on the member loop at every tick. The check itself runs outside the loop.</summary>
     public void Tick()
     {
-        if (member.IsReady && (!ReferenceEquals(_checked, member.Cluster) || time.GetElapsedTime(_last) >= s_interval)
+        if (local.IsReady && (!ReferenceEquals(_checked, local.Cluster) || _time.GetElapsedTime(_last) >= s_interval)
             && Interlocked.Exchange(ref _isChecking, 1) == 0)
         {
-            (_checked, _last) = (member.Cluster, time.GetTimestamp());
+            (_checked, _last) = (local.Cluster, _time.GetTimestamp());
             ClusterView view = _checked;
-            _ = member.Options.HasThreads ? Task.Run(() => CheckAsync(view)) : CheckAsync(view);
+            _ = local.Options.HasThreads ? Task.Run(() => CheckAsync(view)) : CheckAsync(view);
         }
     }
 
@@ -37,9 +39,9 @@ internal sealed class PeerPatches(Member member, TimeProvider time, MemberLog lo
     {
         try
         {
-            ClusterMember[] others = [.. view.Sorted.Where(each => each.Id != member.Id && each.IsStarted)];
+            ClusterMember[] others = [.. view.Sorted.Where(each => each.Id != local.Id && each.IsStarted)];
             PeerVersion?[] versions =
-                await Task.WhenAll(others.Select(other => member.Transport.GetVersionAsync(other, member.Ending)))
+                await Task.WhenAll(others.Select(other => local.Transport.GetVersionAsync(other, local.Ending)))
                 .ConfigureAwait(false);
             for (int index = 0; index < others.Length; index++)
             {
@@ -76,15 +78,15 @@ internal sealed class PeerPatches(Member member, TimeProvider time, MemberLog lo
         }
 
         if (_outdated.TryGetValue(other.Id, out (string Version, long Since) known) && known.Version == version
-            && time.GetElapsedTime(known.Since) < s_warnInterval)
+            && _time.GetElapsedTime(known.Since) < s_warnInterval)
         {
             return;
         }
 
-        _outdated[other.Id] = (version, time.GetTimestamp());
-        log.Warn("a member is of an old patch of etcd, and may come to hold other data than the rest of the cluster", log.Local,
+        _outdated[other.Id] = (version, _time.GetTimestamp());
+        _log.Warn("a member is of an old patch of etcd, and may come to hold other data than the rest of the cluster", _log.Local,
             ("remote-peer-id", other.HexId), ("remote-peer-name", other.Name), ("remote-server-version", version),
-                ("needed-version", old.Needed),
-            ("differs-in", old.Differences), ("remedy", $"update this member to {old.Needed} or later"));
+            ("needed-version", old.Needed), ("differs-in", old.Differences),
+            ("remedy", $"update this member to {old.Needed} or later"));
     }
 }

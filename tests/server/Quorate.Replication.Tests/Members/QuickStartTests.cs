@@ -6,7 +6,7 @@ namespace Quorate.Replication.Tests.Members;
 /// <summary>A start after a crash finds a recent key index, even if the last one was stored only seconds before.</summary>
 public sealed class QuickStartTests
 {
-    private const int CheckpointBytes = 100_000;
+    private const int StoredIndexBytes = 100_000;
 
     private readonly VirtualCluster _cluster = new("a");
     private readonly VirtualMember _machine;
@@ -14,20 +14,20 @@ public sealed class QuickStartTests
     public QuickStartTests()
     {
         _machine = _cluster[0];
-        _machine.Adjust = options => options with { CheckpointBytes = CheckpointBytes };
+        _machine.Adjust = options => options with { StoredIndexBytes = StoredIndexBytes };
         _machine.Start();
         _cluster.Until(() => _machine.Running.IsReady);
-        Write("first", 5 * CheckpointBytes);
+        Write("first", 5 * StoredIndexBytes);
         _cluster.RunFor(TimeSpan.FromSeconds(5));
     }
 
     [Fact]
     public void After_a_burst_of_writes()
     {
-        Write("second", 5 * CheckpointBytes);
+        Write("second", 5 * StoredIndexBytes);
         long written = _machine.Running.Keyspace.Revision;
         _cluster.RunFor(TimeSpan.FromSeconds(5));
-        Assert.False(_machine.Running.Backend.NeedsCheckpoint(CheckpointBytes));
+        Assert.False(_machine.Running.Backend.NeedsStoredIndex(StoredIndexBytes));
         Assert.True(StartsWithIndex());
         Assert.Equal(written, _machine.Running.Keyspace.Revision);
     }

@@ -55,7 +55,7 @@ public sealed class WalWriterTests
                 }
             };
             Assert.Throws<SimulatedCrashException>(writer.Finish);
-            Assert.True(writer.Inbox.IsEmpty, "nothing is acknowledged before it is durable");
+            Assert.False(writer.Inbox.HasEvents, "nothing is acknowledged before it is durable");
             disk.Operating = null;
             disk.Crash(CrashLoss.LastSector);
 

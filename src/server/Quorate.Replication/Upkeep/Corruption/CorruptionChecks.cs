@@ -99,16 +99,9 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
 
         foreach ((ClusterMember peer, KeyHash theirs) in answers)
         {
-            string? fault =
-                theirs.Revision > second.Revision ? "revision from follower must be less than or equal to leader's"
-                : theirs.CompactRevision > second.CompactRevision
-                    ? "compact revision from follower must be less than or equal to leader's"
-                : theirs.CompactRevision == first.CompactRevision && theirs.Hash != first.Hash
-                    ? "same compact revision then hashes must match"
-                : null;
-            if (fault is not null)
+            if (FindMismatch(theirs, first, second) is { } mismatch)
             {
-                Log(LogLevel.Warn, fault, ("leader-compact-revision", first.CompactRevision), ("leader-hash", first.Hash),
+                Log(LogLevel.Warn, mismatch, ("leader-compact-revision", first.CompactRevision), ("leader-hash", first.Hash),
                     ("follower-compact-revision", theirs.CompactRevision), ("follower-hash", theirs.Hash),
                         ("follower-peer-id", peer.Id.ToString("x")));
                 await RaiseAsync(peer.Id, cancellation).ConfigureAwait(false);
@@ -170,8 +163,8 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
 
             if (byHash.Count > 1)
             {
-                Log(LogLevel.Error, "Detected compaction hash mismatch", ("leader-hash", own.Hash), ("revision", own.HashRevision),
-                    ("compact-revision", own.CompactRevision),
+                Log(LogLevel.Error, "Detected compaction hash mismatch", ("leader-hash", own.Hash),
+                    ("revision", own.HashRevision), ("compact-revision", own.CompactRevision),
                     ("hashes", byHash.Select(pair =>
                         $"{pair.Key}: {string.Join(' ', pair.Value.Select(id => id.ToString("x")))}")));
                 if (raisesAlarm)
@@ -194,6 +187,24 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
         }
 
         return true;
+    }
+
+    /// <summary>Compares a follower's hash with the leader's, taken before and after it. Returns null if they agree.</summary>
+    private static string? FindMismatch(KeyHash follower, KeyHash before, KeyHash after)
+    {
+        if (follower.Revision > after.Revision)
+        {
+            return "revision from follower must be less than or equal to leader's";
+        }
+
+        if (follower.CompactRevision > after.CompactRevision)
+        {
+            return "compact revision from follower must be less than or equal to leader's";
+        }
+
+        return follower.CompactRevision == before.CompactRevision && follower.Hash != before.Hash
+            ? "same compact revision then hashes must match"
+            : null;
     }
 
     /// <summary>

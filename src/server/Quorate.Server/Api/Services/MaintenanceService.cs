@@ -5,7 +5,7 @@ using Grpc.Core;
 using Quorate.Diagnostics.Text;
 using Quorate.Mvcc;
 using Quorate.Protocol;
-using Quorate.Replication.Membership;
+using Quorate.Replication;
 using Quorate.Server.Logging;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;

@@ -3,27 +3,32 @@ using Grpc.Core;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Requests;
 
 /// <summary>Renews and reads leases on the leader; other members forward the requests to it (spec 02 §11, 04 §4.6).</summary>
-public sealed partial class Member
+internal sealed class LeaseRequests(LocalMember local, Lessor leases, Proposer proposer, ReadBarrier reads)
 {
     private const string RenewPath = "/leases";
     private const string LookUpPath = "/leases/internal";
 
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(50);
 
-    public async Task<long> RenewLeaseAsync(long id, CancellationToken cancellation)
+    private readonly MemberOptions _options = local.Options;
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly LeaderLocator _leader = new(local);
+
+    public async Task<long> RenewAsync(long id, CancellationToken cancellation)
     {
         long started = _time.GetTimestamp();
         while (true)
         {
-            if (await WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
+            if (await _leader.WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
             {
                 try
                 {
-                    return await RenewLocalLeaseAsync(id, cancellation).ConfigureAwait(false) ?? 0;
+                    return await RenewLocalAsync(id, cancellation).ConfigureAwait(false) ?? 0;
                 }
                 catch (NotPrimaryException error)
                 {
@@ -32,8 +37,8 @@ public sealed partial class Member
             }
 
             byte[] request = new LeaseKeepAliveRequest { ID = id }.ToByteArray();
-            if (await AskLeaderAsync(leader, RenewPath, request, started, cancellation)
-                .ConfigureAwait(false) is not { IsAnswered: true } answer)
+            if (await AskLeaderAsync(leader, RenewPath, request, started, cancellation).ConfigureAwait(false)
+                is not { IsAnswered: true } answer)
             {
                 continue;
             }
@@ -43,19 +48,19 @@ public sealed partial class Member
         }
     }
 
-    public async Task<LeaseTimeToLiveResponse> LeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation)
+    public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation)
     {
         long started = _time.GetTimestamp();
         while (true)
         {
-            if (await WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
+            if (await _leader.WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
             {
-                return await LocalLeaseTimeToLiveAsync(id, withKeys, cancellation).ConfigureAwait(false);
+                return await LocalTimeToLiveAsync(id, withKeys, cancellation).ConfigureAwait(false);
             }
 
             byte[] request = LeaseInternal.EncodeRequest(id, withKeys);
-            if (await AskLeaderAsync(leader, LookUpPath, request, started, cancellation)
-                .ConfigureAwait(false) is not { IsAnswered: true } answer)
+            if (await AskLeaderAsync(leader, LookUpPath, request, started, cancellation).ConfigureAwait(false)
+                is not { IsAnswered: true } answer)
             {
                 continue;
             }
@@ -64,9 +69,9 @@ public sealed partial class Member
         }
     }
 
-    public async Task<long?> RenewLocalLeaseAsync(long id, CancellationToken cancellation)
+    public async Task<long?> RenewLocalAsync(long id, CancellationToken cancellation)
     {
-        if (!IsLeader)
+        if (!local.IsLeader)
         {
             throw new NotPrimaryException();
         }
@@ -74,7 +79,7 @@ public sealed partial class Member
         try
         {
             // A former leader must not renew a lease that the new leader may have ended.
-            await (IsPlanted(Bug.DeposedLeaderRenewsLeases) ? default : ReadBarrierAsync(s_applyLimit, cancellation))
+            await (IsPlanted(Bug.DeposedLeaderRenewsLeases) ? default : reads.WaitBrieflyAsync(cancellation))
                 .ConfigureAwait(false);
         }
         catch (EtcdException error) when (error.Kind != EtcdErrorKind.TimedOutWaitingForApply)
@@ -82,41 +87,41 @@ public sealed partial class Member
             throw new NotPrimaryException();
         }
 
-        if (Leases.HasCheckpoint(id))
+        if (leases.HasCheckpoint(id))
         {
             // Otherwise the next leader would end the lease after the remaining time that the checkpoint recorded earlier.
-            await _tickTasks.ForgetCheckpointAsync(id).ConfigureAwait(false);
-            if (Leases.HasCheckpoint(id))
+            await ForgetCheckpointAsync(id).ConfigureAwait(false);
+            if (leases.HasCheckpoint(id))
             {
                 throw new NotPrimaryException();
             }
         }
 
-        long? ttl = Leases.Renew(id, out bool isExpired);
-        while (ttl is null && isExpired && Leases.Exists(id))
+        long? ttl = leases.Renew(id, out bool isExpired);
+        while (ttl is null && isExpired && leases.Exists(id))
         {
             // The lease has expired, and it is too late to renew it: answer when it is revoked.
             await _time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
-            ttl = Leases.Renew(id, out isExpired);
+            ttl = leases.Renew(id, out isExpired);
         }
 
         return ttl;
     }
 
-    public async Task<LeaseTimeToLiveResponse> LocalLeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation)
+    public async Task<LeaseTimeToLiveResponse> LocalTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation)
     {
-        if (!IsLeader)
+        if (!local.IsLeader)
         {
             throw new NotPrimaryException();
         }
 
-        await ReadBarrierAsync(s_applyLimit, cancellation).ConfigureAwait(false);
-        if (!Leases.IsPrimary)
+        await reads.WaitBrieflyAsync(cancellation).ConfigureAwait(false);
+        if (!leases.IsPrimary)
         {
             throw EtcdErrors.LeaderChanged;
         }
 
-        if (Leases.Find(id) is not { } lease)
+        if (leases.Find(id) is not { } lease)
         {
             return Unknown(id);
         }
@@ -132,56 +137,33 @@ public sealed partial class Member
 
     private static LeaseTimeToLiveResponse Unknown(long id) => new() { ID = id, TTL = -1 };
 
-    /// <summary>Waits until there is a leader, and returns it; null if it is this member.</summary>
-    private async Task<ClusterMember?> WaitForLeaderAsync(long started, CancellationToken cancellation)
+    /// <summary>Deletes the stored remaining time of a lease, before the lease is renewed.</summary>
+    private Task ForgetCheckpointAsync(long lease)
     {
-        while (true)
-        {
-            if (IsLeader)
-            {
-                return null;
-            }
-
-            if (LeaderId is var leader && leader != 0 && Cluster.Members.TryGetValue(leader, out ClusterMember? member))
-            {
-                return member;
-            }
-
-            if (_ending.IsCancellationRequested)
-            {
-                throw EtcdErrors.ServerStopped;
-            }
-
-            if (_time.GetElapsedTime(started) >= Options.RequestTimeout)
-            {
-                throw EtcdErrors.NoLeader;
-            }
-
-            await _time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
-        }
+        var request = new LeaseCheckpointRequest();
+        request.Checkpoints.Add(new LeaseCheckpoint { ID = lease });
+        return proposer.TryProposeAsync(new InternalRaftRequest { LeaseCheckpoint = request });
     }
 
     private async Task<(bool IsAnswered, byte[]? Body)> AskLeaderAsync(ClusterMember leader, string path, byte[] request,
-        long started,
-        CancellationToken cancellation)
+        long started, CancellationToken cancellation)
     {
-        TimeSpan left = Options.RequestTimeout - _time.GetElapsedTime(started);
+        TimeSpan left = _options.RequestTimeout - _time.GetElapsedTime(started);
         if (left <= TimeSpan.Zero)
         {
             throw EtcdErrors.TimedOut;
         }
 
         using var limit = new CancellationTokenSource(left, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellation, _ending.Token);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellation, local.Ending);
         try
         {
-            return (true, await _transport.PostLeaseAsync(leader, path, request, either.Token).ConfigureAwait(false));
+            return (true, await local.Transport.PostLeaseAsync(leader, path, request, either.Token).ConfigureAwait(false));
         }
         catch (Exception error) when (!cancellation.IsCancellationRequested
-            && error is HttpRequestException or IOException or EtcdException
-            or OperationCanceledException)
+            && error is HttpRequestException or IOException or EtcdException or OperationCanceledException)
         {
-            if (_ending.IsCancellationRequested)
+            if (local.Ending.IsCancellationRequested)
             {
                 throw EtcdErrors.ServerStopped;
             }

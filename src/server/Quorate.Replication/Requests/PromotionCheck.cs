@@ -4,12 +4,11 @@ using Quorate.Raft;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
-using Member = Quorate.Server.Replication.Member;
 
-namespace Quorate.Replication.Upkeep;
+namespace Quorate.Replication.Requests;
 
 /// <summary>Decides on the leader whether a learner is fit to become a voter (spec 03 §3.5).</summary>
-internal sealed class PromotionCheck(Member member)
+internal sealed class PromotionCheck(LocalMember local, ClusterStore cluster)
 {
     /// <summary>etcd's rule: the part of the leader's log that a learner must have.</summary>
     public const double ReadyShare = 0.9;
@@ -39,19 +38,19 @@ internal sealed class PromotionCheck(Member member)
     /// <summary>Returns why a learner must not be promoted now; null if it may be, or if the id is not a learner's.</summary>
     public async Task<EtcdException?> FindRefusalAsync(ulong id, CancellationToken cancellation)
     {
-        ulong committed = member.CommittedIndex;
-        if (await member.OnLoopAsync(node => CheckShare(node, id), cancellation).ConfigureAwait(false) is { } refusal)
+        ulong committed = local.State.Committed;
+        if (await local.OnLoopAsync(node => CheckShare(node, id), cancellation).ConfigureAwait(false) is { } refusal)
         {
             return refusal;
         }
 
-        ClusterView view = member.Cluster;
+        ClusterView view = local.Cluster;
         if (view.Members.GetValueOrDefault(id) is not { IsLearner: true } learner)
         {
             return null;
         }
 
-        ClusterMember[] others = [.. view.Sorted.Where(each => each.Id != member.Id && each.Id != id)];
+        ClusterMember[] others = [.. view.Sorted.Where(each => each.Id != local.Id && each.Id != id)];
         Task<RemoteCluster?[]> answers = Task.WhenAll(others.Select(other => AskAsync(other, cancellation)));
         return FindDisagreement(id, others, await answers.ConfigureAwait(false))
             ?? await CheckAliveAsync(learner, committed, cancellation).ConfigureAwait(false);
@@ -60,7 +59,7 @@ internal sealed class PromotionCheck(Member member)
     private static EtcdException NotReady(string advice) => EtcdErrors.LearnerNotReady.With(advice);
 
     private Task<RemoteCluster?> AskAsync(ClusterMember peer, CancellationToken cancellation) =>
-        member.Transport.GetClusterAsync(peer.PeerUrls, s_timeout, cancellation);
+        local.Transport.GetClusterAsync(peer.PeerUrls, s_timeout, cancellation);
 
     /// <summary>
     /// Checks that a learner answers, and that it lags by less than an election timeout (Ongaro's thesis §4.2.1). As a voter, it
@@ -74,18 +73,18 @@ internal sealed class PromotionCheck(Member member)
             return null;
         }
 
-        MemberOptions options = member.Options;
+        MemberOptions options = local.Options;
         long start = options.Time.GetTimestamp();
         bool hasCaughtUp;
-        while (!(hasCaughtUp = await member.OnLoopAsync(HasCaughtUp, cancellation).ConfigureAwait(false))
-            && member.Transport.ActiveSince(learner.Id) is not null
+        while (!(hasCaughtUp = await local.OnLoopAsync(HasCaughtUp, cancellation).ConfigureAwait(false))
+            && local.Transport.ActiveSince(learner.Id) is not null
             && options.Time.GetElapsedTime(start) < options.ElectionTimeout)
         {
             await options.Time.PauseAsync(options.HeartbeatInterval / 10, cancellation).ConfigureAwait(false);
         }
 
         if (await AskAsync(learner, cancellation).ConfigureAwait(false) is not { } answer
-            || !answer.IsOf(member.ClusterId, member.History))
+            || !answer.IsOf(local.ClusterId, local.History))
         {
             return NotReady($"{learner.Label} does not answer: start it, or remove it with "
                 + $"`etcdctl member remove {learner.HexId}`");
@@ -105,7 +104,7 @@ internal sealed class PromotionCheck(Member member)
     {
         foreach ((ClusterMember other, RemoteCluster? answer) in others.Zip(answers))
         {
-            if (answer is null && member.Store.LearnersCalledVoters.Contains(learner))
+            if (answer is null && cluster.LearnersCalledVoters.Contains(learner))
             {
                 return Disagreement(other, "does not answer, and may take it for a voter since its URLs were updated");
             }

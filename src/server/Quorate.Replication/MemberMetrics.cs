@@ -22,8 +22,7 @@ public sealed partial class MemberMetrics
     public MemberMetrics(bool isExtensive = false)
     {
         _registry.Gauge("etcd_server_go_version", "Which version of the runtime is in use, as label, with the value 1.",
-            "server_go_version",
-            Environment.Version.ToString());
+            "server_go_version", Environment.Version.ToString());
         RegisterServer();
         RegisterStorage();
         RegisterNetwork();
@@ -45,19 +44,19 @@ public sealed partial class MemberMetrics
     /// <summary>Adds the metrics whose values are read from a member.</summary>
     public void Attach(IMember member)
     {
-        _registry.Gauge("etcd_server_has_leader", "Whether a leader is known: 1 if so, else 0.", () =>
-            member.LeaderId != 0 ? 1 : 0);
+        _registry.Gauge("etcd_server_has_leader", "Whether a leader is known: 1 if so, else 0.",
+            () => member.LeaderId != 0 ? 1 : 0);
         _registry.Gauge("etcd_server_is_leader", "Whether this member leads: 1 if so, else 0.", () => member.IsLeader ? 1 : 0);
-        _registry.Gauge("etcd_server_is_learner", "Whether this member is a learner: 1 if so, else 0.", () =>
-            member.IsLearner ? 1 : 0);
-        _registry.Gauge("etcd_server_proposals_committed_total", "The index of the last entry known to be committed.", () =>
-            member.CommittedIndex);
-        _registry.Gauge("etcd_server_proposals_applied_total", "The index of the last entry that is applied.", () =>
-            member.AppliedIndex);
-        _registry.Gauge("etcd_server_proposals_pending", "Own proposals that wait for their outcome.", () =>
-            member.PendingProposals);
-        _registry.Counter("etcd_debugging_mvcc_db_compaction_keys_total", "Revisions that compactions deleted.", () =>
-            member.Keyspace.CompactedRows);
+        _registry.Gauge("etcd_server_is_learner", "Whether this member is a learner: 1 if so, else 0.",
+            () => member.IsLearner ? 1 : 0);
+        _registry.Gauge("etcd_server_proposals_committed_total", "The index of the last entry known to be committed.",
+            () => member.CommittedIndex);
+        _registry.Gauge("etcd_server_proposals_applied_total", "The index of the last entry that is applied.",
+            () => member.AppliedIndex);
+        _registry.Gauge("etcd_server_proposals_pending", "Own proposals that wait for their outcome.",
+            () => member.PendingProposals);
+        _registry.Counter("etcd_debugging_mvcc_db_compaction_keys_total", "Revisions that compactions deleted.",
+            () => member.Keyspace.CompactedRows);
         _registry.Gauge("etcd_server_quota_backend_bytes", "Bytes that the database may have.",
             () => member.Options.QuotaBackendBytes < 0 ? member.Options.QuotaBackendBytes : member.Quota);
         _registry.Gauge("etcd_server_id", "The id of this member, as label, with the value 1.", "server_id", $"{member.Id:x}");
@@ -69,27 +68,26 @@ public sealed partial class MemberMetrics
         _registry.Gauges("etcd_network_known_peers", "Members of the cluster: 1 for each.", ["Local", "Remote"],
             () => member.Cluster.Sorted.Select(peer => (new[] { $"{member.Id:x}", $"{peer.Id:x}" }, 1.0)));
         _registry.Gauge("etcd_mvcc_db_total_size_in_bytes", "Bytes of the database's file.", () => member.Backend.Size);
-        _registry.Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of the database's file without its free pages.", () =>
-            member.Backend.SizeInUse);
-        _registry.Gauge("etcd_mvcc_db_open_read_transactions", "Views of the database that are in use.", () =>
-            member.Backend.OpenReads);
+        _registry.Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of the database's file without its free pages.",
+            () => member.Backend.SizeInUse);
+        _registry.Gauge("etcd_mvcc_db_open_read_transactions", "Views of the database that are in use.",
+            () => member.Backend.OpenReads);
         _registry.Gauge("quorate_mvcc_slow_read_seconds",
             "Age of the oldest response that is read from the database while its client receives it.",
             () => member.Keyspace.SlowReads.Oldest.TotalSeconds);
         _registry.Gauges("quorate_stalled_since_seconds",
             "Unix time since which a part of the member makes no progress; 0 if it does.", ["part"],
             () => Stall.Parts.Select(part => (new[] { part }, StalledSince(member, part))));
-        _registry.Gauge("etcd_debugging_mvcc_keys_total", "Keys.", () =>
-            member.Keyspace.KeyCount);
+        _registry.Gauge("etcd_debugging_mvcc_keys_total", "Keys.", () => member.Keyspace.KeyCount);
         _registry.Gauge("etcd_debugging_mvcc_current_revision", "The revision of the store.", () => member.Keyspace.Revision);
         _registry.Gauge("etcd_debugging_mvcc_compact_revision", "The revision of the last compaction, -1 before the first.",
             () => member.Keyspace.CompactedRevision);
         _registry.Gauge("etcd_debugging_mvcc_watch_stream_total", "Open streams of watches.", () => member.Watches.StreamCount);
         _registry.Gauge("etcd_debugging_mvcc_watcher_total", "Watches.", () => member.Watches.WatcherCount);
-        _registry.Gauge("etcd_debugging_mvcc_slow_watcher_total", "Watches that have not caught up yet.", () =>
-            member.Watches.SlowWatcherCount);
-        _registry.Gauge("etcd_debugging_mvcc_pending_events_total", "Events that wait to be sent.", () =>
-            member.Watches.PendingEventCount);
+        _registry.Gauge("etcd_debugging_mvcc_slow_watcher_total", "Watches that have not caught up yet.",
+            () => member.Watches.SlowWatcherCount);
+        _registry.Gauge("etcd_debugging_mvcc_pending_events_total", "Events that wait to be sent.",
+            () => member.Watches.PendingEventCount);
         _registry.Gauge("etcd_debugging_auth_revision", "The revision of the users and roles.", () => member.Auth.Revision);
         ulong known = 0;
         void See(ulong leader)

@@ -1,0 +1,86 @@
+using Quorate.Auth;
+using Quorate.Mvcc;
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Leasing;
+using Quorate.Mvcc.Watching;
+using Quorate.Raft;
+using Quorate.Replication.Membership;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Applying;
+
+/// <summary>
+/// The replicated state: keys, leases, users, alarms and members, all stored in one database. Only the applier changes it.
+/// </summary>
+internal sealed class StateMachine
+{
+    public StateMachine(Backend backend, ClusterStore cluster, MemberOptions options, MemberLog log)
+    {
+        bool StoresCheckpoints(ClusterView view) => options.LeaseCheckpointPersist || view.IsAtLeast(6);
+
+        Backend = backend;
+        Cluster = cluster;
+        Leases = new Lessor(backend, options.LeaseTime ?? options.Time, options.MinLeaseTtl)
+        {
+            StoresCheckpoints = StoresCheckpoints(cluster.View),
+        };
+        Keyspace = new Keyspace(backend, Leases);
+        log.Info("kvstore restored", ("current-rev", Keyspace.Revision));
+        Watches = new WatchHub(Keyspace);
+        var authOptions = new AuthOptions(options.AuthToken, TimeSpan.FromSeconds(options.AuthTokenTtl), options.BcryptCost);
+        Auth = new AuthStore(backend, authOptions, options.Time);
+        Alarms = new AlarmStore(backend);
+        Requests = new RequestApplier(backend, Keyspace, Leases, Auth, Alarms, cluster, log)
+        {
+            OwnVersion = options.CompatVersion,
+            CheckedParts = options.CheckedParts,
+        };
+        cluster.Changed += (_, after) => Leases.StoresCheckpoints = StoresCheckpoints(after);
+    }
+
+    public Backend Backend { get; }
+
+    public ClusterStore Cluster { get; }
+
+    public Lessor Leases { get; }
+
+    public Keyspace Keyspace { get; }
+
+    public WatchHub Watches { get; }
+
+    public AuthStore Auth { get; }
+
+    public AlarmStore Alarms { get; }
+
+    public RequestApplier Requests { get; }
+
+    /// <summary>
+    /// Replaces the database by that of a received snapshot, and reloads all stores from it. Readers see the old keys until the
+    /// new ones are complete.
+    /// </summary>
+    public void Restore(Snapshot snapshot, string databasePath)
+    {
+        Keyspace.Replace(() => ReplaceDatabase(databasePath, snapshot.Metadata.Index), ReloadAuth);
+        Alarms.Reload();
+        Cluster.Reload(Backend, MembershipHistory.DocumentOf(snapshot, Backend));
+    }
+
+    private void ReplaceDatabase(string path, ulong index)
+    {
+        Backend.Replace(path);
+        if (Backend.ConsistentIndex < index && Backend.ConsistentIndex != 0)
+        {
+            throw new MemberFailedException(
+                $"database file ({Backend.Path} index {Backend.ConsistentIndex}) does not match with snapshot (index {index})");
+        }
+    }
+
+    private void ReloadAuth()
+    {
+        if (!IsPlanted(Bug.AuthIsNotReloaded))
+        {
+            Auth.Reload(Backend);
+        }
+    }
+}

@@ -1,0 +1,82 @@
+using Quorate.Protocol;
+using Quorate.Raft;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Queues;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication;
+
+/// <summary>
+/// What all parts of a running member share: its identity and settings, its view of the cluster, and the queues between its
+/// loops. It refers to none of those parts. Any thread may use it.
+/// </summary>
+internal sealed class LocalMember(ulong id, MemberOptions options, ClusterStore cluster, LocalHistory history, MemberLog log)
+{
+    private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public ulong Id => id;
+
+    public MemberOptions Options => options;
+
+    public MemberLog Log => log;
+
+    public required IPeerTransport Transport { get; init; }
+
+    /// <summary>Whether the member started from an existing log.</summary>
+    public required bool IsRestart { get; init; }
+
+    public MemberState State { get; } = new();
+
+    public MemberQueues Queues { get; } = new(options.HasThreads);
+
+    public MemberLifetime Lifetime { get; } = new(options.HasThreads, log);
+
+    public Inbox Inbox => Queues.Inbox;
+
+    /// <inheritdoc cref="MemberLifetime.Ending"/>
+    public CancellationToken Ending => Lifetime.Ending;
+
+    public ClusterView Cluster => cluster.View;
+
+    public ulong ClusterId => Cluster.ClusterId;
+
+    public History? History => history.Current;
+
+    public string AdvertisedVersion => EtcdVersion.FullFor(options.CompatVersion);
+
+    /// <summary>The storage quota in bytes; 0 if there is none.</summary>
+    public long QuotaBytes => Quota.Of(options.QuotaBackendBytes) is var quota && quota == long.MaxValue ? 0 : quota;
+
+    /// <summary>0 if no leader is known.</summary>
+    public ulong LeaderId => State.Leader;
+
+    public bool IsLeader => State.Leads;
+
+    public bool IsLearner => Cluster.Members.TryGetValue(id, out ClusterMember? own) && own.IsLearner;
+
+    public ulong AppliedIndex => Queues.Waiters.Applied;
+
+    /// <summary>Completes when the member has published its name and client URLs.</summary>
+    public Task Ready => _ready.Task;
+
+    public bool IsReady => _ready.Task.IsCompletedSuccessfully;
+
+    /// <summary>
+    /// Callers must not continue on the threads of the loops. Without threads, they can only continue on the current one.
+    /// </summary>
+    public TaskCreationOptions ContinuationOptions =>
+        options.HasThreads ? TaskCreationOptions.RunContinuationsAsynchronously : TaskCreationOptions.None;
+
+    public void SetReady() => _ready.TrySetResult();
+
+    /// <summary>Runs a function on the member loop, which owns the core.</summary>
+    public async Task<T> OnLoopAsync<T>(Func<RaftNode, T> function, CancellationToken cancellation)
+    {
+        var result = new TaskCompletionSource<T>(ContinuationOptions);
+        Inbox.Call(node => result.TrySetResult(function(node)));
+        using CancellationTokenRegistration canceled = cancellation.Register(() => result.TrySetCanceled(cancellation));
+        using CancellationTokenRegistration ended = Ending.Register(() => result.TrySetException(EtcdErrors.ServerStopped));
+        return await result.Task.ConfigureAwait(false);
+    }
+}

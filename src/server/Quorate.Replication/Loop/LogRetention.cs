@@ -1,0 +1,97 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Raft;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Loop;
+
+/// <summary>Decides how much of the log stays in memory for members that lag behind. Only the member loop uses it.</summary>
+internal sealed class LogRetention(LocalMember local, RaftNode node, SnapshotSender snapshots, Backend database)
+{
+    private const ulong CompactionStep = 100;
+
+    /// <summary>Entries that all members have are dropped beyond this size in bytes, however few they are.</summary>
+    private const long SpareEntryBytes = 16 << 20;
+
+    /// <summary>Replaces <see cref="SpareEntryBytes"/> after a while without new entries.</summary>
+    private const long IdleEntryBytes = 2 << 20;
+
+    private static readonly TimeSpan s_idleLog = TimeSpan.FromSeconds(5);
+
+    private readonly MemberOptions _options = local.Options;
+    private readonly TimeProvider _time = local.Options.Time;
+    private long _lastTick;
+
+    /// <summary>The last index of the log, and the tick at which it was first seen.</summary>
+    private (ulong Index, long Since) _logEnd;
+
+    /// <summary>The last entry that all members had at the last tick, except those that need a snapshot.</summary>
+    private ulong? _replicated;
+
+    private long SpareBytes =>
+        _logEnd.Index == node.LogEntries.LastIndex && _time.GetElapsedTime(_logEnd.Since, _lastTick) >= s_idleLog
+            ? IdleEntryBytes : SpareEntryBytes;
+
+    /// <param name="now">The timestamp of the tick.</param>
+    public void Tick(long now)
+    {
+        RaftLog log = node.LogEntries;
+        _lastTick = now;
+        _logEnd = _logEnd.Index == log.LastIndex ? _logEnd : (log.LastIndex, now);
+        _replicated = FindReplicated(log);
+        Compact();
+    }
+
+    /// <summary>
+    /// Removes entries from memory that no member is expected to need. The entries after a snapshot are kept for its receiver
+    /// while it is sent, and for some time afterwards (spec 04 §9.7). But a lagging member cannot make the log exceed its memory
+    /// limit.
+    /// </summary>
+    public void Compact()
+    {
+        RaftLog log = node.LogEntries;
+        if (log.Bytes > _options.MaxEntryBytes && !IsPlanted(Bug.LogWaitsForSnapshots))
+        {
+            log.Compact(log.FindCompaction(_options.MaxEntryBytes / 2));
+        }
+
+        if (snapshots.HoldsLog())
+        {
+            return;
+        }
+
+        ulong kept = _options.SnapshotCatchUpEntries, through = log.Applied - Math.Min(kept, log.Applied);
+        if (_replicated < through && database.Size >= Math.Max(_options.MaxEntryBytes / 2, 4 * log.Bytes))
+        {
+            // A snapshot of a large database costs far more than keeping entries for a member that restarts.
+            through = _replicated.Value;
+        }
+
+        // Each compaction moves all other entries, so it waits until it removes a fair share.
+        if (through > log.CompactedIndex + Math.Max(CompactionStep, (log.LastIndex - through) / 8))
+        {
+            log.Compact(through);
+        }
+        else if (log.Bytes > SpareBytes && _replicated > log.CompactedIndex)
+        {
+            log.Compact(Math.Min(_replicated.Value, log.FindCompaction(SpareBytes / 2)));
+        }
+    }
+
+    /// <summary>
+    /// Finds out how far all members have the log. Only the leader knows it. A follower needs old entries only if it becomes
+    /// the leader of a member that lags, and assumes that none does while all have been connected for a while.
+    /// </summary>
+    private ulong? FindReplicated(RaftLog log)
+    {
+        if (node.Role == RaftRole.Leader)
+        {
+            return node.Status().Progress.Values.Min(member =>
+                member.Next > log.CompactedIndex ? Math.Max(member.Match, log.CompactedIndex) : (ulong?)null);
+        }
+
+        DateTimeOffset settled = _time.GetUtcNow() - SnapshotSender.HoldTime;
+        bool areAllConnected = node.ConfState.Voters.Concat(node.ConfState.Learners)
+            .All(member => member == node.Id || local.Transport.ActiveSince(member) <= settled);
+        return areAllConnected ? log.Applied : null;
+    }
+}

@@ -1,0 +1,19 @@
+namespace Quorate.Replication.Queues;
+
+/// <summary>The queues through which a member's callers and its loops exchange work and results.</summary>
+internal sealed class MemberQueues
+{
+    public MemberQueues(bool hasThreads)
+    {
+        Completions = new Completions(inline: !hasThreads);
+        Waiters = new AppliedWaiters(Completions);
+    }
+
+    public Inbox Inbox { get; } = new();
+
+    public ProposalTable Proposals { get; } = new();
+
+    public AppliedWaiters Waiters { get; }
+
+    public Completions Completions { get; }
+}

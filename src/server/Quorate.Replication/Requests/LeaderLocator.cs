@@ -1,0 +1,44 @@
+using Quorate.Protocol;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Requests;
+
+/// <summary>Finds the member to which a request must be forwarded.</summary>
+internal sealed class LeaderLocator(LocalMember local)
+{
+    private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly MemberOptions _options = local.Options;
+    private readonly TimeProvider _time = local.Options.Time;
+
+    /// <summary>Waits until there is a leader, and returns it; null if it is this member.</summary>
+    /// <param name="started">The timestamp at which the request began; its time limit counts from there.</param>
+    public async Task<ClusterMember?> WaitForLeaderAsync(long started, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            if (local.IsLeader)
+            {
+                return null;
+            }
+
+            if (local.LeaderId is var leader and not 0 && local.Cluster.Members.TryGetValue(leader, out ClusterMember? member))
+            {
+                return member;
+            }
+
+            if (local.Ending.IsCancellationRequested)
+            {
+                throw EtcdErrors.ServerStopped;
+            }
+
+            if (_time.GetElapsedTime(started) >= _options.RequestTimeout)
+            {
+                throw EtcdErrors.NoLeader;
+            }
+
+            await _time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
+        }
+    }
+}

@@ -1,0 +1,116 @@
+using Quorate.Protocol;
+using Quorate.Replication.Queues;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Requests;
+
+/// <summary>Transfers leadership at an operator's request, or before this member stops (spec 03 §4.7).</summary>
+internal sealed class LeadershipTransfer(LocalMember local)
+{
+    private readonly MemberOptions _options = local.Options;
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly MemberLog _log = local.Log;
+    private int _hasHandedOver;
+
+    public async Task MoveLeaderAsync(ulong target, CancellationToken cancellation)
+    {
+        if (!local.IsLeader)
+        {
+            throw EtcdErrors.NotLeader;
+        }
+
+        if (!local.Cluster.Members.TryGetValue(target, out ClusterMember? member) || member.IsLearner)
+        {
+            throw EtcdErrors.BadLeaderTransferee;
+        }
+
+        if (target != local.Id)
+        {
+            await TransferAsync(target, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Transfers leadership to the voter with the oldest connection before this member stops (spec 04 §9.3). Works once.
+    /// </summary>
+    public async Task HandOverAsync(CancellationToken cancellation)
+    {
+        if (Interlocked.Exchange(ref _hasHandedOver, 1) != 0)
+        {
+            return;
+        }
+
+        if (!local.IsLeader)
+        {
+            _log.Info("skipped leadership transfer; local server is not leader", _log.Local,
+                ("current-leader-member-id", local.LeaderId.ToString("x")));
+            return;
+        }
+
+        ClusterMember[] voters = [.. local.Cluster.Sorted.Where(member => !member.IsLearner)];
+        if (voters.Length <= 1)
+        {
+            _log.Info("skipped leadership transfer for single voting member cluster", _log.Local);
+            return;
+        }
+
+        using var limit = new CancellationTokenSource(_options.RequestTimeout, _time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellation);
+        try
+        {
+            var tried = new HashSet<ulong>();
+            while (local.IsLeader)
+            {
+                ulong target = voters.Where(member => member.Id != local.Id && !tried.Contains(member.Id))
+                    .Select(member => (member.Id, Since: local.Transport.ActiveSince(member.Id)))
+                    .Where(peer => peer.Since is not null)
+                    .OrderBy(peer => peer.Since)
+                    .Select(peer => peer.Id)
+                    .FirstOrDefault();
+                if (target == 0)
+                {
+                    throw EtcdErrors.UnhealthyCluster;
+                }
+
+                tried.Add(target);
+                await TransferAsync(target, either.Token, isHandover: true).ConfigureAwait(false);
+            }
+        }
+        catch (Exception error) when (error is EtcdException or OperationCanceledException)
+        {
+            _log.Warn("leadership transfer failed", _log.Local, ("error", error.Message));
+        }
+    }
+
+    /// <param name="isHandover">
+    /// Whether this member is stopping. The target may stop at the same time, so the transfer is given up when its connection is
+    /// lost, or if it does not lead after an election timeout.
+    /// </param>
+    private async Task TransferAsync(ulong target, CancellationToken cancellation, bool isHandover = false)
+    {
+        long started = _time.GetTimestamp();
+        _log.Info("leadership transfer starting", _log.Local, ("current-leader-member-id", local.LeaderId.ToString("x")),
+            ("transferee-member-id", target.ToString("x")));
+        local.Inbox.Post(new LoopEvent(LoopEventKind.Transfer, target));
+        ulong before = local.Id;
+        while (local.LeaderId != target)
+        {
+            await _time.PauseAsync(_options.HeartbeatInterval, cancellation).ConfigureAwait(false);
+            if (local.Ending.IsCancellationRequested)
+            {
+                throw EtcdErrors.ServerStopped;
+            }
+
+            if (isHandover
+                && (local.Transport.ActiveSince(target) is null || _time.GetElapsedTime(started) > _options.ElectionTimeout))
+            {
+                _log.Info("leadership transfer given up", _log.Local, ("transferee-member-id", target.ToString("x")));
+                return;
+            }
+        }
+
+        _log.Info("leadership transfer finished", _log.Local, ("old-leader-member-id", before.ToString("x")),
+            ("new-leader-member-id", local.LeaderId.ToString("x")), ("took", _time.GetElapsedTime(started)));
+    }
+}

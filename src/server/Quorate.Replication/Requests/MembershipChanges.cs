@@ -1,0 +1,139 @@
+using Quorate.Raft;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Requests;
+
+/// <summary>Adds, removes, updates and promotes members at an operator's request (spec 03 §3).</summary>
+internal sealed class MembershipChanges(LocalMember local, ClusterStore cluster, Proposer proposer, ReadBarrier reads)
+{
+    private readonly MemberOptions _options = local.Options;
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly MemberLog _log = local.Log;
+    private readonly MembershipCheck _check = new(local);
+    private readonly PromotionCheck _promotion = new(local, cluster);
+    private readonly LeaderLocator _leader = new(local);
+
+    public async Task<ClusterMember> AddAsync(IReadOnlyList<string> peerUrls, bool isLearner, CancellationToken cancellation)
+    {
+        string[] urls = [.. peerUrls.Order(StringComparer.Ordinal)];
+        var member = new ClusterMember(NewMemberId(urls), urls, "", [], isLearner);
+        if (_check.CheckAdd(member) is { } refusal)
+        {
+            throw refusal;
+        }
+
+        ConfChangeType type = isLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode;
+        await proposer.ProposeChangeAsync(type, member.Id, member.ToJson(), cancellation).ConfigureAwait(false);
+        return member;
+    }
+
+    public async Task RemoveAsync(ulong id, CancellationToken cancellation)
+    {
+        if (_check.CheckRemove(id) is { } refusal)
+        {
+            throw refusal;
+        }
+
+        await proposer.ProposeChangeAsync(ConfChangeType.RemoveNode, id, default, cancellation).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Changes a member's peer URLs. Members of etcd before 3.5.31 replace the whole member by the one in the request: without
+    /// the learner flag, they would turn a learner into a voter (spec 04 §8.6).
+    /// </summary>
+    public async Task UpdateAsync(ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation)
+    {
+        bool isLearner = local.Cluster.Members.TryGetValue(id, out ClusterMember? known) && known.IsLearner;
+        try
+        {
+            await ProposeAsync(isLearner).ConfigureAwait(false);
+        }
+        catch (EtcdException error) when (isLearner && error.Kind == EtcdErrorKind.MemberNotLearner)
+        {
+            // The learner was promoted meanwhile. A voter never becomes a learner again.
+            await ProposeAsync(asLearner: false).ConfigureAwait(false);
+        }
+
+        Task ProposeAsync(bool asLearner) => proposer.ProposeChangeAsync(
+            ConfChangeType.UpdateNode, id, new ClusterMember(id, peerUrls, "", [], asLearner).ToJson(), cancellation);
+    }
+
+    public async Task PromoteAsync(ulong id, string? token, CancellationToken cancellation)
+    {
+        if (local.IsLeader)
+        {
+            await PromoteLocalAsync(id, cancellation).ConfigureAwait(false);
+            return;
+        }
+
+        long started = _time.GetTimestamp();
+        while (true)
+        {
+            if (await _leader.WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
+            {
+                await PromoteLocalAsync(id, cancellation).ConfigureAwait(false);
+                return;
+            }
+
+            try
+            {
+                await local.Transport.PromoteAsync(leader, id, token, cancellation).ConfigureAwait(false);
+                return;
+            }
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.TimedOut
+                && _time.GetElapsedTime(started) < _options.RequestTimeout)
+            {
+                // The leader could not be reached. There may be a new one soon.
+                await _time.PauseAsync(_options.HeartbeatInterval, cancellation).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Promotes a learner on the leader, if the learner has caught up (spec 03 §3.5).</summary>
+    public async Task PromoteLocalAsync(ulong id, CancellationToken cancellation)
+    {
+        try
+        {
+            await PromoteIfReadyAsync(id, cancellation).ConfigureAwait(false);
+            _options.Metrics.Promotions.Add();
+        }
+        catch (EtcdException error)
+        {
+            _options.Metrics.CountPromotionFailure(error.Message);
+            throw;
+        }
+    }
+
+    private async Task PromoteIfReadyAsync(ulong id, CancellationToken cancellation)
+    {
+        await reads.CatchUpAsync(cancellation).ConfigureAwait(false);
+        if (await _promotion.FindRefusalAsync(id, cancellation).ConfigureAwait(false) is { } notReady)
+        {
+            _log.Error("rejecting promote learner: learner is not ready", ("ready-percent-threshold", PromotionCheck.ReadyShare),
+                ("error", notReady.Message), ("remedy", notReady.Advice));
+            throw notReady;
+        }
+
+        byte[] context = new ClusterMember(id, [], "", [], false).ToJson(isPromotion: true);
+        await proposer.ProposeChangeAsync(ConfChangeType.AddNode, id, context, cancellation).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Creates an id from the URLs and the time in seconds. If a current or removed member has it, tries the next second: ids are
+    /// never reused.
+    /// </summary>
+    private ulong NewMemberId(string[] urls)
+    {
+        ClusterView view = local.Cluster;
+        DateTimeOffset time = _time.GetUtcNow();
+        ulong id;
+        do
+        {
+            id = MemberIds.OfAddedMember(urls, time);
+            time = time.AddSeconds(1);
+        }
+        while (view.Removed.Contains(id) || view.Members.ContainsKey(id));
+        return id;
+    }
+}

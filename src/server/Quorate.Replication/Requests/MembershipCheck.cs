@@ -1,0 +1,119 @@
+using Grpc.Core;
+using Quorate.Protocol;
+using Quorate.Raft;
+using Quorate.Replication.Membership;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Requests;
+
+/// <summary>Refuses changes of the membership that could cost the cluster its quorum, and logs why (spec 03 §3).</summary>
+internal sealed class MembershipCheck(LocalMember local)
+{
+    /// <summary>A peer counts as healthy after it has been connected for this time.</summary>
+    private static readonly TimeSpan s_healthInterval = TimeSpan.FromSeconds(5);
+
+    private readonly MemberOptions _options = local.Options;
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly MemberLog _log = local.Log;
+
+    /// <summary>Checks a request to add a member. Returns null if it is allowed.</summary>
+    public EtcdException? CheckAdd(ClusterMember member) => _options.StrictReconfigCheck
+        ? Refused("add", member.Describe(), Reconfiguration.CheckAdd(local.Cluster, member.IsLearner, IsConnectedLongEnough))
+        : null;
+
+    /// <summary>Checks a request to remove a member. Returns null if it is allowed.</summary>
+    public EtcdException? CheckRemove(ulong id) => _options.StrictReconfigCheck
+        ? Refused("remove", id.ToString("x"),
+            Reconfiguration.CheckRemove(local.Cluster, id, IsConnectedLongEnough, IsConnected(id)))
+        : null;
+
+    /// <summary>
+    /// Checks a change on the loop when it is proposed. It was already checked when it was requested, but others may have been
+    /// made since, and together they could cost the cluster its quorum. On the leader, this decides on the changes of all
+    /// members.
+    /// </summary>
+    public EtcdException? CheckProposed(RaftNode node, ConfChangeV2 change)
+    {
+        if (change.Changes is not [ConfChangeSingle single] || IsPlanted(Bug.ChangesAreCheckedBeforeTheyWait))
+        {
+            return null;
+        }
+
+        ClusterView view = local.Cluster;
+        if (single.Type == ConfChangeType.RemoveNode)
+        {
+            return Refused("remove", single.NodeId.ToString("x"), _options.StrictReconfigCheck
+                ? Reconfiguration.CheckRemove(view, single.NodeId, IsConnected, IsConnected(single.NodeId)) : null);
+        }
+
+        ClusterMember member;
+        bool isPromotion;
+        try
+        {
+            member = ClusterMember.FromJson(change.Context.Span, out isPromotion);
+        }
+        catch (FormatException malformed)
+        {
+            // In the log, a malformed change would stop every member.
+            return new EtcdException(StatusCode.InvalidArgument, malformed.Message);
+        }
+
+        if (single.Type == ConfChangeType.UpdateNode)
+        {
+            return member.IsLearner && view.Members.TryGetValue(single.NodeId, out ClusterMember? known) && !known.IsLearner
+                ? EtcdErrors.MemberNotLearner : null;
+        }
+
+        if (isPromotion)
+        {
+            if (node.Role == RaftRole.Leader && PromotionCheck.CheckShare(node, single.NodeId) is { } notReady)
+            {
+                return notReady;
+            }
+
+            return Refused("promote", single.NodeId.ToString("x"), _options.StrictReconfigCheck
+                ? Reconfiguration.CheckPromote(view, IsConnected) : null);
+        }
+
+        return Refused("add", member.Describe(), _options.StrictReconfigCheck
+            ? Reconfiguration.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, IsConnected) : null);
+    }
+
+    /// <summary>Logs the refusal of a change, and returns it with the members at fault; null if there is no refusal.</summary>
+    private EtcdException? Refused(string change, string requested, EtcdException? refusal)
+    {
+        if (refusal is null)
+        {
+            return null;
+        }
+
+        refusal = refusal.With(Reconfiguration.Explain(local.Cluster, IsConnected, IsConnectedLongEnough));
+        LogRefusal(change, requested, refusal);
+        return refusal;
+    }
+
+    private bool IsConnected(ulong id) => id == local.Id || local.Transport.ActiveSince(id) is not null;
+
+    /// <summary>Whether a peer has been connected without interruption for some time. The local member always counts.</summary>
+    private bool IsConnectedLongEnough(ulong id) =>
+        id == local.Id || (local.Transport.ActiveSince(id) is { } since && _time.GetUtcNow() - since >= s_healthInterval);
+
+    /// <param name="requested">The description of the member to add; for other changes, the member's id.</param>
+    private void LogRefusal(string change, string requested, EtcdException refusal)
+    {
+        bool isUnhealthy = refusal.Kind == EtcdErrorKind.UnhealthyCluster;
+        if (!isUnhealthy)
+        {
+            _log.Warn($"rejecting member {change}; started member will be less than quorum",
+                ("number-of-started-member", local.Cluster.Sorted.Count(member => member.Name.Length > 0)),
+                _log.Cluster, _log.Local);
+        }
+
+        string reason = isUnhealthy ? "local member has not been connected to majority peers, reconfigure breaks active quorum"
+            : "not enough healthy members";
+        _log.Warn($"rejecting member {change} request; {reason}", _log.Local,
+            ($"requested-member-{change}{(change == "add" ? "" : "-id")}", requested),
+            ("error", refusal.Message), ("remedy", refusal.Advice));
+    }
+}

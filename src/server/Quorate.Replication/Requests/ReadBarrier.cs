@@ -1,0 +1,67 @@
+using Quorate.Protocol;
+using Quorate.Replication.Loop;
+using Quorate.Replication.Queues;
+
+namespace Quorate.Replication.Requests;
+
+/// <summary>Lets callers wait until the local state is recent enough for a read. Any thread may use it.</summary>
+internal sealed class ReadBarrier(LocalMember local, ReadIndexBatcher batcher)
+{
+    /// <summary>
+    /// How long the leader waits for the applier in requests that cannot wait longer, such as the renewal of a lease.
+    /// </summary>
+    private static readonly TimeSpan s_applyLimit = TimeSpan.FromSeconds(1);
+
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly MemberState _state = local.State;
+    private readonly MemberLifetime _lifetime = local.Lifetime;
+    private readonly AppliedWaiters _waiters = local.Queues.Waiters;
+    private readonly Inbox _inbox = local.Inbox;
+
+    /// <summary>Completes when everything that was acknowledged before the call is applied on this member.</summary>
+    public ValueTask WaitAsync(CancellationToken cancellation) => WaitAsync(null, cancellation);
+
+    /// <summary>The same, but throws <see cref="EtcdErrors.TimedOutWaitingForApply"/> if applying takes over a second.</summary>
+    public ValueTask WaitBrieflyAsync(CancellationToken cancellation) => WaitAsync(s_applyLimit, cancellation);
+
+    public Task WaitAppliedAsync(ulong index, CancellationToken cancellation) => WaitAppliedAsync(index, null, cancellation);
+
+    /// <summary>
+    /// Waits until everything committed so far is applied. Throws <see cref="EtcdErrors.TimedOutWaitingForApply"/> after one
+    /// second.
+    /// </summary>
+    public Task CatchUpAsync(CancellationToken cancellation) => WaitAppliedAsync(_state.Committed, s_applyLimit, cancellation);
+
+    private ValueTask WaitAsync(TimeSpan? applyLimit, CancellationToken cancellation)
+    {
+        if (_state.CanReadLocally)
+        {
+            return ValueTask.CompletedTask;
+        }
+
+        if (_lifetime.IsLeaving)
+        {
+            throw EtcdErrors.ServerStopped;
+        }
+
+        var read = new PendingRead { Started = _time.GetTimestamp(), Cancellation = cancellation, ApplyLimit = applyLimit };
+        batcher.Add(read);
+        _inbox.Wake();
+        _lifetime.FailIfEnded(read);
+        return read.Done;
+    }
+
+    private Task WaitAppliedAsync(ulong index, TimeSpan? limit, CancellationToken cancellation)
+    {
+        if (_waiters.Applied >= index)
+        {
+            return Task.CompletedTask;
+        }
+
+        long now = _time.GetTimestamp();
+        var read = new PendingRead { Started = now, Confirmed = now, Cancellation = cancellation, ApplyLimit = limit };
+        _waiters.Add(index, [read]);
+        _lifetime.FailIfEnded(read);
+        return read.Done.AsTask();
+    }
+}

@@ -1,0 +1,34 @@
+using Quorate.Raft;
+using Quorate.Replication.Loop;
+using Quorate.Replication.Requests;
+using Quorate.Replication.Upkeep;
+
+namespace Quorate.Replication.Running;
+
+/// <summary>Passes the events of the member loop to the parts that react to them.</summary>
+internal sealed class LoopOwner(LocalMember local, TickTasks tasks, Admission admission, Removal removal, NoSpaceAlarm alarm)
+    : ILoopOwner
+{
+    /// <summary>How long a member still answers its peers after it has applied its own removal.</summary>
+    private static readonly TimeSpan s_lingerAfterRemoval = TimeSpan.FromSeconds(1);
+
+    private readonly MembershipCheck _membership = new(local);
+
+    public event Action<ulong>? LeaderChanged;
+
+    public bool IsNewcomer => admission.IsNewcomer;
+
+    public EtcdException? CheckChange(RaftNode node, ConfChangeV2 change) => _membership.CheckProposed(node, change);
+
+    public void HandleTick(RaftNode node) => tasks.Tick(node);
+
+    public void HandleLeaderChange(ulong leader) => LeaderChanged?.Invoke(leader);
+
+    public void BeginLeading() => tasks.BeginLeading();
+
+    public void HandleRemoval() => _ = removal.EndAsync(s_lingerAfterRemoval);
+
+    public void HandleClusterVersion() => tasks.HandleClusterVersion();
+
+    public void RaiseNoSpace() => alarm.Raise();
+}

@@ -1,0 +1,276 @@
+using System.ComponentModel;
+using Quorate.Auth;
+using Quorate.Mvcc;
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Leasing;
+using Quorate.Mvcc.Watching;
+using Quorate.Protocol;
+using Quorate.Raft;
+using Quorate.Replication;
+using Quorate.Replication.Applying;
+using Quorate.Replication.Loop;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Queues;
+using Quorate.Replication.Requests;
+using Quorate.Replication.Running;
+using Quorate.Replication.Starting;
+using Quorate.Server.Membership;
+using Quorate.Storage.Bolt;
+
+namespace Quorate.Server.Replication;
+
+/// <summary>
+/// One member of a cluster: the loops that replicate, write, apply and commit entries, and the resulting state. This class only
+/// passes each call to the part that handles it. <see cref="StartAsync"/> starts it. It ends after <see cref="StopAsync"/>, or by
+/// itself (<see cref="Stopped"/>).
+/// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
+{
+    private readonly MemberParts _parts;
+    private readonly LocalMember _local;
+    private readonly MemberState _state;
+    private readonly ClusterStore _cluster;
+    private readonly Proposer _proposer;
+    private readonly ReadBarrier _reads;
+
+    private Member(MemberParts parts)
+    {
+        _parts = parts;
+        _local = parts.Local;
+        _state = _local.State;
+        _cluster = parts.StateMachine.Cluster;
+        _proposer = parts.Proposer;
+        _reads = parts.Reads;
+        Options = _local.Options;
+        Id = _local.Id;
+        Keyspace = parts.StateMachine.Keyspace;
+        Watches = parts.StateMachine.Watches;
+        Leases = parts.StateMachine.Leases;
+        Auth = parts.StateMachine.Auth;
+        Backend = parts.StateMachine.Backend;
+    }
+
+    public event Action<ulong>? LeaderChanged
+    {
+        add => _parts.LoopOwner.LeaderChanged += value;
+        remove => _parts.LoopOwner.LeaderChanged -= value;
+    }
+
+    /// <summary>Raised on the log writer's thread after each sync of the log, with its duration.</summary>
+    public event Action<TimeSpan>? LogSynced
+    {
+        add => _parts.Workers.Writer.Synced += value;
+        remove => _parts.Workers.Writer.Synced -= value;
+    }
+
+    public MemberOptions Options { get; }
+
+    public ulong Id { get; }
+
+    public ulong ClusterId => _cluster.View.ClusterId;
+
+    public string AdvertisedVersion => _local.AdvertisedVersion;
+
+    public ClusterView Cluster => _cluster.View;
+
+    public Keyspace Keyspace { get; }
+
+    public WatchHub Watches { get; }
+
+    public Lessor Leases { get; }
+
+    public AuthStore Auth { get; }
+
+    public Backend Backend { get; }
+
+    /// <summary>Whether the member started from an existing log.</summary>
+    public bool IsRestart => _local.IsRestart;
+
+    public ulong LeaderId => _state.Leader;
+
+    public bool IsLeader => _state.Leads;
+
+    public bool IsLearner => _local.IsLearner;
+
+    public ulong Term => _state.Term;
+
+    public ulong CommittedIndex => _state.Committed;
+
+    public ulong AppliedIndex => _local.AppliedIndex;
+
+    /// <summary>The term of the last applied entry.</summary>
+    public ulong AppliedTerm => _state.AppliedTerm;
+
+    public bool IsReady => _local.IsReady;
+
+    /// <summary>Completes when the member has published its name and client URLs. It serves clients from then on.</summary>
+    public Task Ready => _local.Ready;
+
+    public IReadOnlyList<AlarmMember> Alarms => _parts.StateMachine.Alarms.All;
+
+    public IReadOnlyList<string> Warnings => [.. _parts.TickTasks.Warnings, .. _local.Transport.Transfers];
+
+    public long Quota => _local.QuotaBytes;
+
+    public Task<string> Stopped => _local.Lifetime.Stopped;
+
+    /// <summary>The error that ended the member; null if it did not fail.</summary>
+    public Exception? Failure => _local.Lifetime.Failure;
+
+    /// <summary>Whether the member ended because it was removed from the cluster.</summary>
+    public bool WasRemoved => _parts.Removal.WasRemoved;
+
+    /// <summary>Number of proposals that are not applied yet.</summary>
+    public int PendingProposals => _local.Queues.Proposals.Count;
+
+    /// <summary>The parts of the member that make no progress now.</summary>
+    public IReadOnlyList<Stall> Stalls => _parts.Workers.Stalls;
+
+    /// <summary>The time until timed work is due, for a member without threads.</summary>
+    public TimeSpan TimeUntilDue => _parts.Workers.TimeUntilDue;
+
+    public string SnapshotDirectory => Options.SnapshotDirectory;
+
+    History? IPeerHandler.History => History;
+
+    internal History? History => _local.History;
+
+    internal MemberLoop Loop => _parts.Workers.Loop;
+
+    internal Applier Applier => _parts.Workers.Applier;
+
+    internal CancellationToken Ending => _local.Ending;
+
+    /// <summary>
+    /// Starts a member from its data directory, which the first start creates. Throws <see cref="BootstrapException"/> if it
+    /// cannot start. The member serves clients when <see cref="Ready"/> completes.
+    /// </summary>
+    /// <param name="identified">Called when the member and cluster ids are known, before the transport starts.</param>
+    public static async Task<Member> StartAsync(MemberOptions options, IPeerTransport transport, CancellationToken cancellation,
+        Action<Member>? identified = null)
+    {
+        (MemberParts parts, Bootstrapped start) =
+            await MemberFactory.CreateAsync(options, transport, cancellation).ConfigureAwait(false);
+        var member = new Member(parts);
+        identified?.Invoke(member);
+        parts.Start(member, start.Remotes);
+        return member;
+    }
+
+    /// <summary>
+    /// Stops the member. A leader transfers its leadership first. Waiting requests fail with
+    /// <see cref="EtcdErrors.ServerStopped"/>, and all accepted entries are written to disk.
+    /// </summary>
+    public async Task StopAsync(CancellationToken cancellation = default)
+    {
+        if (!_local.Lifetime.IsEnding)
+        {
+            await HandOverAsync(cancellation).ConfigureAwait(false);
+        }
+
+        await EndAsync("stopped").ConfigureAwait(false);
+    }
+
+    public async ValueTask DisposeAsync() => await StopAsync().ConfigureAwait(false);
+
+    /// <summary>Runs all pending work of a member without threads on the current one. Returns false if there was none.</summary>
+    /// <param name="mayRun">
+    /// Returns false for the names of loops to hold back, which simulates a slow disk. Null runs all loops.
+    /// </param>
+    public bool Step(Predicate<string>? mayRun = null) => _parts.Workers.Step(mayRun);
+
+    /// <summary>
+    /// Ends a member without threads as a crash would: nothing more is written, and no file is closed properly.
+    /// </summary>
+    public void Crash() => _local.Lifetime.Crash(_parts.Workers.Abandon);
+
+    public ulong NextRequestId() => _proposer.NextRequestId();
+
+    public ValueTask<object> ProposeAsync(InternalRaftRequest request, CancellationToken cancellation) =>
+        _proposer.ProposeAsync(request, cancellation);
+
+    public void Propose(InternalRaftRequest request, IProposalCallback proposer, CancellationToken cancellation) =>
+        _proposer.Propose(request, proposer, cancellation);
+
+    public ValueTask ReadBarrierAsync(CancellationToken cancellation) => _reads.WaitAsync(cancellation);
+
+    public Task WaitAppliedAsync(ulong index, CancellationToken cancellation) => _reads.WaitAppliedAsync(index, cancellation);
+
+    /// <summary>
+    /// Waits until everything committed so far is applied. Throws <see cref="EtcdErrors.TimedOutWaitingForApply"/> after one
+    /// second.
+    /// </summary>
+    public Task CatchUpAsync(CancellationToken cancellation) => _reads.CatchUpAsync(cancellation);
+
+    public Task<ClusterMember> AddMemberAsync(IReadOnlyList<string> peerUrls, bool isLearner, CancellationToken cancellation) =>
+        _parts.Membership.AddAsync(peerUrls, isLearner, cancellation);
+
+    public Task RemoveMemberAsync(ulong id, CancellationToken cancellation) => _parts.Membership.RemoveAsync(id, cancellation);
+
+    public Task UpdateMemberAsync(ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
+        _parts.Membership.UpdateAsync(id, peerUrls, cancellation);
+
+    public Task PromoteMemberAsync(ulong id, string? token, CancellationToken cancellation) =>
+        _parts.Membership.PromoteAsync(id, token, cancellation);
+
+    /// <summary>Promotes a learner on the leader, if the learner has caught up (spec 03 §3.5).</summary>
+    public Task PromoteLocalAsync(ulong id, CancellationToken cancellation) =>
+        _parts.Membership.PromoteLocalAsync(id, cancellation);
+
+    public Task MoveLeaderAsync(ulong target, CancellationToken cancellation) =>
+        _parts.Leadership.MoveLeaderAsync(target, cancellation);
+
+    /// <summary>
+    /// Transfers leadership to the voter with the oldest connection before this member stops (spec 04 §9.3). Works once.
+    /// </summary>
+    public Task HandOverAsync(CancellationToken cancellation = default) => _parts.Leadership.HandOverAsync(cancellation);
+
+    public Task<long> RenewLeaseAsync(long id, CancellationToken cancellation) => _parts.Leases.RenewAsync(id, cancellation);
+
+    public Task<LeaseTimeToLiveResponse> LeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
+        _parts.Leases.TimeToLiveAsync(id, withKeys, cancellation);
+
+    public Task<long?> RenewLocalLeaseAsync(long id, CancellationToken cancellation) =>
+        _parts.Leases.RenewLocalAsync(id, cancellation);
+
+    public Task<LeaseTimeToLiveResponse> LocalLeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
+        _parts.Leases.LocalTimeToLiveAsync(id, withKeys, cancellation);
+
+    public Task<BoltReadTransaction> SnapshotAsync(CancellationToken cancellation) =>
+        _parts.Maintenance.SnapshotAsync(cancellation);
+
+    public Task DefragmentAsync(CancellationToken cancellation) => _parts.Maintenance.DefragmentAsync(cancellation);
+
+    public void RaiseNoSpace() => _parts.NoSpaceAlarm.Raise();
+
+    public Task<RaftStatus> StatusAsync(CancellationToken cancellation) => OnLoopAsync(node => node.Status(), cancellation);
+
+    public void Receive(Message message) => _parts.Peers.Receive(message);
+
+    public bool IsRemoved(ulong id) => _cluster.View.Removed.Contains(id);
+
+    public bool IsMember(ulong id) => _cluster.View.Members.ContainsKey(id);
+
+    public void ReportUnreachable(ulong id) => _local.Inbox.Post(new LoopEvent(LoopEventKind.Unreachable, id));
+
+    public void ReportSnapshot(ulong id, bool failed) =>
+        _local.Inbox.Post(new LoopEvent(failed ? LoopEventKind.SnapshotFailed : LoopEventKind.SnapshotSent, id));
+
+    public void ReportRemoved() => _ = _parts.Removal.EndIfConfirmedAsync();
+
+    void IPeerHandler.ReportStranger(ulong id, IReadOnlyList<string> urls) => _parts.Admission.CheckUnknownPeer(id, urls);
+
+    Task<Standing?> IPeerHandler.FindStandingAsync(ulong id, CancellationToken cancellation) =>
+        _parts.Peers.FindStandingAsync(id, cancellation);
+
+    internal Standing? FindStanding(RaftLog log, ulong id) => _parts.Peers.FindStanding(log, id);
+
+    internal Task<T> OnLoopAsync<T>(Func<RaftNode, T> function, CancellationToken cancellation) =>
+        _local.OnLoopAsync(function, cancellation);
+
+    internal ValueTask<object> ProposeRaw(ulong id, byte[] data, CancellationToken cancellation) =>
+        _proposer.ProposeRaw(id, data, cancellation);
+
+    internal Task EndAsync(string reason) => _local.Lifetime.EndAsync(reason);
+}

@@ -1,0 +1,143 @@
+using Quorate.Auth;
+using Quorate.Mvcc.Backing;
+using Quorate.Raft;
+using Quorate.Replication.Applying;
+using Quorate.Replication.Loop;
+using Quorate.Replication.Queues;
+using Quorate.Replication.Requests;
+using Quorate.Replication.Starting;
+using Quorate.Replication.Upkeep;
+using Quorate.Server.Replication;
+using Quorate.Storage;
+
+namespace Quorate.Replication.Running;
+
+/// <summary>Opens a member's data directory, and creates its parts, each after those that it uses.</summary>
+internal static class MemberFactory
+{
+    public static async Task<(MemberParts Parts, Bootstrapped Start)> CreateAsync(MemberOptions options, IPeerTransport transport,
+        CancellationToken cancellation)
+    {
+        var log = new MemberLog(options.Log);
+        try
+        {
+            return await OpenAsync(options, transport, log, cancellation).ConfigureAwait(false);
+        }
+        catch (StorageException error)
+        {
+            // The start did not check all pages first. Without the stored index it does, and replaces a damaged database.
+            if (!Backend.DeleteStoredIndex(options.Files, options.StoredIndexPath))
+            {
+                throw;
+            }
+
+            log.Warn("the database is damaged; starting again with a check of all of it", ("error", error.Message));
+            return await OpenAsync(options, transport, log, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    private static async Task<(MemberParts Parts, Bootstrapped Start)> OpenAsync(MemberOptions options, IPeerTransport transport,
+        MemberLog log, CancellationToken cancellation)
+    {
+        Bootstrapped start = await new Bootstrap(options, transport, log).RunAsync(cancellation).ConfigureAwait(false);
+        try
+        {
+            var local = new LocalMember(start.Id, options, start.Cluster, start.History, log)
+            {
+                Transport = transport,
+                IsRestart = start.IsRestart,
+            };
+            MemberParts parts = CreateParts(local, start);
+            Subscribe(parts);
+            return (parts, start);
+        }
+        catch (Exception error)
+        {
+            start.Log.Dispose();
+            start.Backend.Dispose();
+            throw error is AuthException or RaftFatalException or FormatException
+                ? new BootstrapException(error.Message, error)
+                : error;
+        }
+    }
+
+    private static MemberParts CreateParts(LocalMember local, Bootstrapped start)
+    {
+        MemberOptions options = local.Options;
+        var ids = new RequestIds(local.Id, options.Time.GetUtcNow());
+        var machine = new StateMachine(start.Backend, start.Cluster, options, local.Log);
+        RaftNode node = CreateNode(local, start);
+        var writer = new WalWriter(start.Log, start.Snapshots, local.Transport, options.Time, local.Log)
+        {
+            Inbox = local.Inbox,
+            Metrics = options.Metrics,
+        };
+        var committer = new Committer(machine.Backend, machine.Keyspace, start.Snapshots, options, local.Log);
+        var applier = new Applier(local, machine, committer, start);
+
+        var batcher = new ReadIndexBatcher(node, ids, local.Queues.Waiters, options.Time) { Log = local.Log };
+        var reads = new ReadBarrier(local, batcher);
+        var proposer = new Proposer(local, ids, new ProposalRules(machine), reads);
+
+        var tasks = new TickTasks(local, applier, proposer, reads);
+        var admission = new Admission(local, start, applier);
+        var removal = new Removal(local);
+        var alarm = new NoSpaceAlarm(local, machine.Alarms, proposer);
+        var owner = new LoopOwner(local, tasks, admission, removal, alarm);
+        var loop = new MemberLoop(local, node, owner, batcher, writer, applier);
+        return new MemberParts
+        {
+            Local = local,
+            StateMachine = machine,
+            Workers = new MemberWorkers(local, loop, writer, applier, committer),
+            LoopOwner = owner,
+            Peers = new PeerConnections(local, admission),
+            Proposer = proposer,
+            Reads = reads,
+            Membership = new MembershipChanges(local, machine.Cluster, proposer, reads),
+            Leadership = new LeadershipTransfer(local),
+            Leases = new LeaseRequests(local, machine.Leases, proposer, reads),
+            Maintenance = new DatabaseMaintenance(local, machine.Backend, applier, committer),
+            TickTasks = tasks,
+            Admission = admission,
+            Removal = removal,
+            NoSpaceAlarm = alarm,
+            Survey = new ClusterSurvey(local, start.History, applier),
+        };
+    }
+
+    private static RaftNode CreateNode(LocalMember local, Bootstrapped start)
+    {
+        MemberOptions options = local.Options;
+        var raft = new RaftOptions
+        {
+            Id = local.Id,
+            ElectionTick = options.ElectionTicks,
+            PreVote = options.PreVote,
+            HandsOverWhenStalled = true,
+            WaitsForSlowVotes = true,
+            StopsAtOwnRemoval = true,
+            OmitsRepeatedResponses = true,
+            MaxInflightMessages = options.MaxInflightMessages,
+            MaxInflightBytes = (ulong)Math.Max(options.MaxEntryBytes / 4, 1 << 20),
+            Applied = start.Applied,
+            Random = options.Random,
+            Log = local.Log.Raft,
+        };
+        return new RaftNode(raft, start.HardState, start.Entries, start.Configuration);
+    }
+
+    /// <summary>Connects the events by which a part reaches one that was created after it.</summary>
+    private static void Subscribe(MemberParts parts)
+    {
+        MemberLifetime lifetime = parts.Local.Lifetime;
+        lifetime.Close = parts.CloseAsync;
+        parts.StateMachine.Cluster.Changed += parts.Peers.Update;
+        foreach (Worker worker in parts.Workers.All)
+        {
+            worker.Failed = (failed, error) => lifetime.Fail(failed.Name, error);
+        }
+
+        parts.StateMachine.Backend.Damaged += error => lifetime.Fail("database", error);
+    }
+}

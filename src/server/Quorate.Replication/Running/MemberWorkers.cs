@@ -1,0 +1,141 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Replication.Applying;
+using Quorate.Replication.Loop;
+using Quorate.Replication.Queues;
+using Quorate.Server.Replication;
+using Quorate.Storage;
+
+namespace Quorate.Replication.Running;
+
+/// <summary>Starts, steps and stops the four loops of a member.</summary>
+internal sealed class MemberWorkers(LocalMember local, MemberLoop loop, WalWriter writer, Applier applier, Committer committer)
+{
+    /// <summary>Shorter steps are slow, not stalled; a disk in trouble often answers after a second or two.</summary>
+    private const int StalledElections = 5;
+
+    private readonly MemberOptions _options = local.Options;
+    private readonly MemberLog _log = local.Log;
+    private readonly Completions _completions = local.Queues.Completions;
+    private readonly Worker[] _workers = [loop, writer, applier, committer];
+
+    public MemberLoop Loop => loop;
+
+    public WalWriter Writer => writer;
+
+    public Applier Applier => applier;
+
+    public IReadOnlyList<Worker> All => _workers;
+
+    public TimeSpan TimeUntilDue =>
+        _workers.Select(worker => worker.TimeUntilDue).Where(due => due != Timeout.InfiniteTimeSpan).Min();
+
+    /// <summary>The parts of the member that make no progress now.</summary>
+    public IReadOnlyList<Stall> Stalls
+    {
+        get
+        {
+            (string Part, string Task, TimeSpan Duration)[] steps =
+            [
+                ("disk", writer.Name, writer.StepDuration),
+                ("disk", committer.Name, committer.StepDuration),
+                ("log_output", "log", _options.LogStepDuration?.Invoke() ?? TimeSpan.Zero),
+                ("progress", loop.Name, loop.StepDuration),
+                ("progress", applier.Name, applier.StepDuration),
+            ];
+            return [.. steps.Where(step => step.Duration >= StalledElections * _options.ElectionTimeout)
+                .Select(step => new Stall(step.Part, step.Task, step.Duration)
+                {
+                    IsExpected = step.Task == applier.Name && applier.IsApplying,
+                })];
+        }
+    }
+
+    public void Start()
+    {
+        if (_options.HasThreads)
+        {
+            foreach (Worker worker in _workers)
+            {
+                worker.StartThread();
+            }
+
+            _ = applier.StateMachine.Watches.RunAsync(local.Ending);
+        }
+
+        foreach (Worker worker in _workers)
+        {
+            worker.Wake();
+        }
+    }
+
+    /// <inheritdoc cref="Member.Step"/>
+    public bool Step(Predicate<string>? mayRun)
+    {
+        bool any = false, more = true;
+        while (more)
+        {
+            more = false;
+            foreach (Worker worker in _workers)
+            {
+                more |= worker.StepIfDue(mayRun);
+            }
+
+            more |= _completions.RunInline();
+            any |= more;
+        }
+
+        return any;
+    }
+
+    /// <summary>Stops the loops and fails all waiting calls. Without a failure, their work is written to disk.</summary>
+    public void Stop()
+    {
+        StopLoops();
+        try
+        {
+            CloseFiles(local.Lifetime.Failure);
+        }
+        catch (Exception error)
+        {
+            local.Lifetime.RecordFailure(error);
+            _log.Error("failed to close", _log.Local, ("error", error.Message));
+        }
+
+        loop.Abandon();
+        _completions.RunInline();
+    }
+
+    /// <summary>Stops the loops without writing anything.</summary>
+    public void Abandon()
+    {
+        StopLoops();
+        loop.Abandon();
+    }
+
+    private void StopLoops()
+    {
+        foreach (Worker worker in _workers)
+        {
+            worker.Stop();
+        }
+    }
+
+    private void CloseFiles(Exception? failure)
+    {
+        if (failure is null)
+        {
+            // Keep this order: the database must not be ahead of the log.
+            writer.Finish();
+            committer.Finish();
+            applier.Finish();
+            return;
+        }
+
+        writer.Abandon();
+        if (failure is StorageException)
+        {
+            // Make the next start check all pages, so that it finds the damage and replaces the database.
+            Backend.DeleteStoredIndex(_options.Files, _options.StoredIndexPath);
+        }
+    }
+}

@@ -1,0 +1,71 @@
+using Quorate.Protocol;
+using Quorate.Replication.Applying;
+using Quorate.Replication.Requests;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Upkeep;
+
+/// <summary>On the leader, revokes expired leases, and records the remaining time of the others in checkpoints.</summary>
+internal sealed class LeaseExpiry(LocalMember local, StateMachine machine, Proposer proposer, ReadBarrier reads)
+{
+    public static readonly TimeSpan CheckpointInterval = TimeSpan.FromMinutes(5);
+
+    private const int MaxExpiries = 500;
+    private const int MaxCheckpoints = 1000;
+
+    private static readonly TimeSpan s_expireAgain = TimeSpan.FromSeconds(3);
+
+    private readonly MemberOptions _options = local.Options;
+    private readonly TimeProvider _time = local.Options.Time;
+
+    public void RevokeExpired()
+    {
+        IReadOnlyList<long> expired = machine.Leases.DequeueExpired(MaxExpiries, s_expireAgain);
+        if (expired.Count > 0)
+        {
+            _ = RevokeAsync(expired, local.State.Term);
+        }
+    }
+
+    public void Checkpoint()
+    {
+        foreach ((long Id, long Remaining)[] part in machine.Leases.DequeueCheckpoints(CheckpointInterval).Chunk(MaxCheckpoints))
+        {
+            var request = new LeaseCheckpointRequest();
+            request.Checkpoints.AddRange(part.Select(lease =>
+                new LeaseCheckpoint { ID = lease.Id, RemainingTTL = lease.Remaining }));
+            _ = proposer.TryProposeAsync(new InternalRaftRequest { LeaseCheckpoint = request });
+        }
+    }
+
+    /// <summary>
+    /// Revokes expired leases. After a pause of the process, this member may no longer be the leader, and the new leader may have
+    /// renewed the leases. So it first confirms its leadership, and proposes only in the term in which it found the leases
+    /// expired (spec 08 §21, B-36).
+    /// </summary>
+    private async Task RevokeAsync(IReadOnlyList<long> leases, ulong term)
+    {
+        try
+        {
+            await (IsPlanted(Bug.DeposedLeaderEndsLeases)
+                ? new ValueTask(_time.PauseAsync(_options.HeartbeatInterval, local.Ending))
+                : reads.WaitAsync(local.Ending)).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is EtcdException or OperationCanceledException)
+        {
+            return;
+        }
+
+        foreach (long lease in leases)
+        {
+            _options.Metrics.ExpiredLeases.Add();
+            _ = proposer.TryProposeAsync(
+                new InternalRaftRequest
+                {
+                    LeaseRevoke = new LeaseRevokeRequest { ID = lease },
+                    Header = machine.Auth.HeaderOfRoot(),
+                },
+                IsPlanted(Bug.DeposedLeaderEndsLeases) ? 0 : term);
+        }
+    }
+}

@@ -1,0 +1,63 @@
+using Quorate.Protocol;
+using Quorate.Protocol.Membership;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Requests;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Upkeep;
+
+/// <summary>Publishes the member's name and client URLs through the log. Then the member is ready for clients.</summary>
+internal sealed class MemberPublisher(LocalMember local, Proposer proposer)
+{
+    private readonly MemberOptions _options = local.Options;
+    private readonly MemberLog _log = local.Log;
+    private readonly PeerVersions _versions = new(local);
+    private int _isPublishing;
+
+    /// <summary>Starts an attempt, unless the member is published or an attempt is running.</summary>
+    public void Publish()
+    {
+        if (!local.IsReady && !local.Cluster.Removed.Contains(local.Id) && Interlocked.Exchange(ref _isPublishing, 1) == 0)
+        {
+            _ = PublishAsync();
+        }
+    }
+
+    private async Task PublishAsync()
+    {
+        try
+        {
+            if (await _versions.NeedsV2RequestsAsync().ConfigureAwait(false))
+            {
+                ulong id = proposer.NextRequestId();
+                byte[] entry = EntryPayload.EncodeV2Attributes(id, local.Id, _options.Name, _options.ClientUrls);
+                await proposer.ProposeRaw(id, entry, local.Ending).ConfigureAwait(false);
+            }
+            else
+            {
+                var attributes = new Attributes { Name = _options.Name };
+                attributes.ClientUrls.AddRange(_options.ClientUrls);
+                var request = new ClusterMemberAttrSetRequest { MemberID = local.Id, MemberAttributes = attributes };
+                await proposer.ProposeAsync(new InternalRaftRequest { ClusterMemberAttrSet = request }, local.Ending)
+                    .ConfigureAwait(false);
+            }
+
+            _log.Info("published local member to cluster through raft", _log.Local, ("local-member-attributes", Describe()),
+                _log.Cluster, ("publish-timeout", _options.RequestTimeout));
+            local.SetReady();
+        }
+        catch (Exception error) when (error is EtcdException or OperationCanceledException)
+        {
+            if (!local.Ending.IsCancellationRequested)
+            {
+                _log.Warn("failed to publish local member to cluster through raft", _log.Local,
+                    ("local-member-attributes", Describe()),
+                    ("publish-timeout", _options.RequestTimeout), ("error", error.Message));
+            }
+        }
+
+        Volatile.Write(ref _isPublishing, 0);
+    }
+
+    private string Describe() => $"{{Name:{_options.Name} ClientURLs:[{string.Join(' ', _options.ClientUrls)}]}}";
+}

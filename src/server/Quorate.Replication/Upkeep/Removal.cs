@@ -1,0 +1,202 @@
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Upkeep;
+
+/// <summary>
+/// Finds out whether this member was removed from the cluster, and then ends it. A removed member keeps running for a while:
+/// until the remaining members know that the removal is committed, they count it as a voter; and if another one crashes, they may
+/// need its vote to elect a leader. So it answers them until a majority knows.
+/// </summary>
+internal sealed class Removal(LocalMember local)
+{
+    private const string Reason = "the member has been permanently removed from the cluster";
+
+    private static readonly TimeSpan s_askTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(30);
+
+    /// <summary>
+    /// Members that are down for longer, for example for a repair, may never return, and the operator may be waiting for this
+    /// member to end. Ending loses nothing: if it is started again from its data directory, it waits and votes again.
+    /// </summary>
+    private static readonly TimeSpan s_limit = TimeSpan.FromHours(1);
+
+    private readonly IPeerTransport _transport = local.Transport;
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly MemberLog _log = local.Log;
+    private int _isChecking;
+
+    /// <summary>Whether a forced recovery has removed this member. Nobody needs its vote then.</summary>
+    private volatile bool _isReplaced;
+
+    /// <summary>Whether the member ends, or has ended, because it was removed.</summary>
+    public bool WasRemoved { get; private set; }
+
+    /// <summary>Ends the member if the other members confirm a peer's report that it was removed.</summary>
+    public async Task EndIfConfirmedAsync()
+    {
+        // During a forced recovery, the former peers are connected until their removals are applied.
+        bool isRecovering = local.Options.ForceNewCluster && !local.IsReady;
+        if (!local.Lifetime.IsRemoved && !isRecovering && await CheckReportAsync(local.Ending).ConfigureAwait(false))
+        {
+            await EndAsync(TimeSpan.Zero).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Called when a file has failed the member. Tools delete the data directory right after they have removed a member, which
+    /// may not even know that yet. It then ends as a removed member does, not as a failed one.
+    /// </summary>
+    public async Task CheckAfterFileErrorAsync()
+    {
+        if (!WasRemoved && (local.Lifetime.IsRemoved || await IsConfirmedAsync(CancellationToken.None).ConfigureAwait(false)))
+        {
+            WasRemoved = true;
+            _log.Warn("server error", ("error", Reason));
+        }
+    }
+
+    /// <summary>Ends the removed member when the remaining members no longer need it.</summary>
+    /// <param name="linger">How long it answers its peers in any case.</param>
+    public async Task EndAsync(TimeSpan linger)
+    {
+        if (IsPlanted(Bug.RemovedMemberStays) || !local.Lifetime.TrySetRemoved())
+        {
+            return;
+        }
+
+        try
+        {
+            await _time.PauseAsync(linger, local.Ending).ConfigureAwait(false);
+            bool isKnown = IsPlanted(Bug.RemovedMemberLeavesAtOnce)
+                || await WaitUntilKnownAsync(local.Ending).ConfigureAwait(false);
+            WasRemoved = true;
+            _log.Warn("server error", ("error", Reason), ("remedy", $"to let it in again, {Refusals.Rejoin(local.Options)}"));
+            _log.Warn(GetDataDirectoryAdvice(isKnown));
+            local.Lifetime.BeginEnd(Reason);
+        }
+        catch (OperationCanceledException)
+        {
+            // The member stops anyway.
+        }
+    }
+
+    private string GetDataDirectoryAdvice(bool isKnown)
+    {
+        if (_isReplaced)
+        {
+            // Only a forced recovery says so, and the operator may have given that up.
+            return "a peer was recovered by force without this member: keep the data-dir of this member "
+                + "until you know that this recovery is wanted; if it is not, stop that peer and start this member again";
+        }
+
+        return isKnown
+            ? "data-dir used by this member must be removed"
+            : "the remaining members do not answer: keep the data-dir of this member until they have a leader; "
+                + "if they elect none, start it again";
+    }
+
+    /// <summary>
+    /// Checks a report that this member was removed. Any web server at a wrong peer URL can cause one, many times a second.
+    /// Returns false if no member confirms it, or if an earlier report is still being checked.
+    /// </summary>
+    private async Task<bool> CheckReportAsync(CancellationToken cancellation)
+    {
+        if (Interlocked.Exchange(ref _isChecking, 1) != 0)
+        {
+            return false;
+        }
+
+        try
+        {
+            if (IsPlanted(Bug.StrangerRemovesMember) || await IsConfirmedAsync(cancellation).ConfigureAwait(false))
+            {
+                return true;
+            }
+
+            await _time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
+            return false;
+        }
+        catch (OperationCanceledException)
+        {
+            // The member is stopping.
+            return false;
+        }
+        finally
+        {
+            Volatile.Write(ref _isChecking, 0);
+        }
+    }
+
+    /// <summary>Whether a member of this cluster, or of a forced recovery of it, knows of the removal.</summary>
+    private async Task<bool> IsConfirmedAsync(CancellationToken cancellation)
+    {
+        ClusterMember[] others = [.. local.Cluster.Sorted.Where(each => each.Id != local.Id)];
+        RemoteCluster?[] answers = await Task.WhenAll(others.Select(other =>
+            _transport.GetClusterAsync(other.PeerUrls, s_askTimeout, cancellation))).ConfigureAwait(false);
+        _isReplaced |= answers.Any(HasReplaced);
+
+        // etcd's members do not say whether they have removed a member or never heard of it.
+        return _isReplaced || answers.Any(answer => Omits(answer) && answer!.StandingOfAsker is null or Standing.Removed);
+    }
+
+    /// <summary>
+    /// Completes when a majority of the remaining voters knows of the removal. Returns false if that takes too long.
+    /// </summary>
+    private async Task<bool> WaitUntilKnownAsync(CancellationToken cancellation)
+    {
+        long start = _time.GetTimestamp(), lastLogged = 0;
+        IReadOnlyList<ClusterMember> remaining = local.Cluster.Sorted;
+        while (!_isReplaced)
+        {
+            ClusterMember[] voters = [.. remaining.Where(each => each.Id != local.Id && !each.IsLearner)];
+            RemoteCluster?[] answers = await Task.WhenAll(voters.Select(voter =>
+                _transport.GetClusterAsync(voter.PeerUrls, s_askTimeout, cancellation))).ConfigureAwait(false);
+            bool[] know = [.. answers.Select(Omits)];
+            RemoteCluster? newest = answers.Where((_, index) => know[index]).MaxBy(answer => answer!.AppliedIndex ?? 0);
+            ulong[] missing = newest is null ? []
+                : [.. newest.Members.Select(each => each.Id).Except(remaining.Select(each => each.Id))];
+            if (missing.Length == 0 && (know.Count(knows => knows) > voters.Length / 2 || voters.Length == 0))
+            {
+                return true;
+            }
+
+            // The members may have changed in other ways that this member has not received.
+            remaining = newest?.Members ?? remaining;
+
+            if (_time.GetElapsedTime(start) >= s_limit)
+            {
+                return false;
+            }
+
+            if (lastLogged == 0 || _time.GetElapsedTime(lastLogged) >= s_logInterval)
+            {
+                lastLogged = _time.GetTimestamp();
+                IEnumerable<string> missed = voters.Where((_, index) => !know[index])
+                    .Select(voter => $"{voter.HexId} ({string.Join(',', voter.PeerUrls)})");
+                _log.Warn("this member was removed, and continues until a majority of the remaining members knows that: "
+                    + "they may need its vote", _log.Local, _log.Cluster, ("waits-for", string.Join(' ', missed)),
+                    ("remedy", "start these members; keep the data directory of this one until it has ended by itself"));
+            }
+
+            await _time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
+        }
+
+        return true;
+    }
+
+    private bool Omits(RemoteCluster? answer) => answer is not null && answer.IsOf(local.ClusterId, local.History)
+        && answer.Members.All(each => each.Id != local.Id);
+
+    /// <summary>
+    /// Whether a peer was recovered without this member. A recovery with a member that this cluster has removed was given up:
+    /// this cluster has had a quorum since, and may have given the address to a new member.
+    /// </summary>
+    private bool HasReplaced(RemoteCluster? answer) =>
+        answer is { StandingOfAsker: Standing.Removed, History: { } history } && answer.ClusterId == local.ClusterId
+        && history != local.History && history.Replaces(local.History)
+        && !answer.Members.Any(each => local.Cluster.Removed.Contains(each.Id));
+}
