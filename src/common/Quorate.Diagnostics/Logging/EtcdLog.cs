@@ -124,9 +124,12 @@ public sealed class EtcdLog : IDisposable
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            string reason = error is FileNotFoundException or DirectoryNotFoundException ? "no such file or directory"
-                : error is UnauthorizedAccessException ? Directory.Exists(path) ? "is a directory" : "permission denied"
-                : error.Message;
+            string reason = error switch
+            {
+                FileNotFoundException or DirectoryNotFoundException => "no such file or directory",
+                UnauthorizedAccessException => Directory.Exists(path) ? "is a directory" : "permission denied",
+                _ => error.Message,
+            };
             throw new OptionsException($"open sink \"{output}\": open {path}: {reason}");
         }
     }

@@ -23,13 +23,14 @@ internal sealed record LogRotation(long MaxBytes, int MaxDays, int MaxBackups, b
         try
         {
             using JsonDocument document = JsonDocument.Parse(json);
-            int Number(string name) => Value(document.RootElement, name, "int") is not { } value ? 0
-                : value.TryGetInt32(out int number) ? number : throw WrongType(name, value, "int");
-            bool Truth(string name) => Value(document.RootElement, name, "bool")?.GetBoolean() ?? false;
-            int megabytes = Number("maxsize");
-            return new LogRotation((megabytes > 0 ? megabytes : DefaultMegabytes) * (long)Megabyte, Number("maxage"),
-                Number("maxbackups"),
-                Truth("localtime"), Truth("compress"));
+            JsonElement root = document.RootElement;
+            int megabytes = Number(root, "maxsize");
+            return new LogRotation(
+                MaxBytes: (megabytes > 0 ? megabytes : DefaultMegabytes) * (long)Megabyte,
+                MaxDays: Number(root, "maxage"),
+                MaxBackups: Number(root, "maxbackups"),
+                LocalTime: Boolean(root, "localtime"),
+                Compress: Boolean(root, "compress"));
         }
         catch (JsonException error)
         {
@@ -37,6 +38,18 @@ internal sealed record LogRotation(long MaxBytes, int MaxDays, int MaxBackups, b
             throw new OptionsException($"improperly formatted log rotation config: {reason}");
         }
     }
+
+    private static int Number(JsonElement root, string name)
+    {
+        if (Value(root, name, "int") is not { } value)
+        {
+            return 0;
+        }
+
+        return value.TryGetInt32(out int number) ? number : throw WrongType(name, value, "int");
+    }
+
+    private static bool Boolean(JsonElement root, string name) => Value(root, name, "bool")?.GetBoolean() ?? false;
 
     /// <summary>Returns a property of the object; null if it is missing.</summary>
     private static JsonElement? Value(JsonElement root, string name, string type)
@@ -52,11 +65,12 @@ internal sealed record LogRotation(long MaxBytes, int MaxDays, int MaxBackups, b
         }
 
         bool fits = type == "int"
-            ? value.ValueKind == JsonValueKind.Number : value.ValueKind is JsonValueKind.True or JsonValueKind.False;
+            ? value.ValueKind == JsonValueKind.Number
+            : value.ValueKind is JsonValueKind.True or JsonValueKind.False;
         return fits ? value : throw WrongType(name, value, type);
     }
 
     private static OptionsException WrongType(string name, JsonElement value, string type) => new(
-        $"invalid log rotation config: json: cannot unmarshal {value.ValueKind.ToString().ToLowerInvariant()} into Go struct field "
-            + $"logRotationConfig.Logger.{name} of type {type}");
+        $"invalid log rotation config: json: cannot unmarshal {value.ValueKind.ToString().ToLowerInvariant()} "
+            + $"into Go struct field logRotationConfig.Logger.{name} of type {type}");
 }

@@ -73,8 +73,9 @@ internal sealed class QueuedOutput : ILogOutput
 
             if (Interlocked.Exchange(ref _dropped, 0) is > 0 and long dropped)
             {
+                const string Message = "dropped log lines since the output did not take them";
                 byte[] notice = Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture,
-                    $"{{\"level\":\"warn\",\"msg\":\"dropped log lines since the output did not take them\",\"count\":{dropped}}}\n"));
+                    $"{{\"level\":\"warn\",\"msg\":\"{Message}\",\"count\":{dropped}}}\n"));
                 foreach (ILogOutput output in _outputs)
                 {
                     output.Write(LogLevel.Warn, notice);

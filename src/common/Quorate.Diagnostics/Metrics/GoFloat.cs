@@ -12,9 +12,14 @@ internal static class GoFloat
 
     public static string Format(double value)
     {
-        if (double.IsNaN(value) || double.IsInfinity(value))
+        switch (value)
         {
-            return double.IsNaN(value) ? "NaN" : value > 0 ? "+Inf" : "-Inf";
+            case double.NaN:
+                return "NaN";
+            case double.PositiveInfinity:
+                return "+Inf";
+            case double.NegativeInfinity:
+                return "-Inf";
         }
 
         if (value == 0)
@@ -38,10 +43,13 @@ internal static class GoFloat
             return $"{sign}{digits[0]}{fraction}e{(exponent < 0 ? '-' : '+')}{Math.Abs(exponent):00}";
         }
 
-        return exponent < 0
-            ? $"{sign}0.{new string('0', -exponent - 1)}{digits}"
-            : digits.Length <= exponent + 1
-                ? sign + digits + new string('0', exponent + 1 - digits.Length)
-                : $"{sign}{digits[..(exponent + 1)]}.{digits[(exponent + 1)..]}";
+        if (exponent < 0)
+        {
+            return $"{sign}0.{new string('0', -exponent - 1)}{digits}";
+        }
+
+        return digits.Length <= exponent + 1
+            ? sign + digits + new string('0', exponent + 1 - digits.Length)
+            : $"{sign}{digits[..(exponent + 1)]}.{digits[(exponent + 1)..]}";
     }
 }

@@ -19,20 +19,31 @@ public static class GoDuration
 
         string sign = duration < TimeSpan.Zero ? "-" : "";
         duration = duration.Duration();
+        return sign + (duration < TimeSpan.FromSeconds(1) ? BelowSecond(duration) : FromSecond(duration));
+    }
+
+    private static string BelowSecond(TimeSpan duration)
+    {
         double nanoseconds = duration.Ticks * NanosecondsPerTick;
-        if (duration < TimeSpan.FromSeconds(1))
+        return nanoseconds switch
         {
-            return sign + (nanoseconds < Thousand ? Number(nanoseconds, "ns")
-                : nanoseconds < Thousand * Thousand ? Number(nanoseconds / Thousand, "µs")
-                : Number(nanoseconds / Thousand / Thousand, "ms"));
+            < Thousand => Number(nanoseconds, "ns"),
+            < Thousand * Thousand => Number(nanoseconds / Thousand, "µs"),
+            _ => Number(nanoseconds / Thousand / Thousand, "ms"),
+        };
+    }
+
+    private static string FromSecond(TimeSpan duration)
+    {
+        long hours = (long)duration.TotalHours;
+        double fraction = (duration.Ticks % TimeSpan.TicksPerSecond) / (double)TimeSpan.TicksPerSecond;
+        string seconds = Number(duration.Seconds + fraction, "s");
+        if (hours > 0)
+        {
+            return $"{hours}h{duration.Minutes}m{seconds}";
         }
 
-        long hours = (long)duration.TotalHours;
-        string seconds = Number(duration.Seconds
-            + ((duration.Ticks % TimeSpan.TicksPerSecond) / (double)TimeSpan.TicksPerSecond), "s");
-        return sign
-            + (hours > 0 ? $"{hours}h{duration.Minutes}m{seconds}" : duration.Minutes > 0 ? $"{duration.Minutes}m{seconds}"
-                : seconds);
+        return duration.Minutes > 0 ? $"{duration.Minutes}m{seconds}" : seconds;
     }
 
     private static string Number(double value, string unit) => value.ToString("0.#######", CultureInfo.InvariantCulture) + unit;

@@ -37,8 +37,13 @@ internal static class ProxyTunnel
                 .ConfigureAwait(false);
             string answer = await ReadHeadAsync(connection, cancellation).ConfigureAwait(false);
             string[] status = answer.Split('\n', 2)[0].Trim().Split(' ', 2);
-            return status.Length == 2 && status[1].StartsWith('2') ? connection
-                : throw new IOException($"the web proxy {proxy.DnsSafeHost}:{proxy.Port} refuses a connection to {target}: {status[^1]}");
+            if (status.Length != 2 || !status[1].StartsWith('2'))
+            {
+                throw new IOException(
+                    $"the web proxy {proxy.DnsSafeHost}:{proxy.Port} refuses a connection to {target}: {status[^1]}");
+            }
+
+            return connection;
         }
         catch
         {

@@ -17,9 +17,8 @@ namespace Quorate.Transport.Proxies;
 internal sealed class WebProxies(string proxy, string direct, Action<string, string>? used = null)
 {
     private readonly Uri? _proxy = Parse(proxy);
-    private readonly Rule[] _direct = [.. direct.Split(',',
-        StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
-        .Select(Rule.Parse)];
+    private readonly Rule[] _direct =
+        [.. direct.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(Rule.Parse)];
     private readonly ConcurrentDictionary<string, bool> _reported = new();
 
     public static WebProxies FromEnvironment(Action<string, string>? used = null) =>
@@ -52,9 +51,14 @@ internal sealed class WebProxies(string proxy, string direct, Action<string, str
     private static Uri? Parse(string text)
     {
         text = text.Trim();
-        return text.Length == 0 ? null
-            : Uri.TryCreate(text.Contains("://", StringComparison.Ordinal) ? text
-            : $"http://{text}", UriKind.Absolute, out Uri? uri) ? uri
+        if (text.Length == 0)
+        {
+            return null;
+        }
+
+        string url = text.Contains("://", StringComparison.Ordinal) ? text : $"http://{text}";
+        return Uri.TryCreate(url, UriKind.Absolute, out Uri? uri)
+            ? uri
             : throw new IOException($"HTTPS_PROXY is not the URL of a web proxy: {text}");
     }
 
@@ -86,10 +90,22 @@ internal sealed class WebProxies(string proxy, string direct, Action<string, str
         }
 
         public bool Matches(string host, IPAddress? address, int port) =>
-            Name == "*" || ((Port is null || Port == port) && (Network is { } network
-                ? address is not null && network.Contains(address)
-                : Name.StartsWith('.') ? host.EndsWith(Name, StringComparison.OrdinalIgnoreCase)
-                : host.Equals(Name, StringComparison.OrdinalIgnoreCase)
-                    || host.EndsWith($".{Name}", StringComparison.OrdinalIgnoreCase)));
+            Name == "*" || ((Port is null || Port == port) && MatchesHost(host, address));
+
+        private bool MatchesHost(string host, IPAddress? address)
+        {
+            if (Network is { } network)
+            {
+                return address is not null && network.Contains(address);
+            }
+
+            if (Name.StartsWith('.'))
+            {
+                return host.EndsWith(Name, StringComparison.OrdinalIgnoreCase);
+            }
+
+            return host.Equals(Name, StringComparison.OrdinalIgnoreCase)
+                || host.EndsWith($".{Name}", StringComparison.OrdinalIgnoreCase);
+        }
     }
 }

@@ -39,7 +39,7 @@ internal sealed record CertificateNames(IReadOnlyList<IPAddress> Addresses, IRea
         : Names.Any(name => Match(name, host.TrimEnd('.')));
 
     /// <summary>Returns Go's error message if the certificate is not valid for a host; otherwise null.</summary>
-    public string? Fault(string host)
+    public string? GetMismatchError(string host)
     {
         if (Match(host))
         {

@@ -63,7 +63,7 @@ internal sealed class CertificatePair(string certFile, string keyFile)
 
             X509Certificate2 certificate = X509Certificate2.CreateFromPem(chain[0].ExportCertificatePem(), key);
             var context = SslStreamCertificateContext.Create(ForThisSystem(certificate), chain, offline: true);
-            return WeakKeys.Fault(context) is { } fault ? throw new PemException($"{fault} {files}") : context;
+            return WeakKeys.GetValidationError(context) is { } weak ? throw new PemException($"{weak} {files}") : context;
         }
         catch (Exception error) when (error is CryptographicException or ArgumentException or AsnContentException)
         {

@@ -27,7 +27,7 @@ internal sealed class CertificateTrust(X509Certificate2Collection? authorities)
         ["1.2.840.10040.4.3"] = "DSA-SHA1",
     };
 
-    /// <summary>Errors that .NET reports but that <see cref="Fault"/> decides by Go's rules instead.</summary>
+    /// <summary>Errors that .NET reports but that <see cref="GetChainError"/> decides by Go's rules instead.</summary>
     private const X509ChainStatusFlags IgnoredFlags = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot
         | X509ChainStatusFlags.NotValidForUsage | X509ChainStatusFlags.RevocationStatusUnknown
         | X509ChainStatusFlags.OfflineRevocation;
@@ -53,29 +53,30 @@ internal sealed class CertificateTrust(X509Certificate2Collection? authorities)
 
     /// <summary>Returns Go's error message if a client's certificate is refused; otherwise null.</summary>
     /// <param name="chain">The chain, built with the policy of <see cref="CreatePolicy"/>.</param>
-    public string? FaultOfClient(X509Certificate2 certificate, X509Chain chain) => Fault(certificate, chain, ClientUsage);
+    public string? GetClientError(X509Chain chain) => GetChainError(chain, ClientUsage);
 
     /// <summary>Returns Go's error message if a server's certificate is refused; otherwise null.</summary>
     /// <param name="chain">The chain, built with the policy of <see cref="CreatePolicy"/>.</param>
     /// <param name="host">The host for which the certificate must be valid.</param>
-    public string? FaultOfServer(X509Certificate2 certificate, X509Chain chain, string host) =>
-        Fault(certificate, chain, ServerUsage) ?? (CertificateNames.Of(certificate).Fault(host) is { } fault ? Describe(fault)
-            : null);
+    public string? GetServerError(X509Certificate2 certificate, X509Chain chain, string host) =>
+        GetChainError(chain, ServerUsage)
+        ?? (CertificateNames.Of(certificate).GetMismatchError(host) is { } mismatch ? Describe(mismatch) : null);
 
-    private string? Fault(X509Certificate2 certificate, X509Chain chain, string usage)
+    private string? GetChainError(X509Chain chain, string usage)
     {
         X509ChainElement[] path = [.. chain.ChainElements];
         int end = FindAuthority(path);
         string? reason = null;
         for (int index = 0; index <= (end < 0 ? path.Length - 1 : end) && reason is null; index++)
         {
-            reason = FaultOf(path[index], isLast: index == end, signs: index > 0);
+            reason = GetElementError(path[index], isLast: index == end, signs: index > 0);
             if (reason is not null && index > 0)
             {
                 // Go reports an error in an authority's certificate in this way, because it then searches for another chain and
                 // finds none.
-                reason = $"certificate signed by unknown authority (possibly because of \"x509: {reason}\" while trying to verify "
-                    + $"candidate authority certificate \"{path[index].Certificate.GetNameInfo(X509NameType.SimpleName, forIssuer: false)}\")";
+                string authority = path[index].Certificate.GetNameInfo(X509NameType.SimpleName, forIssuer: false);
+                reason = $"certificate signed by unknown authority (possibly because of \"x509: {reason}\" "
+                    + $"while trying to verify candidate authority certificate \"{authority}\")";
             }
         }
 
@@ -107,24 +108,42 @@ internal sealed class CertificateTrust(X509Certificate2Collection? authorities)
     /// True if the certificate has signed another one of the chain. Only then must it be an authority: any certificate can be in
     /// the list of trusted ones.
     /// </param>
-    private static string? FaultOf(X509ChainElement element, bool isLast, bool signs)
+    private static string? GetElementError(X509ChainElement element, bool isLast, bool signs)
     {
         X509ChainStatusFlags status = StatusOf(element)
             & ~(isLast && !signs ? IgnoredFlags | X509ChainStatusFlags.InvalidBasicConstraints : IgnoredFlags);
         X509Certificate2 certificate = element.Certificate;
-        DateTime now = DateTime.UtcNow;
-        return (status & X509ChainStatusFlags.NotTimeValid) != 0 ? "certificate has expired or is not yet valid: current time "
-                + (now < certificate.NotBefore.ToUniversalTime()
-                    ? $"{Rfc3339(now)} is before {Rfc3339(certificate.NotBefore)}"
-                    : $"{Rfc3339(now)} is after {Rfc3339(certificate.NotAfter)}")
-            : !isLast && s_weakSignatures.TryGetValue(certificate.SignatureAlgorithm.Value ?? "", out string? weak)
-                ? $"cannot verify signature: insecure algorithm {weak}"
-            : (status & X509ChainStatusFlags.HasNotSupportedCriticalExtension) != 0 ? "unhandled critical extension"
-            : (status & X509ChainStatusFlags.InvalidBasicConstraints) != 0
-                ? "invalid signature: parent certificate cannot sign this kind of certificate"
-            : status == X509ChainStatusFlags.NoError ? null
-            : string.Join("; ", element.ChainElementStatus.Where(each => (each.Status & status) != 0)
-                .Select(each => each.StatusInformation.Trim()));
+        if ((status & X509ChainStatusFlags.NotTimeValid) != 0)
+        {
+            DateTime now = DateTime.UtcNow;
+            string limit = now < certificate.NotBefore.ToUniversalTime()
+                ? $"before {Rfc3339(certificate.NotBefore)}"
+                : $"after {Rfc3339(certificate.NotAfter)}";
+            return $"certificate has expired or is not yet valid: current time {Rfc3339(now)} is {limit}";
+        }
+
+        if (!isLast && s_weakSignatures.TryGetValue(certificate.SignatureAlgorithm.Value ?? "", out string? weak))
+        {
+            return $"cannot verify signature: insecure algorithm {weak}";
+        }
+
+        if ((status & X509ChainStatusFlags.HasNotSupportedCriticalExtension) != 0)
+        {
+            return "unhandled critical extension";
+        }
+
+        if ((status & X509ChainStatusFlags.InvalidBasicConstraints) != 0)
+        {
+            return "invalid signature: parent certificate cannot sign this kind of certificate";
+        }
+
+        if (status == X509ChainStatusFlags.NoError)
+        {
+            return null;
+        }
+
+        IEnumerable<X509ChainStatus> errors = element.ChainElementStatus.Where(each => (each.Status & status) != 0);
+        return string.Join("; ", errors.Select(each => each.StatusInformation.Trim()));
     }
 
     /// <summary>Whether a certificate allows a usage. Without a list of usages it allows all (RFC 5280 §4.2.1.12).</summary>

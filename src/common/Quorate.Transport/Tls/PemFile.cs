@@ -108,18 +108,34 @@ internal static class PemFile
         return labels;
     }
 
-    private static string WithoutCertificate(IReadOnlyList<string> labels) =>
-        labels.Count == 0 ? "tls: failed to find any PEM data in certificate input"
-            : labels.Any(label => label.EndsWith(KeyEnding, StringComparison.Ordinal))
-                ? "tls: failed to find certificate PEM data in certificate input, but did find a private key; "
-                    + "PEM inputs may have been switched"
-            : $"tls: failed to find \"{CertificateLabel}\" PEM block in certificate input after skipping PEM blocks of the following "
-                + $"types: [{string.Join(' ', labels)}]";
+    private static string WithoutCertificate(IReadOnlyList<string> labels)
+    {
+        if (labels.Count == 0)
+        {
+            return "tls: failed to find any PEM data in certificate input";
+        }
 
-    private static string WithoutKey(IReadOnlyList<string> labels) =>
-        labels.Count == 0 ? "tls: failed to find any PEM data in key input"
-            : labels.All(label => label == CertificateLabel)
-                ? "tls: found a certificate rather than a key in the PEM for the private key"
-            : $"tls: failed to find PEM block with type ending in \"{KeyEnding}\" in key input after skipping PEM blocks of the following "
-                + $"types: [{string.Join(' ', labels)}]";
+        if (labels.Any(label => label.EndsWith(KeyEnding, StringComparison.Ordinal)))
+        {
+            return "tls: failed to find certificate PEM data in certificate input, but did find a private key; "
+                + "PEM inputs may have been switched";
+        }
+
+        return $"tls: failed to find \"{CertificateLabel}\" PEM block in certificate input {Skipped(labels)}";
+    }
+
+    private static string WithoutKey(IReadOnlyList<string> labels)
+    {
+        if (labels.Count == 0)
+        {
+            return "tls: failed to find any PEM data in key input";
+        }
+
+        return labels.All(label => label == CertificateLabel)
+            ? "tls: found a certificate rather than a key in the PEM for the private key"
+            : $"tls: failed to find PEM block with type ending in \"{KeyEnding}\" in key input {Skipped(labels)}";
+    }
+
+    private static string Skipped(IReadOnlyList<string> labels) =>
+        $"after skipping PEM blocks of the following types: [{string.Join(' ', labels)}]";
 }

@@ -88,20 +88,32 @@ internal sealed class TlsClient(CertificateTrust? trust, CertificatePair? own)
         RemoteCertificateValidationCallback = (sender, certificate, chain, _) =>
         {
             string called = host ?? (sender as SslStream)?.TargetHostName ?? "";
-            string? fault = Fault(certificate as X509Certificate2, chain, ServerName.Length > 0 ? ServerName : called);
-            Checked?.Invoke(called, certificate as X509Certificate2, fault);
-            if (fault is not null)
+            string name = ServerName.Length > 0 ? ServerName : called;
+            string? error = GetValidationError(certificate as X509Certificate2, chain, name);
+            Checked?.Invoke(called, certificate as X509Certificate2, error);
+            if (error is not null)
             {
-                refused?.Invoke(fault);
+                refused?.Invoke(error);
             }
 
-            return fault is null;
+            return error is null;
         },
     };
 
-    private string? Fault(X509Certificate2? certificate, X509Chain? chain, string name) => trust is null ? null
-        : certificate is null || chain is null ? "tls: the server showed no certificate"
-        : trust.FaultOfServer(certificate, chain, AlternativeName.Length > 0
-        && CertificateNames.Of(certificate).Match(AlternativeName)
-            ? AlternativeName : name) ?? Check?.Invoke(certificate);
+    /// <summary>Returns why the server's certificate is refused; null if it is accepted.</summary>
+    private string? GetValidationError(X509Certificate2? certificate, X509Chain? chain, string name)
+    {
+        if (trust is null)
+        {
+            return null;
+        }
+
+        if (certificate is null || chain is null)
+        {
+            return "tls: the server showed no certificate";
+        }
+
+        bool hasAlternative = AlternativeName.Length > 0 && CertificateNames.Of(certificate).Match(AlternativeName);
+        return trust.GetServerError(certificate, chain, hasAlternative ? AlternativeName : name) ?? Check?.Invoke(certificate);
+    }
 }

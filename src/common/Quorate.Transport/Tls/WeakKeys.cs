@@ -12,7 +12,7 @@ internal static class WeakKeys
     private const int HandshakeRecord = 22;
 
     /// <summary>Returns why the certificate cannot be used; null if it can.</summary>
-    public static string? Fault(SslStreamCertificateContext context)
+    public static string? GetValidationError(SslStreamCertificateContext context)
     {
         int bits = context.IntermediateCertificates.Append(context.TargetCertificate).Min(BitsOf);
         return bits >= SafeBits || CanAnswerHello(context) ? null

@@ -114,7 +114,7 @@ public sealed class TlsFiles
     /// </summary>
     /// <param name="chain">The certificate chain, built with the policy of <see cref="Trust"/>.</param>
     internal string? GetClientValidationError(X509Certificate2 certificate, X509Chain chain) =>
-        Trust.FaultOfClient(certificate, chain) ?? GetNameValidationError(certificate);
+        Trust.GetClientError(chain) ?? GetNameValidationError(certificate);
 
     /// <summary>Checks the required names. They apply to both incoming and outgoing connections (spec 06 §10.4).</summary>
     private string? GetNameValidationError(X509Certificate2 certificate)
