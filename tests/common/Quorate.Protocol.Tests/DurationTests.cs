@@ -9,7 +9,7 @@ public sealed class DurationTests
     [InlineData("1m30s", 90_000)]
     [InlineData("2h", 7_200_000)]
     [InlineData("-5s", -5000)]
-    public void Gos_form_is_read(string text, int milliseconds)
+    public void A_duration_in_Go_syntax_is_parsed(string text, int milliseconds)
     {
         Assert.True(Durations.TryParse(text, out TimeSpan value));
         Assert.Equal(TimeSpan.FromMilliseconds(milliseconds), value);
@@ -22,5 +22,5 @@ public sealed class DurationTests
     [InlineData("5 s")]
     [InlineData("5x")]
     [InlineData("1..5s")]
-    public void What_is_none_is_refused(string text) => Assert.False(Durations.TryParse(text, out _));
+    public void A_malformed_duration_is_rejected(string text) => Assert.False(Durations.TryParse(text, out _));
 }

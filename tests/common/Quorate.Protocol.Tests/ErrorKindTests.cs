@@ -6,7 +6,7 @@ namespace Quorate.Protocol.Tests;
 public sealed class ErrorKindTests
 {
     [Fact]
-    public void Each_error_of_etcd_has_the_kind_of_its_name_and_each_kind_has_an_error()
+    public void EtcdErrors_and_EtcdErrorKind_match_one_to_one_by_name()
     {
         PropertyInfo[] errors = typeof(EtcdErrors).GetProperties();
 

@@ -14,6 +14,6 @@ public sealed class GoValuesTests
     [InlineData("0x", null)]
     [InlineData("08", null)]
     [InlineData("", null)]
-    public void Integers_follow_the_rules_of_Go(string text, string? expected) =>
+    public void Integers_are_parsed_with_the_base_prefixes_and_underscores_of_Go(string text, string? expected) =>
         Assert.Equal(expected, GoValues.TryInteger(text, out Int128 value) ? value.ToString() : null);
 }

@@ -4,8 +4,7 @@ using Quorate.Protocol.Membership;
 
 namespace Quorate.Protocol.Tests;
 
-/// <summary>Messages against the bytes that etcd itself wrote (spec 01 §7): written alike, read alike, and written again
-/// alike.</summary>
+/// <summary>Compares the encoding of messages with bytes that were recorded from etcd (spec 01 §7).</summary>
 public sealed class GoldenBytesTests
 {
     private const string Header = "08a4b5c3ea88feff955e10bee8b0f693efd89bbb01";
@@ -27,12 +26,12 @@ public sealed class GoldenBytesTests
     private static readonly Dictionary<string, (IMessage Message, string Bytes)> s_cases = new()
     {
         ["put"] = (new PutRequest { Key = Text("a"), Value = Text("1") }, "0a0161120131"),
-        ["put answer"] = (new PutResponse { Header = HeaderAt(3) }, $"0a19{Header}18032002"),
-        ["put answer with the pair before"] = (
+        ["put response"] = (new PutResponse { Header = HeaderAt(3) }, $"0a19{Header}18032002"),
+        ["put response with the previous key-value"] = (
             new PutResponse { Header = HeaderAt(4), PrevKv = Pair("a", "1", 3, 3, 1) },
             $"0a19{Header}18042002120c0a01611003180320012a0131"),
         ["range"] = (new RangeRequest { Key = Text("a"), RangeEnd = Text("d"), Limit = 2 }, "0a01611201641802"),
-        ["range answer"] = (
+        ["range response"] = (
             new RangeResponse
             {
                 Header = HeaderAt(6),
@@ -41,7 +40,7 @@ public sealed class GoldenBytesTests
                 Count = 3,
             },
             $"0a19{Header}18062002120c0a01611003180420022a0132120c0a01621005180520012a017818012003"),
-        ["delete answer"] = (
+        ["delete response"] = (
             new DeleteRangeResponse
             {
                 Header = HeaderAt(8),
@@ -49,7 +48,7 @@ public sealed class GoldenBytesTests
                 PrevKvs = { Pair("b", "x", 5, 5, 1), Pair("c", "y", 6, 6, 1) },
             },
             $"0a19{Header}1808200210021a0c0a01621005180520012a01781a0c0a01631006180620012a0179"),
-        ["transaction: a zero in a union is written"] = (
+        ["transaction: a zero in a oneof is encoded"] = (
             new TxnRequest
             {
                 Compare =
@@ -72,7 +71,7 @@ public sealed class GoldenBytesTests
                 Failure = { new RequestOp { RequestRange = new RangeRequest { Key = Text("a") } } },
             },
             "0a0708011a01612000120812060a016112013312050a030a016112051a030a0165120812060a017a1201311a050a030a0161"),
-        ["transaction answer"] = (
+        ["transaction response"] = (
             new TxnResponse
             {
                 Header = HeaderAt(9),
@@ -106,7 +105,7 @@ public sealed class GoldenBytesTests
                 },
             },
             "0a0d080110011a0161280082040100"),
-        ["answer of an inner transaction: its empty header is there"] = (
+        ["response of a nested transaction: its empty header is encoded"] = (
             new ResponseOp
             {
                 ResponseTxn = new TxnResponse
@@ -120,10 +119,10 @@ public sealed class GoldenBytesTests
         ["watch"] = (new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Text("w") } }, "0a030a0177"),
         ["watch with a filter, packed"] = (
             new WatchCreateRequest { Filters = { WatchCreateRequest.Types.FilterType.Noput } }, "2a0100"),
-        ["watch answer: created"] = (new WatchResponse { Header = HeaderAt(11), Created = true }, $"0a19{Header}180b20021801"),
-        ["watch answer: events are field 11"] = (
+        ["watch response: created"] = (new WatchResponse { Header = HeaderAt(11), Created = true }, $"0a19{Header}180b20021801"),
+        ["watch response: events are field 11"] = (
             new WatchResponse { Events = { new Event { Kv = Pair("w", "1", 12, 12, 1) } } }, "5a0e120c0a0177100c180c20012a0131"),
-        ["watch answer: a deletion"] = (
+        ["watch response: a deletion"] = (
             new WatchResponse
             {
                 Events =
@@ -137,7 +136,7 @@ public sealed class GoldenBytesTests
         ["watch: ask for progress"] = (new WatchRequest { ProgressRequest = new WatchProgressRequest() }, "1a00"),
         ["watch: cancel the watch of id 0"] = (new WatchRequest { CancelRequest = new WatchCancelRequest() }, "1200"),
         ["lease grant"] = (new LeaseGrantRequest { TTL = 60, ID = 123 }, "083c107b"),
-        ["keep-alive answer for a lease that is not there"] = (
+        ["keep-alive response for an unknown lease"] = (
             new LeaseKeepAliveResponse { Header = HeaderAt(1541), ID = 999 }, $"0a1a{Header}18850c200210e707"),
         ["log: the version of the cluster"] = (
             new InternalRaftRequest
@@ -162,7 +161,7 @@ public sealed class GoldenBytesTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void They_are_written_and_read_as_etcd_does(string name, string bytes)
+    public void A_message_is_encoded_to_and_decoded_from_the_same_bytes_as_in_etcd(string name, string bytes)
     {
         IMessage message = s_cases[name].Message;
         Assert.Equal(bytes, Convert.ToHexStringLower(message.ToByteArray()));
@@ -172,7 +171,7 @@ public sealed class GoldenBytesTests
     }
 
     [Fact]
-    public void Filters_are_read_packed_and_not()
+    public void Watch_filters_are_decoded_from_both_packed_and_unpacked_encoding()
     {
         WatchCreateRequest packed = WatchCreateRequest.Parser.ParseFrom(Convert.FromHexString("2a0100"));
         WatchCreateRequest unpacked = WatchCreateRequest.Parser.ParseFrom(Convert.FromHexString("2800"));
@@ -180,10 +179,12 @@ public sealed class GoldenBytesTests
         Assert.Equal(packed, unpacked);
     }
 
-    /// <summary>The attributes of a member as 3.5 logs them: zero fields are there, those of doubt are not (spec 01 §4.4,
-    /// §7).</summary>
+    /// <summary>
+    /// etcd 3.5 writes a member's attributes to the Raft log as a v2 request. It encodes fields with zero values, but omits the
+    /// unset optional fields PrevExist and Refresh (spec 01 §4.4, §7).
+    /// </summary>
     [Fact]
-    public void A_request_of_the_second_API_has_all_its_fields()
+    public void A_v2_request_keeps_its_zero_valued_fields_when_decoded_and_encoded_again()
     {
         const string Bytes = "0881e2b58eafc1a89f3412035055541a262f302f6d656d626572732f62623336373337393365636333343365"
             + "2f6174747269627574657322357b226e616d65223a226e31222c22636c69656e7455524c73223a5b22687474703a2f2f3132372e302e302e31"
@@ -200,7 +201,7 @@ public sealed class GoldenBytesTests
     }
 
     [Fact]
-    public void A_request_of_the_second_API_is_no_request_of_the_third()
+    public void A_v2_request_cannot_be_parsed_as_an_InternalRaftRequest()
     {
         byte[] bare = new Request { ID = 1, Method = "PUT", Path = "/0/version", Val = "3.5.0" }.ToByteArray();
         Assert.Throws<InvalidProtocolBufferException>(() => InternalRaftRequest.Parser.ParseFrom(bare));

@@ -6,7 +6,7 @@ namespace Quorate.Protocol.Tests;
 public sealed class VarintTests
 {
     [Fact]
-    public void Numbers_of_every_length_have_the_bytes_that_the_protobuf_library_writes()
+    public void Varints_of_every_length_are_encoded_like_the_protobuf_library_and_decoded_again()
     {
         foreach (ulong value in Enumerable.Range(0, 64).SelectMany(bit => new[] { 1UL << bit, (1UL << bit) - 1 }))
         {

@@ -6,7 +6,7 @@ using Quorate.Transport.Tls;
 
 namespace Quorate.Transport.Tests;
 
-/// <summary>What people put into the files of TLS.</summary>
+/// <summary>Reading certificate and key files, including common mistakes, and matching host names.</summary>
 public sealed class CertificatePairTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-pair-").FullName;
@@ -29,7 +29,7 @@ public sealed class CertificatePairTests : IDisposable
     [InlineData("for SSH", "tls: failed to parse private key: it is a key for SSH, not for TLS ({key})")]
     [InlineData("public", "tls: failed to find PEM block with type ending in \"PRIVATE KEY\" in key input after skipping PEM blocks of the following types: [PUBLIC KEY] ({key})")]
     [InlineData("swapped", "tls: failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may have been switched ({key})")]
-    public void A_wrong_key_is_told_apart(string kind, string expected)
+    public void Each_kind_of_unusable_key_file_has_its_own_error_message(string kind, string expected)
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256), other = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using RSA rsa = RSA.Create(2048);
@@ -66,7 +66,7 @@ public sealed class CertificatePairTests : IDisposable
     [InlineData("in one file")]
     [InlineData("UTF-16")]
     [InlineData("Windows")]
-    public void Keys_are_read_in_all_their_forms(string form)
+    public void A_key_is_read_in_each_supported_PEM_format_and_text_encoding(string form)
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         string certificate = Write(key), text = form == "PRIVATE KEY" ? key.ExportPkcs8PrivateKeyPem()
@@ -91,7 +91,7 @@ public sealed class CertificatePairTests : IDisposable
     [InlineData("*.example", "example", false)]
     [InlineData("etcd_1", "etcd_1", true)]
     [InlineData("127.0.0.1", "127.0.0.1", false)]
-    public void A_name_is_matched_as_a_whole(string name, string host, bool isMatched) =>
+    public void A_certificate_name_must_match_the_whole_host_and_a_wildcard_matches_one_label(string name, string host, bool isMatched) =>
         Assert.Equal(isMatched, new CertificateNames([IPAddress.Parse("10.0.0.1")], [name]).Match(host));
 
     private string Write(ECDsa key)

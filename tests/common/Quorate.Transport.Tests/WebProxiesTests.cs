@@ -5,7 +5,7 @@ using Quorate.Transport.Proxies;
 
 namespace Quorate.Transport.Tests;
 
-/// <summary>The rules of Go's programs for HTTPS_PROXY and NO_PROXY.</summary>
+/// <summary>HTTPS_PROXY and NO_PROXY are interpreted as in Go programs.</summary>
 public sealed class WebProxiesTests
 {
     private const string Proxy = "http://user:secret@proxy.example:3128";
@@ -30,21 +30,21 @@ public sealed class WebProxiesTests
     [InlineData(".example.org", "etcd.example.org.", true)]
     [InlineData(".example.org", "example.org", false)]
     [InlineData("*.example.org", "etcd.example.org", true)]
-    [InlineData(".svc,.cluster.local", "etcd-0.etcd.default.svc.cluster.local", true)]
+    [InlineData(".svc,.cluster.local", "etcd-0.etcd.deerror.svc.cluster.local", true)]
     [InlineData("example.org:2379", "example.org", true)]
     [InlineData("example.org:80", "example.org", false)]
-    public void Some_are_called_directly(string direct, string host, bool isDirect) =>
+    public void Loopback_hosts_and_hosts_in_NO_PROXY_bypass_the_proxy(string direct, string host, bool isDirect) =>
         Assert.Equal(isDirect, new WebProxies(Proxy, direct).For(host, 2379) is null);
 
     [Fact]
-    public void Each_use_is_told_of_once_and_without_the_password()
+    public void Proxy_use_is_reported_once_per_target_and_without_the_password()
     {
-        List<string> told = [];
-        var proxies = new WebProxies("proxy.example:3128", "", (proxy, target) => told.Add($"{proxy} {target}"));
+        List<string> reports = [];
+        var proxies = new WebProxies("proxy.example:3128", "", (proxy, target) => reports.Add($"{proxy} {target}"));
         Assert.Equal(new Uri("http://proxy.example:3128"), proxies.For("a.example", 2379));
         proxies.For("a.example", 2379);
-        new WebProxies(Proxy, "", (proxy, target) => told.Add($"{proxy} {target}")).For("b.example", 1);
-        Assert.Equal(["http://proxy.example:3128 a.example:2379", "http://proxy.example:3128 b.example:1"], told);
+        new WebProxies(Proxy, "", (proxy, target) => reports.Add($"{proxy} {target}")).For("b.example", 1);
+        Assert.Equal(["http://proxy.example:3128 a.example:2379", "http://proxy.example:3128 b.example:1"], reports);
         Assert.Null(new WebProxies("", "").For("a.example", 2379));
     }
 
@@ -52,7 +52,7 @@ public sealed class WebProxiesTests
     [InlineData("HTTP/1.1 200 Connection established\r\nVia: x\r\n\r\nhello", null)]
     [InlineData("HTTP/1.0 407 Proxy Authentication Required\r\n\r\n", "refuses a connection to etcd.example:2379: 407 Proxy")]
     [InlineData("hello", "gives no answer of HTTP")]
-    public async Task A_tunnel_begins_behind_the_answer_of_the_proxy(string answer, string? fault)
+    public async Task A_tunnel_opens_only_after_the_proxy_accepts_the_CONNECT_request(string answer, string? error)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -62,7 +62,7 @@ public sealed class WebProxiesTests
         await connection.ConnectAsync((IPEndPoint)listener.LocalEndpoint, TestContext.Current.CancellationToken);
         Task<Stream> opening = ProxyTunnel.OpenAsync(connection.GetStream(), proxy, "etcd.example", 2379,
             TestContext.Current.CancellationToken);
-        if (fault is null)
+        if (error is null)
         {
             await using Stream tunnel = await opening;
             var first = new byte[5];
@@ -71,7 +71,7 @@ public sealed class WebProxiesTests
         }
         else
         {
-            Assert.Contains(fault, (await Assert.ThrowsAsync<IOException>(() => opening)).Message);
+            Assert.Contains(error, (await Assert.ThrowsAsync<IOException>(() => opening)).Message);
         }
 
         Assert.Equal("CONNECT etcd.example:2379 HTTP/1.1\r\nHost: etcd.example:2379\r\n"
