@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using Quorate.Client.Connections;
 using Quorate.Client.Telemetry;
+using Quorate.Transport.NameResolution;
 
 namespace Quorate.Client.Tests;
 

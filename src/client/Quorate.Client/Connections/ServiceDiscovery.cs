@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 using DnsClient;
-using DnsClient.Protocol;
+using Quorate.Transport.NameResolution;
 
 namespace Quorate.Client.Connections;
 
@@ -10,6 +10,8 @@ namespace Quorate.Client.Connections;
 /// </summary>
 internal static class ServiceDiscovery
 {
+    private static readonly (string Name, bool IsSecure)[] s_services = [("etcd-client-ssl", true), ("etcd-client", false)];
+
     /// <summary>
     /// Returns the client URLs of the members: first those with TLS, and each group in the order of priorities.
     /// </summary>
@@ -23,41 +25,28 @@ internal static class ServiceDiscovery
         CancellationToken cancellation, ILookupClient? lookup = null, NameServers? names = null)
     {
         var found = new List<ServiceTarget>();
-        var faults = new List<string>();
-        foreach (string name in (string[])["etcd-client-ssl", "etcd-client"])
+        var errors = new List<string>();
+        foreach ((string name, bool isSecure) in s_services)
         {
-            string question = $"_{name}{(service.Length == 0 ? "" : "-" + service)}._tcp.{domain}";
+            string query = SrvLookup.RecordName(SrvLookup.WithSuffix(name, service), domain);
             try
             {
-                SrvRecord[] records = await QueryAsync(lookup ?? NameServers.System, question, names ?? NameServers.Own,
-                    cancellation).ConfigureAwait(false);
-                found.AddRange(records.Select(record => new ServiceTarget(record.Target.Value.TrimEnd('.'), record.Port,
-                    record.Priority, record.Weight, IsSecure: name == "etcd-client-ssl")));
-                faults.AddRange(records.Length > 0 ? [] : [$"lookup {question}: no such host"]);
+                IEnumerable<string> fullNames = (names ?? NameServers.Own).FullNames(query);
+                IReadOnlyList<SrvTarget> targets =
+                    await SrvLookup.QueryAsync(fullNames, lookup, cancellation).ConfigureAwait(false);
+                found.AddRange(
+                    targets.Select(each => new ServiceTarget(each.Host, each.Port, each.Priority, each.Weight, isSecure)));
+                if (targets.Count == 0)
+                {
+                    errors.Add($"lookup {query}: no such host");
+                }
             }
             catch (DnsResponseException error)
             {
-                faults.Add($"lookup {question}: {error.Message}");
+                errors.Add($"lookup {query}: {error.Message}");
             }
         }
 
-        return found.Count > 0 ? found : throw new SocketException((int)SocketError.HostNotFound, string.Join(" and ", faults));
-    }
-
-    /// <summary>Queries the full names until one has records. Returns its records in the order of priorities.</summary>
-    private static async Task<SrvRecord[]> QueryAsync(ILookupClient lookup, string question, NameServers names,
-        CancellationToken cancellation)
-    {
-        foreach (string name in names.FullNames(question))
-        {
-            IDnsQueryResponse answer = await lookup.QueryAsync(name, QueryType.SRV, cancellationToken: cancellation)
-                .ConfigureAwait(false);
-            if (answer.Answers.OfType<SrvRecord>().OrderBy(record => record.Priority).ToArray() is { Length: > 0 } records)
-            {
-                return records;
-            }
-        }
-
-        return [];
+        return found.Count > 0 ? found : throw new SocketException((int)SocketError.HostNotFound, string.Join(" and ", errors));
     }
 }

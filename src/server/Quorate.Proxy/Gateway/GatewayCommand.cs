@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Systemd;
 using Quorate.Http.Listening;
 using Quorate.Proxy.Commands;
 using Quorate.Server.Logging;

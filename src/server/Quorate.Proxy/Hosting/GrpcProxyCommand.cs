@@ -1,4 +1,5 @@
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Systemd;
 using Quorate.Proxy.Commands;
 using Quorate.Server.Logging;
 

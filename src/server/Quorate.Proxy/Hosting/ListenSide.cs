@@ -20,7 +20,7 @@ internal sealed record ListenSide(IReadOnlyList<EtcdUrl> Urls, IReadOnlyList<Etc
         string url = $"{(tls.IsConfigured ? "https" : "http")}://{address}";
         foreach (string each in (string[])[url, .. metrics.Length > 0 ? [metrics] : Array.Empty<string>()])
         {
-            if (EtcdUrl.Fault(each) is { } fault)
+            if (EtcdUrl.GetValidationError(each) is { } fault)
             {
                 throw new CommandException(ExitCodes.Error, each == url && !address.Contains(':', StringComparison.Ordinal)
                     ? $"listen tcp: address {address}: missing port in address" : fault);

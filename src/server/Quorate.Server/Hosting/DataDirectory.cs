@@ -23,7 +23,8 @@ internal static class DataDirectory
             }
 
             names = Directory.Exists(path)
-                ? [.. Directory.GetFileSystemEntries(path).Select(entry => Path.GetFileName(entry)!)] : [];
+                ? [.. Directory.GetFileSystemEntries(path).Select(entry => Path.GetFileName(entry)!)]
+                : [];
         }
         catch (UnauthorizedAccessException)
         {
@@ -33,7 +34,9 @@ internal static class DataDirectory
 
         if (names.Contains(RestoredMember.UnfinishedDirectory))
         {
-            throw new StartException("the data directory is of a restore that was interrupted; run `etcdutl snapshot restore` again", ("data-dir", path));
+            throw new StartException(
+                "the data directory is of a restore that was interrupted; run `etcdutl snapshot restore` again",
+                ("data-dir", path));
         }
 
         bool hasMember = names.Contains("member"), hasProxy = names.Contains("proxy");
@@ -105,7 +108,8 @@ internal static class DataDirectory
     private static string Describe(UnixFileMode mode)
     {
         const string Letters = "rwxrwxrwx";
-        return "d" + string.Concat(Letters.Select((letter, index) => ((int)mode & (1 << (Letters.Length - 1 - index))) != 0
-            ? letter : '-'));
+        return "d" + string.Concat(Letters.Select((letter, index) => IsSet(Letters.Length - 1 - index) ? letter : '-'));
+
+        bool IsSet(int bit) => ((int)mode & (1 << bit)) != 0;
     }
 }

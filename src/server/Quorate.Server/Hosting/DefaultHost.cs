@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
 
 namespace Quorate.Server.Hosting;
@@ -13,11 +14,16 @@ internal static class DefaultHost
     /// <summary>Returns the options with addresses that others can reach.</summary>
     public static EtcdOptions Apply(EtcdOptions options, EtcdLog log)
     {
-        (string Listen, string Advertise)[] pairs =
+        (Flag<IReadOnlyList<EtcdUrl>> Advertised, EtcdUrl Listening)[] pairs =
         [
-            ("listen-peer-urls", "initial-advertise-peer-urls"), ("listen-client-urls", "advertise-client-urls"),
+            (options.Clustering.AdvertisePeerUrls, options.PeerListenUrls[0]),
+            (options.Clustering.AdvertiseClientUrls, options.ClientListenUrls[0]),
         ];
-        (string Listen, string Advertise)[] due = [.. pairs.Where(pair => IsDue(options, pair.Listen, pair.Advertise))];
+        (Flag Advertised, int Port)[] due =
+        [
+            .. pairs.Where(pair => IsDefault(pair.Advertised) && pair.Listening.Host == "0.0.0.0")
+                .Select(pair => (pair.Advertised, pair.Listening.Port)),
+        ];
         if (due.Length == 0)
         {
             return options;
@@ -31,12 +37,10 @@ internal static class DefaultHost
 
         log.Info("detected default host for advertise", ("host", host.ToString()));
         string text = host.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{host}]" : host.ToString();
-        return options.With(due.Select(pair => (pair.Advertise, $"http://{text}:{options.Urls(pair.Listen)[0].Port}")));
+        return options.With(due.Select(pair => (pair.Advertised, $"http://{text}:{pair.Port}")));
     }
 
-    private static bool IsDue(EtcdOptions options, string listen, string advertise) =>
-        options.Urls(advertise) is [var only] && only.Text == ServerFlags.ByName[advertise].Default
-            && options.Urls(listen)[0].Host == "0.0.0.0";
+    private static bool IsDefault(Flag<IReadOnlyList<EtcdUrl>> flag) => flag.Value.SequenceEqual(flag.Fallback);
 
     /// <summary>
     /// Returns the source address that a packet to a remote network would have, which the system chooses by its default route.

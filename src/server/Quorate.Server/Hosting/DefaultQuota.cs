@@ -3,11 +3,13 @@ namespace Quorate.Server.Hosting;
 /// <summary>The quota of a member that is given none.</summary>
 internal static class DefaultQuota
 {
-    /// <summary>
-    /// In bytes: etcd's default, and the most that etcd recommends. Up to there an ordinary host has the memory for the index of
-    /// the smallest keys, and the cluster can move back to etcd.
-    /// </summary>
+    /// <summary>etcd's default, in bytes.</summary>
     private const long Least = 2L << 30;
+
+    /// <summary>
+    /// The most that etcd recommends, in bytes. Up to there an ordinary host has the memory for the index of the smallest keys,
+    /// and the cluster can move back to etcd.
+    /// </summary>
     private const long Most = 8L << 30;
 
     /// <summary>

@@ -1,18 +1,24 @@
 using System.ComponentModel;
 using System.Net;
-using Quorate.Protocol;
+using Quorate.Server.Hosting.Configuration;
+using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Logging;
 
 namespace Quorate.Server.Hosting;
 
 /// <summary>
-/// The settings of a server, by the names of their flags. They come from a command line and the environment (<see
-/// cref="FromCommandLine"/>), from a file, or from a program that embeds a member.
+/// The settings of a server. They come from a command line and the environment (<see cref="FromCommandLine"/>), from a file, or
+/// from a program that embeds a member. The constructor parses them once, and the server reads the typed groups of flags. The
+/// methods that take the name of a flag remain for other programs.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class EtcdOptions
+public sealed class EtcdOptions
 {
     private readonly Dictionary<string, string> _values;
+    private readonly ServerFlags _flags;
 
+    /// <param name="values">The texts of the flags that are set, by their names without leading hyphens.</param>
+    /// <exception cref="ArgumentException">A flag has an unknown name or an invalid value.</exception>
     public EtcdOptions(IReadOnlyDictionary<string, string>? values = null)
     {
         _values = new Dictionary<string, string>(values ?? new Dictionary<string, string>());
@@ -20,110 +26,208 @@ public sealed partial class EtcdOptions
         {
             FlagDefinition flag = ServerFlags.ByName.GetValueOrDefault(name)
                 ?? throw new ArgumentException($"no such flag: {name}");
-            if (flag.Fault(value) is { } fault)
+            if (flag.GetValidationError(value) is { } error)
             {
-                throw new ArgumentException($"invalid value \"{value}\" for {name}: {fault}");
+                throw new ArgumentException($"invalid value \"{value}\" for {name}: {error}");
             }
         }
+
+        _flags = new ServerFlags(_values);
+        Gates = new FeatureGates(Features.Gates.Value);
+        CompatVersion = Version.Parse(Features.CompatVersion.Value);
     }
 
     /// <summary>Messages to log once the log is open: level, message, fields.</summary>
     public IReadOnlyList<(string Level, string Message, (string Key, object? Value)[] Fields)> Notes { get; init; } = [];
 
-    public FeatureGates Gates => new(Text("feature-gates"));
+    /// <summary>Whether the settings come from a file. One validation rule does not apply then.</summary>
+    public bool IsFromFile { get; init; }
 
-    public string Name => Text("name");
+    public FeatureGates Gates { get; }
 
-    public string DataDirectory => Text("data-dir") is { Length: > 0 } directory ? directory : $"{Name}.etcd";
+    public Version CompatVersion { get; }
 
-    /// <summary>The quota of the database in bytes; negative for none.</summary>
-    internal long QuotaBytes => Integer("quota-backend-bytes") is not 0 and long given ? given : DefaultQuota.For(DataDirectory);
+    public string Name => Member.Name.Value;
 
-    public Version CompatVersion => Version.Parse(Text("compat-version"));
+    public string DataDirectory => Member.DataDir.Value is { Length: > 0 } directory ? directory : $"{Name}.etcd";
 
-    public IReadOnlyList<EtcdUrl> PeerListenUrls => Urls("listen-peer-urls");
+    public IReadOnlyList<EtcdUrl> PeerListenUrls => Member.ListenPeerUrls.Value;
 
-    public IReadOnlyList<EtcdUrl> ClientListenUrls => Urls("listen-client-urls");
+    public IReadOnlyList<EtcdUrl> ClientListenUrls => Member.ListenClientUrls.Value;
 
     /// <summary>
     /// The source address of connections to peers. With the feature gate SetMemberLocalAddr, it is the first address that is
     /// announced to them; null lets the system choose.
     /// </summary>
-    public IPAddress? LocalAddress => !Gates.IsEnabled("SetMemberLocalAddr") ? null : Urls("initial-advertise-peer-urls")
-        .Select(url => IPAddress.TryParse(url.Host, out IPAddress? address) ? address : null)
-        .FirstOrDefault(address => address is not null && !IPAddress.IsLoopback(address) && !address.Equals(IPAddress.Any)
-            && !address.Equals(IPAddress.IPv6Any));
+    public IPAddress? LocalAddress => Gates.SetMemberLocalAddr
+        ? Clustering.AdvertisePeerUrls.Value.Select(RoutableAddressOf).FirstOrDefault(address => address is not null)
+        : null;
 
     /// <summary>Whether the initial members come from a discovery service or DNS.</summary>
-    public bool UsesDiscovery => Text("discovery-srv").Length > 0 || Text("discovery-srv-name").Length > 0
-        || Text("discovery-endpoints").Length > 0;
+    public bool UsesDiscovery =>
+        Discovery.Srv.Value.Length > 0 || Discovery.SrvName.Value.Length > 0 || Discovery.Endpoints.Text.Length > 0;
 
     /// <summary>The configured initial cluster; by default, this member alone with its announced URLs.</summary>
     public string InitialCluster
     {
         get
         {
-            const string Unchanged = "default=http://localhost:2380";
-            if (IsSet("initial-cluster") && Text("initial-cluster") != Unchanged)
+            string defaultCluster = $"{Member.Name.Definition.Default}={Clustering.AdvertisePeerUrls.Definition.Default}";
+            if (Clustering.InitialCluster.IsSet && Clustering.InitialCluster.Value != defaultCluster)
             {
-                return Text("initial-cluster");
+                return Clustering.InitialCluster.Value;
             }
 
-            return UsesDiscovery ? ""
-                : Name == ServerFlags.ByName["name"].Default ? Unchanged
-                : string.Join(',', Urls("initial-advertise-peer-urls").Select(url => $"{Name}={url.Text}"));
+            if (UsesDiscovery)
+            {
+                return "";
+            }
+
+            return HasDefaultName
+                ? defaultCluster
+                : string.Join(',', Clustering.AdvertisePeerUrls.Texts.Select(url => $"{Name}={url}"));
         }
+    }
+
+    internal MemberFlags Member => _flags.Member;
+
+    internal FeatureFlags Features => _flags.Features;
+
+    internal ClusteringFlags Clustering => _flags.Clustering;
+
+    internal DiscoveryFlags Discovery => _flags.Clustering.Discovery;
+
+    internal SecurityFlags Security => _flags.Security;
+
+    internal AuthFlags Auth => _flags.Auth;
+
+    internal MonitoringFlags Monitoring => _flags.Monitoring;
+
+    internal LoggingFlags Logging => _flags.Logging;
+
+    internal TracingFlags Tracing => _flags.Tracing;
+
+    internal UnsafeFlags Unsafe => _flags.Unsafe;
+
+    internal bool HasDefaultName => Name == Member.Name.Definition.Default;
+
+    /// <summary>The directory of the write-ahead log.</summary>
+    internal string WalDirectory =>
+        Member.WalDir.Value is { Length: > 0 } directory ? directory : Path.Combine(DataDirectory, "member", "wal");
+
+    /// <summary>The quota of the database in bytes; negative for none.</summary>
+    internal long QuotaBytes =>
+        Member.QuotaBackendBytes.Value != 0 ? Member.QuotaBackendBytes.Value : DefaultQuota.For(DataDirectory);
+
+    /// <summary>The file, line and key of each setting that comes from a file, by the name of its flag.</summary>
+    private Dictionary<string, string> Places { get; init; } = [];
+
+    /// <summary>
+    /// Reads a command line. Throws a <see cref="FlagException"/> if it is malformed, a <see cref="HelpException"/> if it asks
+    /// for help, and an <see cref="OptionsException"/> for superfluous arguments and invalid variables.
+    /// </summary>
+    public static EtcdOptions FromCommandLine(IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string> environment)
+    {
+        ConfiguredValues configured = CommandLineParser.Parse(arguments);
+        var flagsOnly = new EtcdOptions(configured.Values);
+        if (flagsOnly.Member.Version.Value)
+        {
+            // The version is printed even if environment variables are invalid.
+            return flagsOnly;
+        }
+
+        Flag<string> flag = flagsOnly.Member.ConfigFile;
+        string path = flag.Value.Length > 0 ? flag.Value : environment.GetValueOrDefault(flag.Definition.Variable, "");
+        if (path.Length > 0)
+        {
+            ConfiguredValues file = ConfigFile.Read(path);
+            configured.Info("loaded server configuration, other configuration command line flags and environment variables "
+                + "will be ignored if provided", ("path", path));
+            var options = new EtcdOptions(file.Values)
+            {
+                Notes = [.. configured.Notes, .. file.Notes],
+                IsFromFile = true,
+                Places = file.Places,
+            };
+            return options.CheckV2Stage(isFlag: false);
+        }
+
+        EnvironmentVariables.AddTo(configured, environment);
+        return new EtcdOptions(configured.Values) { Notes = configured.Notes }
+            .CheckV2Stage(isFlag: flagsOnly.Clustering.V2Deprecation.IsSet);
     }
 
     /// <inheritdoc cref="Replication.InitialCluster.Parse"/>
     public static IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> ParseCluster(string text) =>
         Replication.InitialCluster.Parse(text);
 
+    /// <summary>Throws an <see cref="OptionsException"/> if the settings contradict each other.</summary>
+    /// <param name="log">Receives warnings about valid but questionable settings.</param>
+    public void Validate(EtcdLog? log = null) => new OptionsValidator(this, log).ValidateAll();
+
     /// <summary>Whether a value was configured.</summary>
     public bool IsSet(string name) => _values.ContainsKey(name);
 
     public string Text(string name) => _values.TryGetValue(name, out string? value) ? value : ServerFlags.ByName[name].Default;
 
-    public bool Boolean(string name) => FlagDefinition.TryBoolean(Text(name), out bool value) && value;
+    public bool Boolean(string name) => FlagValues.ToBoolean(Text(name));
 
-    public long Integer(string name) => FlagDefinition.TryInteger(Text(name), out Int128 value)
-        ? (long)Int128.Min(value, long.MaxValue) : 0;
+    public long Integer(string name) => FlagValues.ToInteger(Text(name));
 
-    public TimeSpan Duration(string name) => Durations.TryParse(Text(name), out TimeSpan value) ? value : default;
+    public TimeSpan Duration(string name) => FlagValues.ToDuration(Text(name));
 
     /// <summary>Returns a duration, or <paramref name="whenZero"/> if it is not above zero.</summary>
     public TimeSpan Duration(string name, TimeSpan whenZero) => Duration(name) is { Ticks: > 0 } value ? value : whenZero;
 
-    public IReadOnlyList<EtcdUrl> Urls(string name) =>
-        EtcdUrl.ParseList(Text(name) is { Length: > 0 } text ? text : ServerFlags.ByName[name].Default);
+    public IReadOnlyList<EtcdUrl> Urls(string name) => FlagValues.ToUrls(Text(name), ServerFlags.ByName[name].Default);
 
-    public IReadOnlyList<string> List(string name) =>
-        [.. Text(name).Split(',').Where(item => item.Length > 0).Distinct().Order(StringComparer.Ordinal)];
-
-    /// <summary>Whether the settings come from a file. One validation rule does not apply then.</summary>
-    public bool IsFromFile { get; init; }
-
-    /// <summary>The file, line and key of each setting that comes from a file, by the name of its flag.</summary>
-    internal IReadOnlyDictionary<string, string> Places { get; init; } = new Dictionary<string, string>();
+    public IReadOnlyList<string> List(string name) => FlagValues.ToList(Text(name));
 
     /// <summary>Adds to an error where a file sets the given flags, and those that the error names as --flag.</summary>
-    internal string Locate(string error, params string[] flags)
+    internal string Locate(string error, params Flag[] flags)
     {
         IEnumerable<string> named = error.Split("--").Skip(1)
             .Select(rest => string.Concat(rest.TakeWhile(letter => char.IsAsciiLetterOrDigit(letter) || letter == '-')));
-        string[] places = [.. flags.Union(named).Where(Places.ContainsKey).Select(flag => Places[flag])];
+        IEnumerable<string> involved = flags.Select(flag => flag.Name).Union(named);
+        string[] places = [.. involved.Where(Places.ContainsKey).Select(name => Places[name])];
         return places.Length == 0 ? error : $"{error} ({string.Join("; ", places)})";
     }
 
     /// <summary>Returns a copy with some values changed.</summary>
-    internal EtcdOptions With(IEnumerable<(string Name, string Value)> changes)
+    internal EtcdOptions With(params IEnumerable<(Flag Flag, string Value)> changes)
     {
         var values = new Dictionary<string, string>(_values);
-        foreach ((string name, string value) in changes)
+        foreach ((Flag flag, string value) in changes)
         {
-            values[name] = value;
+            values[flag.Name] = value;
         }
 
         return new EtcdOptions(values) { Notes = Notes, IsFromFile = IsFromFile, Places = Places };
+    }
+
+    /// <summary>Returns the IP address of a URL; null for a host name, a loopback address or the unspecified address.</summary>
+    private static IPAddress? RoutableAddressOf(EtcdUrl url)
+    {
+        bool isRoutable = IPAddress.TryParse(url.Host, out IPAddress? address)
+            && !IPAddress.IsLoopback(address) && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any);
+        return isRoutable ? address : null;
+    }
+
+    /// <summary>Refuses the default stage of etcd 3.5 in later versions. The version is known only at the end.</summary>
+    private EtcdOptions CheckV2Stage(bool isFlag)
+    {
+        const string Invalid = "invalid value \"not-yet\"";
+        Flag<string> stage = Clustering.V2Deprecation;
+        if (stage.Value != "not-yet" || CompatVersion.Minor <= 5)
+        {
+            return this;
+        }
+
+        if (isFlag)
+        {
+            throw new FlagException($"{Invalid} for flag -{stage.Name}: {Invalid}");
+        }
+
+        throw new OptionsException(IsFromFile ? Locate(Invalid, stage) : $"{Invalid} for {stage.Definition.Variable}: {Invalid}");
     }
 }

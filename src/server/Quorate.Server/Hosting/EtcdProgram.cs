@@ -3,7 +3,9 @@ using System.ComponentModel;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Quorate.Auth;
+using Quorate.Diagnostics.Systemd;
 using Quorate.Server.Hosting.Discovery;
+using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
 using Quorate.Server.Replication;
 using Quorate.Storage;
@@ -22,7 +24,8 @@ public static partial class EtcdProgram
 
     private const string Replacement =
         "the data directory is older than what this member has acknowledged, as after a restored machine snapshot: "
-        + "remove the member with `etcdctl member remove`, announce it again with `etcdctl member add`, and start it with an empty data directory";
+        + "remove the member with `etcdctl member remove`, announce it again with `etcdctl member add`, "
+        + "and start it with an empty data directory";
 
     private const string Unsupported = "Refusing to run etcd on unsupported architecture since ETCD_UNSUPPORTED_ARCH is not set";
 
@@ -40,7 +43,7 @@ public static partial class EtcdProgram
             var environment = Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
                 .ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? "");
             var options = EtcdOptions.FromCommandLine(arguments, environment);
-            if (options.Boolean("version"))
+            if (options.Member.Version.Value)
             {
                 Console.Out.Write(ProgramVersion.Text(options.CompatVersion));
                 return 0;
@@ -97,21 +100,7 @@ public static partial class EtcdProgram
         }
 
         log.Info("Running: ", ("args", (string[])["etcd", .. Secrets.Hide(arguments)]));
-        if (options.Text("data-dir").Length == 0)
-        {
-            log.Warn("'data-dir' was empty; using default", ("data-dir", options.DataDirectory));
-        }
-
-        foreach ((string name, string warning) in ServerFlags.Deprecated.Where(flag => options.IsSet(flag.Name)))
-        {
-            log.Warn(warning);
-        }
-
-        foreach (string name in ServerFlags.WithoutEffect.Where(options.IsSet))
-        {
-            log.Warn("flag has no effect", ("flag", name));
-        }
-
+        SettingNotes.WriteFlagWarnings(options, log);
         try
         {
             return await ServeAsync(options, log).ConfigureAwait(false);
@@ -157,20 +146,18 @@ public static partial class EtcdProgram
         catch (MemberRemovedException)
         {
             // A service manager must not start it again. For systemd, an exit before the notification is a failure, even with 0.
-            Notify(log);
+            InitDaemon.Notify(log);
             return 0;
         }
         catch (DiscoveryException error)
         {
             log.Warn("failed to bootstrap; discovery token was already used",
-                ("discovery-token", options.Text("discovery-token")),
-                ("discovery-endpoints", options.List("discovery-endpoints")), ("error", error.Message));
+                options.Discovery.Token.LogField, options.Discovery.Endpoints.LogField, ("error", error.Message));
             log.Warn("do not reuse discovery token; generate a new one to bootstrap a cluster");
             return Failed;
         }
         catch (Exception error) when (error is IOException or StorageException or OptionsException or AuthException
-            or BootstrapException
-            or UnauthorizedAccessException or SocketException or FormatException)
+            or BootstrapException or UnauthorizedAccessException or SocketException or FormatException)
         {
             log.Fatal("discovery failed", Explain(error.Message, error));
             return Failed;
@@ -178,7 +165,7 @@ public static partial class EtcdProgram
 
         await using (server)
         {
-            Notify(log);
+            InitDaemon.Notify(log);
             _ = IdleMemory.ReleaseAsync();
             await Task.WhenAny(server.Stopped, signalled.Task).ConfigureAwait(false);
             if (signalled.Task.IsCompleted)
@@ -221,9 +208,9 @@ public static partial class EtcdProgram
     {
         log.Info("Running: ", ("args", (string[])["etcd", .. Secrets.Hide(arguments)]));
         log.Warn("failed to verify flags", ("error", error.Message));
-        if (error.Message == EtcdOptions.AdvertisedIsMissing)
+        if (error.ExtraWarning is { } warning)
         {
-            log.Warn("advertise client URLs are not set", ("error", error.Message));
+            log.Warn(warning, ("error", error.Message));
         }
     }
 
@@ -252,26 +239,4 @@ public static partial class EtcdProgram
 
     [LibraryImport("libc")]
     private static partial int kill(int process, int number);
-
-    /// <summary>Notifies systemd that the server is ready (sd_notify; spec 06 §11.4).</summary>
-    private static void Notify(EtcdLog log)
-    {
-        log.Info("notifying init daemon");
-        string? path = Environment.GetEnvironmentVariable("NOTIFY_SOCKET");
-        if (!string.IsNullOrEmpty(path) && !OperatingSystem.IsWindows())
-        {
-            try
-            {
-                using var socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
-                socket.SendTo("READY=1"u8, new UnixDomainSocketEndPoint(path[0] == '@' ? "\0" + path[1..] : path));
-            }
-            catch (SocketException error)
-            {
-                log.Error("failed to notify systemd for readiness", ("error", error.Message));
-                return;
-            }
-        }
-
-        log.Info("successfully notified init daemon");
-    }
 }

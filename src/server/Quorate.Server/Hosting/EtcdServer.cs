@@ -4,6 +4,7 @@ using Quorate.Http.Listening;
 using Quorate.Server.Api;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Discovery;
+using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Operations.Corruption;
@@ -40,18 +41,18 @@ public sealed partial class EtcdServer : IAsyncDisposable
         _member = member;
         _options = options;
         _log = log;
-        _services = new ServiceContext(member, ToApiOptions(options));
+        _services = new ServiceContext(member, ComponentOptions.ForApi(options));
         _api = new EtcdApi(_services, member.Options.Metrics);
-        _tracing = options.Boolean("enable-distributed-tracing") ? new Tracing(options, log) : null;
+        _tracing = options.Tracing.Enable.Value ? new Tracing(options.Tracing, log) : null;
     }
 
     public IMember Member => _member;
 
     /// <summary>The URLs under which clients reach the member, including ports that the system has chosen.</summary>
-    public IReadOnlyList<string> ClientUrls => [.. _options.Urls("advertise-client-urls").Select(url => url.Text)];
+    public IReadOnlyList<string> ClientUrls => _options.Clustering.AdvertiseClientUrls.Texts;
 
     /// <summary>The URLs under which other members reach this one, including ports that the system has chosen.</summary>
-    public IReadOnlyList<string> PeerUrls => [.. _options.Urls("initial-advertise-peer-urls").Select(url => url.Text)];
+    public IReadOnlyList<string> PeerUrls => _options.Clustering.AdvertisePeerUrls.Texts;
 
     /// <summary>Completes with the reason when the member stops by itself.</summary>
     public Task<string> Stopped => _member.Stopped;
@@ -71,9 +72,9 @@ public sealed partial class EtcdServer : IAsyncDisposable
     public bool MayHeal => _member.Failure is Storage.Bolt.BoltException && _member.Cluster.Members.Count > 1;
 
     /// <summary>
-    /// Starts a member and returns when it serves clients. Throws an <see cref="OptionsException"/>, <see
-    /// cref="StartException"/>, <see cref="BootstrapException"/> or <see cref="IOException"/> if the settings, the files or the
-    /// cluster do not allow it.
+    /// Starts a member and returns when it serves clients. Throws an <see cref="OptionsException"/>,
+    /// <see cref="StartException"/>, <see cref="BootstrapException"/> or <see cref="IOException"/> if the settings, the files or
+    /// the cluster do not allow it.
     /// </summary>
     public static Task<EtcdServer> StartAsync(EtcdOptions options, EtcdLog log, CancellationToken cancellation = default) =>
         StartAsync(options, log, leaseTime: null, cancellation);
@@ -89,35 +90,34 @@ public sealed partial class EtcdServer : IAsyncDisposable
         options.Validate(log);
         options = DefaultHost.Apply(options, log);
         DataDirectory.Inspect(options.DataDirectory, log);
-        TlsFiles peerTls = PeerTls(options, log), clientTls = ClientTls(options, log);
-        using var sockets = new ListenerSockets(options.Boolean("socket-reuse-port"));
-        BindPeers(options, peerTls, sockets, log);
-        options = WithChosenPorts(options, sockets, ["listen-peer-urls"], ["initial-advertise-peer-urls", "initial-cluster"]);
-        BindClients(options, clientTls, sockets, log);
-        options = WithChosenPorts(options, sockets, ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"],
-            ["advertise-client-urls"]);
-        bool isInitialized = Storage.Wal.WriteAheadLog.Exists(Storage.Files.LocalFileSystem.Instance, LogDirectory(options));
+        var tls = new TlsSettings(options, log);
+        TlsFiles peerTls = tls.ForPeers();
+        TlsFiles clientTls = tls.ForClients();
+        using var sockets = new ListenerSockets(options.Member.SocketReusePort.Value);
+        var binder = new PortBinder(sockets, log);
+        options = binder.BindPeers(options, peerTls);
+        options = binder.BindClients(options, clientTls);
+        bool isInitialized = Storage.Wal.WriteAheadLog.Exists(Storage.Files.LocalFileSystem.Instance, options.WalDirectory);
         StartLine.Write(options, isInitialized, log);
-        OperationsOptions operations = ToOperationsOptions(options);
+        OperationsOptions operations = ComponentOptions.ForBackgroundTasks(options);
         DataDirectory.Prepare(options.DataDirectory, log);
         SettingNotes.Write(options, log);
-        if (options.Boolean("memory-mlock"))
+        if (options.Member.MemoryMlock.Value)
         {
             MemoryLock.Apply(log);
         }
 
         options = await DiscoverAsync(options, isInitialized, log, cancellation).ConfigureAwait(false);
-        PeerTransport transport = CreateTransport(peerTls, options, log);
+        PeerTransport transport = PeerTransportFactory.Create(peerTls, options, log);
         var listeners = new HttpListeners(sockets);
         await using PeerSide peers = PeerSide.Begin(listeners, options, peerTls, transport, log,
-            isNewCluster: !isInitialized && options.Text("initial-cluster-state") == "new");
+            isNewCluster: !isInitialized && !options.Clustering.JoinsExisting);
         Member member = await StartMemberAsync(options, isInitialized, transport, log, leaseTime, cancellation)
             .ConfigureAwait(false);
         var server = new EtcdServer(member, options, log);
         try
         {
-            await server.ServeAsync(listeners, peers, clientTls, operations, transport,
-                cancellation).ConfigureAwait(false);
+            await server.ServeAsync(listeners, peers, clientTls, operations, transport, cancellation).ConfigureAwait(false);
             return server;
         }
         catch
@@ -138,15 +138,14 @@ public sealed partial class EtcdServer : IAsyncDisposable
             return;
         }
 
-        (string, object?)[] who =
+        (string, object?)[] fields =
         [
             ("name", _options.Name), ("data-dir", _options.DataDirectory),
-            ("advertise-peer-urls", _options.Urls("initial-advertise-peer-urls").Select(url => url.Text)),
-            ("advertise-client-urls", _options.Urls("advertise-client-urls").Select(url => url.Text)),
+            ("advertise-peer-urls", PeerUrls), ("advertise-client-urls", ClientUrls),
         ];
         if (!WasRemoved)
         {
-            _log.Info("closing etcd server", who);
+            _log.Info("closing etcd server", fields);
         }
 
         if (_backgroundTasks is not null)
@@ -167,7 +166,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
         await ClosePeerSideAsync().ConfigureAwait(false);
         if (!WasRemoved)
         {
-            _log.Info("closed etcd server", who);
+            _log.Info("closed etcd server", fields);
         }
     }
 
@@ -179,7 +178,6 @@ public sealed partial class EtcdServer : IAsyncDisposable
     private static async Task<EtcdOptions> DiscoverAsync(EtcdOptions options, bool isInitialized, EtcdLog log,
         CancellationToken cancellation)
     {
-        string token = options.Text("discovery-token");
         if (!options.UsesDiscovery)
         {
             return options;
@@ -188,39 +186,40 @@ public sealed partial class EtcdServer : IAsyncDisposable
         if (isInitialized)
         {
             log.Warn("discovery token is ignored since cluster already initialized; valid logs are found",
-                ("wal-dir", LogDirectory(options)));
+                ("wal-dir", options.WalDirectory));
             return options;
         }
 
-        if (token.Length == 0)
+        ClusteringFlags clustering = options.Clustering;
+        string token = options.Discovery.Token.Value;
+        if (token.Length > 0)
         {
-            return options.Text("discovery-srv").Length == 0 ? options : options.With([("initial-cluster",
-                await DnsDiscovery.FindAsync(options, log, cancellation).ConfigureAwait(false))]);
+            if (clustering.JoinsExisting)
+            {
+                throw new OptionsException("discovery URL should not be set when joining existing initial cluster");
+            }
+
+            using var service = new DiscoveryService(options.Name, clustering, log);
+            string registered = await service.FindAsync(cancellation).ConfigureAwait(false);
+            return options.With((clustering.InitialCluster, registered), (clustering.InitialClusterToken, token));
         }
 
-        if (options.Text("initial-cluster-state") == "existing")
+        if (options.Discovery.Srv.Value.Length == 0)
         {
-            throw new OptionsException("discovery URL should not be set when joining existing initial cluster");
+            return options;
         }
 
-        using var service = new DiscoveryService(options, log);
-        return options.With([("initial-cluster", await service.FindAsync(cancellation).ConfigureAwait(false)),
-            ("initial-cluster-token", token)]);
+        string listed = await new DnsDiscovery(options.Name, clustering, log).FindAsync(cancellation).ConfigureAwait(false);
+        return options.With((clustering.InitialCluster, listed));
     }
 
-    private static string LogDirectory(EtcdOptions options) =>
-        options.Text("wal-dir") is { Length: > 0 } given ? given : Path.Combine(options.DataDirectory, "member", "wal");
-
     private static async Task<Member> StartMemberAsync(EtcdOptions options, bool isInitialized, PeerTransport transport,
-        EtcdLog log,
-        TimeProvider? leaseTime, CancellationToken cancellation)
+        EtcdLog log, TimeProvider? leaseTime, CancellationToken cancellation)
     {
         try
         {
-            return await Replication.Member.StartAsync(ToMemberOptions(options, isInitialized,
-                log) with
-            { LeaseTime = leaseTime }, transport,
-                cancellation).ConfigureAwait(false);
+            MemberOptions memberOptions = ComponentOptions.ForMember(options, isInitialized, log) with { LeaseTime = leaseTime };
+            return await Replication.Member.StartAsync(memberOptions, transport, cancellation).ConfigureAwait(false);
         }
         catch (BootstrapException error)
         {
@@ -230,8 +229,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
     }
 
     private async Task ServeAsync(HttpListeners listeners, PeerSide peerSide, TlsFiles clientTls, OperationsOptions operations,
-        PeerTransport transport,
-        CancellationToken cancellation)
+        PeerTransport transport, CancellationToken cancellation)
     {
         _member.Options.Metrics.Attach(_member);
         _member.LogSynced += _member.Options.Metrics.WalSync.Observe;
@@ -249,11 +247,13 @@ public sealed partial class EtcdServer : IAsyncDisposable
         }
 
         await ServeMetricsAsync(listeners, clientTls).ConfigureAwait(false);
-        string[] urls = ["initial-advertise-peer-urls", "listen-peer-urls", "advertise-client-urls", "listen-client-urls",
-            "listen-metrics-urls"];
-        _log.Write(LogLevel.Info, "now serving peer/client/metrics",
-            [("local-member-id", _member.Id.ToString("x")),
-                .. urls.Select(name => (name, (object?)_options.Urls(name).Select(url => url.Text)))]);
+        _log.Info("now serving peer/client/metrics",
+            ("local-member-id", _member.Id.ToString("x")),
+            _options.Clustering.AdvertisePeerUrls.LogField,
+            _options.Member.ListenPeerUrls.LogField,
+            _options.Clustering.AdvertiseClientUrls.LogField,
+            _options.Member.ListenClientUrls.LogField,
+            _options.Monitoring.ListenMetricsUrls.LogField);
         if (operations.InitialCorruptionCheck && _member.IsRestart)
         {
             await CheckInitiallyAsync(transport, cancellation).ConfigureAwait(false);

@@ -1,19 +1,20 @@
 using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
 using LogLevel = Quorate.Server.Logging.LogLevel;
 
 namespace Quorate.Server.Hosting;
 
 /// <summary>
-/// The settings of a member that a program runs inside itself. A property that is null has the default of its flag. <see
-/// cref="Flags"/> sets flags that have no property.
+/// The settings of a member that a program runs inside itself. A property that is null has the default of its flag.
+/// <see cref="Flags"/> sets flags that have no property.
 /// </summary>
 public sealed class EtcdServerOptions
 {
     /// <summary>The name of the member, which must be unique in its cluster.</summary>
-    public string Name { get; set; } = "default";
+    public string Name { get; set; } = ServerFlags.Defaults.Member.Name.Value;
 
     /// <summary>The directory for the member's data; null for <c>NAME.etcd</c> in the current directory.</summary>
     public string? DataDirectory { get; set; }
@@ -67,22 +68,23 @@ public sealed class EtcdServerOptions
     /// <exception cref="ArgumentException">A flag has an unknown name or an invalid value.</exception>
     internal EtcdOptions ToFlags()
     {
-        string[] clients = ListenClientUrls ?? ["http://127.0.0.1:2379"], peers = ListenPeerUrls ?? ["http://127.0.0.1:2380"];
+        string[] clients = ListenClientUrls ?? ["http://127.0.0.1:2379"];
+        string[] peers = ListenPeerUrls ?? ["http://127.0.0.1:2380"];
         string advertised = string.Join(',', AdvertisePeerUrls ?? peers);
-        var flags = new Dictionary<string, string>
-        {
-            ["name"] = Name,
-            ["listen-client-urls"] = string.Join(',', clients),
-            ["advertise-client-urls"] = string.Join(',', AdvertiseClientUrls ?? clients),
-            ["listen-peer-urls"] = string.Join(',', peers),
-            ["initial-advertise-peer-urls"] = advertised,
-            ["initial-cluster"] = InitialCluster ?? string.Join(',', advertised.Split(',').Select(url => $"{Name}={url}")),
-            ["initial-cluster-state"] = JoinsExisting ? "existing" : "new",
-        };
-        Set("data-dir", DataDirectory);
-        Set("heartbeat-interval", HeartbeatInterval?.TotalMilliseconds);
-        Set("election-timeout", ElectionTimeout?.TotalMilliseconds);
-        Set("quota-backend-bytes", QuotaBytes);
+        MemberFlags member = ServerFlags.Defaults.Member;
+        ClusteringFlags clustering = ServerFlags.Defaults.Clustering;
+        var flags = new Dictionary<string, string>();
+        Set(member.Name, Name);
+        Set(member.ListenClientUrls, string.Join(',', clients));
+        Set(clustering.AdvertiseClientUrls, string.Join(',', AdvertiseClientUrls ?? clients));
+        Set(member.ListenPeerUrls, string.Join(',', peers));
+        Set(clustering.AdvertisePeerUrls, advertised);
+        Set(clustering.InitialCluster, InitialCluster ?? string.Join(',', advertised.Split(',').Select(url => $"{Name}={url}")));
+        Set(clustering.InitialClusterState, JoinsExisting ? "existing" : "new");
+        Set(member.DataDir, DataDirectory);
+        Set(member.HeartbeatInterval, HeartbeatInterval?.TotalMilliseconds);
+        Set(member.ElectionTimeout, ElectionTimeout?.TotalMilliseconds);
+        Set(member.QuotaBackendBytes, QuotaBytes);
         foreach ((string name, string value) in Flags)
         {
             flags[name] = value;
@@ -90,11 +92,11 @@ public sealed class EtcdServerOptions
 
         return new EtcdOptions(flags);
 
-        void Set(string name, IConvertible? value)
+        void Set(Flag flag, IConvertible? value)
         {
             if (value is not null)
             {
-                flags[name] = value.ToString(CultureInfo.InvariantCulture);
+                flags[flag.Name] = value.ToString(CultureInfo.InvariantCulture);
             }
         }
     }
@@ -102,7 +104,7 @@ public sealed class EtcdServerOptions
     internal EtcdLog OpenLog()
     {
         ILogger logger = LoggerFactory.CreateLogger("Quorate.Server");
-        bool isDebug = Flags.TryGetValue("log-level", out string? level) && level == "debug";
+        bool isDebug = Flags.TryGetValue(ServerFlags.Defaults.Logging.Level.Name, out string? level) && level == "debug";
         return new EtcdLog(isDebug ? LogLevel.Debug : LogLevel.Info, (severity, message, fields) =>
             logger.Log(severity switch
             {

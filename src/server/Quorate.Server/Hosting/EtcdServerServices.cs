@@ -8,16 +8,16 @@ namespace Microsoft.Extensions.DependencyInjection;
 public static class EtcdServerServices
 {
     /// <summary>
-    /// Adds a member that starts with the host, before the services that are added later, and stops with it. <see
-    /// cref="EmbeddedEtcd"/> provides its URLs. It logs to the host's loggers.
+    /// Adds a member that starts with the host, before the services that are added later, and stops with it.
+    /// <see cref="EmbeddedEtcd"/> provides its URLs. It logs to the host's loggers.
     /// </summary>
     public static IServiceCollection AddEtcdServer(this IServiceCollection services,
         Action<EtcdServerOptions>? configure = null) =>
         services.AddEtcdServer((options, _) => configure?.Invoke(options));
 
     /// <summary>The same for options that depend on other services, such as the configuration.</summary>
-    public static IServiceCollection AddEtcdServer(this IServiceCollection services, Action<EtcdServerOptions,
-        IServiceProvider> configure) =>
+    public static IServiceCollection AddEtcdServer(this IServiceCollection services,
+        Action<EtcdServerOptions, IServiceProvider> configure) =>
         services.AddSingleton(provider =>
         {
             var options = new EtcdServerOptions { LoggerFactory = provider.GetRequiredService<ILoggerFactory>() };

@@ -9,8 +9,10 @@ internal static class IdleMemory
     /// <summary>In bytes. Beyond it, the collection would delay requests, and the gain would not matter.</summary>
     private const long MostManaged = 64 << 20;
 
-    /// <summary>In bytes: the allocations per interval of an idle member, and the growth that is worth a collection.</summary>
+    /// <summary>A member that allocates fewer bytes per interval counts as idle.</summary>
     private const long IdleAllocations = 2 << 20;
+
+    /// <summary>The growth that is worth a collection, in bytes.</summary>
     private const long Growth = 48 << 20;
 
     private static readonly TimeSpan s_delay = TimeSpan.FromSeconds(2);

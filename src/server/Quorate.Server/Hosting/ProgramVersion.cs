@@ -12,7 +12,18 @@ internal static class ProgramVersion
         typeof(ProgramVersion).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;
 
     /// <summary>Go's name for the operating system.</summary>
-    public static string System => OperatingSystem.IsLinux() ? "linux" : OperatingSystem.IsMacOS() ? "darwin" : "windows";
+    public static string System
+    {
+        get
+        {
+            if (OperatingSystem.IsLinux())
+            {
+                return "linux";
+            }
+
+            return OperatingSystem.IsMacOS() ? "darwin" : "windows";
+        }
+    }
 
     /// <summary>Go's name for the processor architecture.</summary>
     public static string Architecture => RuntimeInformation.ProcessArchitecture switch

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations.Compaction;
@@ -10,8 +11,10 @@ internal static class StartLine
 {
     public static void Write(EtcdOptions options, bool isInitialized, EtcdLog log)
     {
-        string member = Path.Combine(options.DataDirectory, "member");
-        var kept = CompactionRetention.Parse(options.Text("auto-compaction-mode"), options.Text("auto-compaction-retention"));
+        MemberFlags member = options.Member;
+        ClusteringFlags clustering = options.Clustering;
+        DiscoveryFlags discovery = options.Discovery;
+        CompactionRetention kept = ComponentOptions.Retention(options);
 
         // Like etcd, log a number of revisions as that number of nanoseconds.
         TimeSpan retention = kept.Revisions > 0 ? new TimeSpan(kept.Revisions / TimeSpan.NanosecondsPerTick) : kept.Period;
@@ -28,56 +31,56 @@ internal static class StartLine
             ("member-initialized", isInitialized),
             ("name", options.Name),
             ("data-dir", options.DataDirectory),
-            ("wal-dir", options.Text("wal-dir")),
-            ("wal-dir-dedicated", options.Text("wal-dir")),
-            ("member-dir", member),
-            ("force-new-cluster", options.Boolean("force-new-cluster")),
-            ("heartbeat-interval", TimeSpan.FromMilliseconds(options.Integer("heartbeat-interval"))),
-            ("election-timeout", TimeSpan.FromMilliseconds(options.Integer("election-timeout"))),
-            .. Plain(options, "initial-election-tick-advance", "snapshot-count", "max-wals", "max-snapshots",
-                "snapshot-catchup-entries"),
-            .. Lists(options, "initial-advertise-peer-urls", "listen-peer-urls", "advertise-client-urls", "listen-client-urls",
-                "listen-metrics-urls"),
+            member.WalDir.LogField,
+            ("wal-dir-dedicated", member.WalDir.Value),
+            ("member-dir", Path.Combine(options.DataDirectory, "member")),
+            options.Unsafe.ForceNewCluster.LogField,
+            ("heartbeat-interval", TimeSpan.FromMilliseconds(member.HeartbeatInterval.Value)),
+            ("election-timeout", TimeSpan.FromMilliseconds(member.ElectionTimeout.Value)),
+            member.InitialElectionTickAdvance.LogField,
+            member.SnapshotCount.LogField,
+            member.MaxWals.LogField,
+            member.MaxSnapshots.LogField,
+            member.SnapshotCatchUpEntries.LogField,
+            clustering.AdvertisePeerUrls.LogField,
+            member.ListenPeerUrls.LogField,
+            clustering.AdvertiseClientUrls.LogField,
+            member.ListenClientUrls.LogField,
+            options.Monitoring.ListenMetricsUrls.LogField,
             ("local-address", options.LocalAddress?.ToString() ?? ""),
-            ("cors", options.List("cors")),
-            ("host-whitelist", options.List("host-whitelist")),
+            options.Security.Cors.LogField,
+            options.Security.HostWhitelist.LogField,
             ("initial-cluster", isInitialized ? "" : options.InitialCluster),
-            ("initial-cluster-state", options.Text("initial-cluster-state")),
-            ("initial-cluster-token", isInitialized ? "" : options.Text("initial-cluster-token")),
+            clustering.InitialClusterState.LogField,
+            ("initial-cluster-token", isInitialized ? "" : clustering.InitialClusterToken.Value),
             ("quota-backend-bytes", options.QuotaBytes),
-            .. Plain(options, "max-request-bytes", "max-concurrent-streams", "pre-vote"),
+            member.MaxRequestBytes.LogField,
+            member.MaxConcurrentStreams.LogField,
+            clustering.PreVote.LogField,
             ("feature-gates", options.Gates.ToString()),
             ("initial-corrupt-check", false),
-            ("corrupt-check-time-interval", options.Duration("corrupt-check-time")),
-            ("compact-check-time-interval", options.Duration("compact-hash-check-time")),
-            .. Plain(options, "auto-compaction-mode"),
+            ("corrupt-check-time-interval", options.Features.CorruptCheckTime.Value),
+            ("compact-check-time-interval", options.Features.CompactHashCheckTime.Value),
+            clustering.AutoCompactionMode.LogField,
             ("auto-compaction-retention", retention),
             ("auto-compaction-interval", retention),
-            .. Plain(options, "discovery-token"),
-            ("discovery-endpoints", options.List("discovery-endpoints")),
-            .. Plain(options, "discovery-dial-timeout", "discovery-request-timeout", "discovery-keepalive-time",
-                "discovery-keepalive-timeout",
-                "discovery-insecure-transport", "discovery-insecure-skip-tls-verify", "discovery-cert", "discovery-key",
-                    "discovery-cacert"),
-            ("discovery-user", options.Text("discovery-user").Split(':')[0]),
-            ("downgrade-check-interval", options.Duration("downgrade-check-time")),
-            .. Plain(options, "max-learners"),
+            discovery.Token.LogField,
+            discovery.Endpoints.LogField,
+            discovery.DialTimeout.LogField,
+            discovery.RequestTimeout.LogField,
+            discovery.KeepAliveTime.LogField,
+            discovery.KeepAliveTimeout.LogField,
+            discovery.InsecureTransport.LogField,
+            discovery.InsecureSkipTlsVerify.LogField,
+            discovery.Cert.LogField,
+            discovery.Key.LogField,
+            discovery.CaCert.LogField,
+            ("discovery-user", discovery.User.Value.Split(':')[0]),
+            ("downgrade-check-interval", options.Features.DowngradeCheckTime.Value),
+            options.Features.MaxLearners.LogField,
             ("v2-deprecation", "write-only"),
-            ("compat-version", options.Text("compat-version")),
+            options.Features.CompatVersion.LogField,
         ];
         log.Write(LogLevel.Info, "starting an etcd server", fields);
     }
-
-    /// <summary>Returns flags under their own names, each value with its own type.</summary>
-    private static IEnumerable<(string, object?)> Plain(EtcdOptions options, params string[] names) =>
-        names.Select(name => (name, ServerFlags.ByName[name].Kind switch
-        {
-            FlagKind.Boolean => options.Boolean(name),
-            FlagKind.Integer or FlagKind.Unsigned => options.Integer(name),
-            FlagKind.Duration => options.Duration(name),
-            _ => (object?)options.Text(name),
-        }));
-
-    private static IEnumerable<(string, object?)> Lists(EtcdOptions options, params string[] names) =>
-        names.Select(name => (name, (object?)options.Urls(name).Select(url => url.Text)));
 }

@@ -1,6 +1,7 @@
 using System.Text;
 using Quorate.Fuzzing.Engine;
 using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Flags;
 
 namespace Quorate.Fuzzing.Targets;
 
@@ -43,7 +44,7 @@ internal sealed class OptionsTarget : Target, IDisposable
             if (input[0] % 2 == 1)
             {
                 File.WriteAllBytes(_file, input[1..]);
-                options = ConfigFile.Read(_file);
+                options = EtcdOptions.FromCommandLine(["--config-file", _file], new Dictionary<string, string>());
             }
             else
             {

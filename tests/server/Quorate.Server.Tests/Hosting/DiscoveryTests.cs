@@ -6,11 +6,11 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>Members that find each other without --initial-cluster (spec 04 §8.10, §8.11).</summary>
+/// <summary>Members of a new cluster find each other through DNS or a discovery service (spec 04 §8.10, §8.11).</summary>
 public sealed class DiscoveryTests
 {
     [Fact]
-    public async Task SRV_records_name_the_members_and_this_one_among_them()
+    public async Task DNS_discovery_builds_the_initial_cluster_and_requires_a_record_for_this_member()
     {
         using var server = new NameServer(new()
         {
@@ -18,16 +18,21 @@ public sealed class DiscoveryTests
             ["_etcd-server-blue._tcp.example.org"] = [(0, 0, 2380, "127.1.1.2")],
         });
         using var log = new RecordedLog();
-        EtcdOptions options = Options("--discovery-srv=example.org", "--initial-advertise-peer-urls=http://127.1.1.1:2380");
+        Task<string> Find(params string[] arguments)
+        {
+            EtcdOptions options = Options(["--initial-advertise-peer-urls=http://127.1.1.1:2380", .. arguments]);
+            return new DnsDiscovery(options.Name, options.Clustering, log.Log, server.Lookup)
+                .FindAsync(TestContext.Current.CancellationToken);
+        }
+
         Assert.Equal("me=http://127.1.1.1:2380,0=http://127.1.1.1:2390,1=http://127.1.1.2:2380",
-            await DnsDiscovery.FindAsync(options, log.Log, TestContext.Current.CancellationToken, server.Lookup));
+            await Find("--discovery-srv=example.org"));
         Assert.Contains("got bootstrap from DNS for etcd-server", log.Text);
 
-        IOException error = await Assert.ThrowsAsync<IOException>(() => DnsDiscovery.FindAsync(
-            options.With([("discovery-srv-name", "blue")]), log.Log, TestContext.Current.CancellationToken, server.Lookup));
+        IOException error =
+            await Assert.ThrowsAsync<IOException>(() => Find("--discovery-srv=example.org", "--discovery-srv-name=blue"));
         Assert.Equal("error setting up initial cluster: cannot find local etcd member \"me\" in SRV records", error.Message);
-        error = await Assert.ThrowsAsync<IOException>(() => DnsDiscovery.FindAsync(
-            options.With([("discovery-srv", "nowhere.example")]), log.Log, TestContext.Current.CancellationToken, server.Lookup));
+        error = await Assert.ThrowsAsync<IOException>(() => Find("--discovery-srv=nowhere.example"));
         Assert.StartsWith("error setting up initial cluster: ", error.Message);
     }
 
@@ -42,13 +47,7 @@ public sealed class DiscoveryTests
             $"--initial-advertise-peer-urls=http://{place.Address}:{place.PeerPort}");
         await using var client = new EtcdClient($"http://{place.Address}:{place.ClientPort}");
         using var log = new RecordedLog();
-        Task<string> Find(int number)
-        {
-            EtcdOptions options =
-                Options($"--name=m{number}", "--discovery-token=tkn", $"--discovery-endpoints={place.Address}:{place.ClientPort}",
-                $"--initial-advertise-peer-urls=http://127.1.1.{number}:2380");
-            return new DiscoveryService(options, log.Log).FindAsync(TestContext.Current.CancellationToken);
-        }
+        Task<string> Find(int number) => RegisterAsync(number, place, log);
 
         Assert.Equal("discovery: size key not found", (await Assert.ThrowsAsync<DiscoveryException>(() => Find(1))).Message);
         await client.PutAsync("/_etcd/registry/tkn/_config/size", "none", cancellation: TestContext.Current.CancellationToken);
@@ -62,13 +61,13 @@ public sealed class DiscoveryTests
         Assert.Equal((expected, expected), (await Find(2), await first));
         Assert.Equal("discovery: cluster is full", (await Assert.ThrowsAsync<DiscoveryException>(() => Find(3))).Message);
 
-        // Who was there before may come again.
+        // A member that has already registered may register again, although the cluster is full.
         Assert.Equal(expected, await Find(1));
     }
 
-    /// <summary>A token ends sooner than the wait for the last member of a large cluster.</summary>
+    /// <summary>An auth token can expire while a member waits for the rest of a large cluster to register.</summary>
     [Fact]
-    public async Task A_token_that_ended_while_peers_were_waited_for_is_renewed()
+    public async Task Discovery_authenticates_again_if_its_auth_token_expires_while_waiting_for_peers()
     {
         string directory = Directory.CreateTempSubdirectory("quorate-discovery").FullName;
         Place place = Place.Find();
@@ -88,16 +87,12 @@ public sealed class DiscoveryTests
         await client.GrantRoleAsync("root", "root", cancellation: TestContext.Current.CancellationToken);
         await client.EnableAuthAsync(TestContext.Current.CancellationToken);
         using var log = new RecordedLog();
-        Task<string> Find(int number) => new DiscoveryService(
-            Options($"--name=m{number}", "--discovery-token=tkn", "--discovery-user=root",
-            "--discovery-password=secret", $"--discovery-endpoints={place.Address}:{place.ClientPort}",
-            $"--initial-advertise-peer-urls=http://127.1.1.{number}:2380"), log.Log)
-                .FindAsync(TestContext.Current.CancellationToken);
+        Task<string> Find(int number) => RegisterAsync(number, place, log, "--discovery-user=root", "--discovery-password=secret");
 
         Task<string> first = Find(1);
         await log.LineAsync("waiting for peers from discovery service");
 
-        // It ends all tokens of the user, as their time does.
+        // Changing the password invalidates the user's tokens, which has the same effect as their expiry.
         await client.ChangePasswordAsync("root", "secret", TestContext.Current.CancellationToken);
         string expected = "m1=http://127.1.1.1:2380,m2=http://127.1.1.2:2380";
         Assert.Equal((expected, expected), (await Find(2), await first));
@@ -108,10 +103,22 @@ public sealed class DiscoveryTests
     [InlineData("2s", "6s", 10, 6)]
     [InlineData("30s", "1ms", 30, 1)]
     [InlineData("0s", "0s", -0.001, -0.001)]
-    public void Pings_are_not_more_frequent_than_a_server_allows(string time, string timeout, double delay, double limit) =>
+    public void Discovery_keepalive_times_are_raised_to_their_minimum_and_zero_disables_them(string time, string timeout, double delay, double limit) =>
         Assert.Equal((TimeSpan.FromSeconds(delay), TimeSpan.FromSeconds(limit)),
-            DiscoveryService.KeepAliveOf(Options($"--discovery-keepalive-time={time}",
-                $"--discovery-keepalive-timeout={timeout}")));
+            DiscoveryService.KeepAliveOf(
+                Options($"--discovery-keepalive-time={time}", $"--discovery-keepalive-timeout={timeout}").Discovery));
+
+    /// <summary>Registers the member with this number at the discovery service, and returns the initial cluster.</summary>
+    private static async Task<string> RegisterAsync(int number, Place service, RecordedLog log, params string[] arguments)
+    {
+        EtcdOptions options = Options(
+        [
+            $"--name=m{number}", $"--initial-advertise-peer-urls=http://127.1.1.{number}:2380",
+            "--discovery-token=tkn", $"--discovery-endpoints={service.Address}:{service.ClientPort}", .. arguments,
+        ]);
+        using var discovery = new DiscoveryService(options.Name, options.Clustering, log.Log);
+        return await discovery.FindAsync(TestContext.Current.CancellationToken);
+    }
 
     private static EtcdOptions Options(params string[] arguments) =>
         EtcdOptions.FromCommandLine(["--name=me", .. arguments], new Dictionary<string, string>());

@@ -1,17 +1,18 @@
 using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>Every flag of the server: on the command line, in the environment and in a file, right and wrong (spec 06 §1 to
-/// §4).</summary>
+/// <summary>
+/// Valid and invalid values of every server flag, on the command line, in the environment and in a file (spec 06 §1 to §4).
+/// </summary>
 public sealed class FlagTests : IDisposable
 {
     private static readonly Dictionary<string, string> s_none = [];
 
-    /// <summary>For flags whose values are neither any text nor any number: a right one and, where there is one, a wrong one with
-    /// its fault.</summary>
-    private static readonly Dictionary<string, (string Right, string? Wrong, string? Fault)> s_special = new()
+    /// <summary>For flags that accept only certain values: a valid value, an invalid value and its error message.</summary>
+    private static readonly Dictionary<string, (string Valid, string? Invalid, string? Error)> s_special = new()
     {
         ["initial-cluster-state"] = ("existing", "foo", "invalid value"),
         ["discovery-fallback"] = ("proxy", "foo", "invalid value"),
@@ -32,38 +33,38 @@ public sealed class FlagTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void A_flag_is_read_wherever_it_may_stand(string name)
+    public void A_flag_is_read_from_the_command_line_the_environment_and_a_file(string name)
     {
         FlagDefinition flag = ServerFlags.ByName[name];
-        (string right, string? wrong, string? fault) = Examples(flag);
+        (string valid, string? invalid, string? error) = Examples(flag);
 
-        // The command line, with one dash and two, and the value in the same word or the next.
-        Assert.Equal(right, Parse([$"--{name}={right}"]).Text(name));
-        Assert.Equal(right, Parse([$"-{name}={right}"]).Text(name));
+        // A flag may begin with one or two hyphens. Its value follows an equals sign or is the next argument.
+        Assert.Equal(valid, Parse([$"--{name}={valid}"]).Text(name));
+        Assert.Equal(valid, Parse([$"-{name}={valid}"]).Text(name));
         if (flag.Kind == FlagKind.Boolean)
         {
             Assert.True(Parse([$"--{name}"]).Boolean(name));
         }
         else
         {
-            Assert.Equal(right, Parse([$"--{name}", right]).Text(name));
+            Assert.Equal(valid, Parse([$"--{name}", valid]).Text(name));
             Assert.Equal($"flag needs an argument: -{name}", Assert.Throws<FlagException>(() => Parse([$"--{name}"])).Message);
         }
 
-        if (wrong is not null)
+        if (invalid is not null)
         {
             string expected = flag.Kind == FlagKind.Boolean
-                ? $"invalid boolean value \"{wrong}\" for -{name}: {fault}"
-                : $"invalid value \"{wrong}\" for flag -{name}: {fault}";
-            Assert.Equal(expected, Assert.Throws<FlagException>(() => Parse([$"--{name}={wrong}"])).Message);
+                ? $"invalid boolean value \"{invalid}\" for -{name}: {error}"
+                : $"invalid value \"{invalid}\" for flag -{name}: {error}";
+            Assert.Equal(expected, Assert.Throws<FlagException>(() => Parse([$"--{name}={invalid}"])).Message);
         }
 
-        CheckEnvironment(flag, right, wrong, fault);
-        CheckFile(flag, right);
+        CheckEnvironment(flag, valid, invalid, error);
+        CheckFile(flag, valid);
     }
 
     [Fact]
-    public void Help_names_every_flag()
+    public void The_help_text_lists_every_flag()
     {
         string help = FlagHelp.AllFlags();
         Assert.All(ServerFlags.All.Where(flag => flag.Name is not ("version" or "config-file")), flag =>
@@ -73,13 +74,13 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Flags_that_once_were_are_booleans_without_effect()
+    public void Removed_flags_are_parsed_as_booleans_and_ignored()
     {
         Assert.Equal("m", Parse(["--snapshot", "--v", "--peer-heartbeat-interval=5", "--name=m"]).Name);
         Assert.Equal("\"5\" is not a valid flag", Assert.Throws<OptionsException>(() => Parse(["--snapshot", "5"])).Message);
     }
 
-    /// <summary>Each with its value in the place of today, and the warning that names that.</summary>
+    /// <summary>A renamed flag sets its replacement. Every old flag logs a warning, which names the replacement if any.</summary>
     [Theory]
     [InlineData("experimental-corrupt-check-time", "5s", "corrupt-check-time", "use --corrupt-check-time instead")]
     [InlineData("experimental-watch-progress-notify-interval", "5s", "watch-progress-notify-interval",
@@ -125,14 +126,23 @@ public sealed class FlagTests : IDisposable
             Assert.Contains(warning, message, StringComparison.Ordinal);
             if (now is not null)
             {
-                Assert.Equal(value is "5s" ? "5" : value, char.IsUpper(now[0]) ? options.Gates.IsEnabled(now) ? "true" : "false"
-                    : value is "5s" ? $"{options.Duration(now).TotalSeconds}" : options.Text(now));
+                Assert.Equal(value, ValueOf(options, now));
             }
         });
+
+        string ValueOf(EtcdOptions options, string name)
+        {
+            if (!ServerFlags.ByName.TryGetValue(name, out FlagDefinition? flag))
+            {
+                return options.Gates.IsEnabled(name) ? "true" : "false";
+            }
+
+            return flag.Kind == FlagKind.Duration ? $"{options.Duration(name).TotalSeconds}s" : options.Text(name);
+        }
     }
 
     [Fact]
-    public void An_old_name_and_the_new_one_together_are_refused()
+    public void Setting_a_flag_under_both_its_old_and_its_new_name_is_rejected()
     {
         Assert.Equal("cannot set --experimental-corrupt-check-time and --corrupt-check-time at the same time, please use --corrupt-check-time only",
             Assert.Throws<OptionsException>(() => Parse(["--experimental-corrupt-check-time=1s",
@@ -143,7 +153,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Passwords_are_not_shown()
+    public void Passwords_are_masked_in_logged_variables_and_arguments()
     {
         var environment = new Dictionary<string, string>
         {
@@ -161,14 +171,14 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void The_version_is_told_whatever_the_environment_says()
+    public void The_version_flag_works_even_with_invalid_environment_variables()
     {
         var environment = new Dictionary<string, string> { ["ETCD_NAME"] = "a", ["ETCD_PRE_VOTE"] = "maybe" };
         Assert.True(EtcdOptions.FromCommandLine(["--name=b", "--version"], environment).Boolean("version"));
     }
 
     [Fact]
-    public void The_last_of_two_wins_but_gates_add_up()
+    public void A_repeated_flag_keeps_its_last_value_but_feature_gates_accumulate()
     {
         EtcdOptions options =
             Parse(["--name=a", "--name=b", "--feature-gates=AllAlpha=true", "--feature-gates=LeaseCheckpoint=false"]);
@@ -178,11 +188,15 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Other_variables_are_told_of()
+    public void Used_unknown_and_reserved_environment_variables_are_logged()
     {
-        var environment = new Dictionary<string,
-            string>
-        { ["ETCD_NAME"] = "zz", ["ETCD_FOO"] = "1", ["ETCD_VERSION"] = "x", ["ETCD_DATA_DIR"] = "" };
+        var environment = new Dictionary<string, string>
+        {
+            ["ETCD_NAME"] = "zz",
+            ["ETCD_FOO"] = "1",
+            ["ETCD_VERSION"] = "x",
+            ["ETCD_DATA_DIR"] = "",
+        };
         var options = EtcdOptions.FromCommandLine([], environment);
         Assert.Equal("zz", options.Name);
         Assert.Equal(
@@ -205,7 +219,7 @@ public sealed class FlagTests : IDisposable
     [InlineData("a: b: c", "line 2: this is no YAML: ")]
     [InlineData("initial-cluster-state: foo", "line 2: unexpected clusterState \"foo\"")]
     [InlineData("feature-gates: Foo=true", "line 2: unrecognized feature gate: Foo")]
-    public void A_file_with_a_wrong_value_is_refused(string line, string expected)
+    public void An_invalid_value_in_a_config_file_is_rejected_with_its_line_number(string line, string expected)
     {
         File.WriteAllText(_file, $"# settings\n{line}\n");
         Assert.StartsWith($"{_file} {expected}", Assert.Throws<OptionsException>(() => Parse(["--config-file", _file])).Message);
@@ -224,14 +238,14 @@ public sealed class FlagTests : IDisposable
         "http://127.0.0.1:1,http://127.0.0.1:2")]
     [InlineData("initial-cluster: [a=http://127.0.0.1:1, b=http://127.0.0.1:2]", "initial-cluster",
         "a=http://127.0.0.1:1,b=http://127.0.0.1:2")]
-    public void A_value_is_read_from_every_form_that_is_clear(string line, string name, string expected)
+    public void A_config_file_accepts_every_unambiguous_spelling_of_a_value(string line, string name, string expected)
     {
         File.WriteAllText(_file, line);
         Assert.Equal(expected, Parse(["--config-file", _file]).Text(name));
     }
 
     [Fact]
-    public void Each_key_that_is_not_read_is_warned_of()
+    public void Each_unknown_misplaced_or_repeated_key_in_a_config_file_logs_a_warning()
     {
         File.WriteAllText(_file, """
             name: m1
@@ -260,7 +274,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void A_file_may_have_all_that_YAML_has()
+    public void A_config_file_may_use_anchors_inline_collections_and_YAML_literals()
     {
         File.WriteAllText(_file, """
             Name: &me m1
@@ -298,12 +312,12 @@ public sealed class FlagTests : IDisposable
     [InlineData("\"m1\"")]
     [InlineData("'m1'")]
     [InlineData("m1\r")]
-    public void A_variable_is_read_without_what_its_file_left_around_it(string value) =>
+    public void Quotes_and_a_carriage_return_are_stripped_from_an_environment_variable(string value) =>
         Assert.Equal("m1", EtcdOptions.FromCommandLine([], new Dictionary<string, string> { ["ETCD_NAME"] = value }).Name);
 
-    /// <summary>Editors, word processors and other systems change more than one meant to.</summary>
+    /// <summary>Editors and word processors may change the encoding, line endings, spaces and quotes of a file.</summary>
     [Fact]
-    public void The_sample_says_the_same_after_others_have_saved_it()
+    public void The_sample_config_file_gives_the_same_settings_after_an_editor_reformats_it()
     {
         DirectoryInfo folder = new(AppContext.BaseDirectory);
         while (!File.Exists(Path.Combine(folder.FullName, "Quorate.slnx")))
@@ -332,7 +346,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Old_values_are_accepted_only_where_they_are_harmless()
+    public void Obsolete_values_are_accepted_unless_they_ask_for_the_v2_proxy_or_v2_discovery()
     {
         Assert.Equal("m", Parse(["--proxy", "off", "--discovery", "", "--debug", "--name", "m"]).Name);
         Parse(["--v2-deprecation=not-yet", "--compat-version=3.5"]).Validate();
@@ -350,7 +364,7 @@ public sealed class FlagTests : IDisposable
     [InlineData("election-timeout", "7")]
     [InlineData("tls-min-version", "1.2")]
     [InlineData("v2-deprecation", "not-yet")]
-    public void Later_checks_name_the_line_and_the_key(string key, string value)
+    public void Validation_errors_for_a_config_file_name_the_line_and_the_key(string key, string value)
     {
         File.WriteAllText(_file, $"name: m\n{key}: {value}\n");
         Assert.EndsWith($"({_file} line 2: {key})", Assert.ThrowsAny<Exception>(() =>
@@ -365,7 +379,7 @@ public sealed class FlagTests : IDisposable
     [InlineData("---\nname: m\n---\n", 0)]
     [InlineData("name: m\n---\nname: n\n---\ndata-dir: d", 2)]
     [InlineData("name: m\n---\na: b: c", 1)]
-    public void Later_documents_are_warned_of(string text, int warnings)
+    public void YAML_documents_after_the_first_are_ignored_with_a_warning(string text, int warnings)
     {
         File.WriteAllText(_file, text);
         EtcdOptions options = Parse(["--config-file", _file]);
@@ -373,12 +387,12 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void A_directory_is_no_file() => Assert.EndsWith("is a directory",
+    public void A_directory_is_rejected_as_a_config_file() => Assert.EndsWith("is a directory",
         Assert.Throws<OptionsException>(() => Parse(["--config-file", AppContext.BaseDirectory])).Message);
 
     private static EtcdOptions Parse(string[] arguments) => EtcdOptions.FromCommandLine(arguments, s_none);
 
-    private static (string Right, string? Wrong, string? Fault) Examples(FlagDefinition flag) =>
+    private static (string Valid, string? Invalid, string? Error) Examples(FlagDefinition flag) =>
         s_special.TryGetValue(flag.Name, out (string, string?, string?) special) ? special : flag.Kind switch
         {
             FlagKind.Boolean => (flag.Default == "true" ? "false" : "true", "maybe", "parse error"),
@@ -391,7 +405,7 @@ public sealed class FlagTests : IDisposable
             _ => ("text", null, null),
         };
 
-    private static void CheckEnvironment(FlagDefinition flag, string right, string? wrong, string? fault)
+    private static void CheckEnvironment(FlagDefinition flag, string valid, string? invalid, string? error)
     {
         if (flag.Name == "version")
         {
@@ -400,34 +414,34 @@ public sealed class FlagTests : IDisposable
 
         EtcdOptions With(string value, params string[] arguments) =>
             EtcdOptions.FromCommandLine(arguments, new Dictionary<string, string> { [flag.Variable] = value });
-        Assert.Equal(right, With(right).Text(flag.Name));
+        Assert.Equal(valid, With(valid).Text(flag.Name));
         Assert.False(With("").IsSet(flag.Name));
-        Assert.Equal(flag.Variable, Assert.Throws<ShadowedVariableException>(() => With("", $"--{flag.Name}={right}")).Variable);
-        if (wrong is not null)
+        Assert.Equal(flag.Variable, Assert.Throws<ShadowedVariableException>(() => With("", $"--{flag.Name}={valid}")).Variable);
+        if (invalid is not null)
         {
-            Assert.Equal($"invalid value \"{wrong}\" for {flag.Variable}: {fault}",
-                Assert.Throws<OptionsException>(() => With(wrong)).Message);
+            Assert.Equal($"invalid value \"{invalid}\" for {flag.Variable}: {error}",
+                Assert.Throws<OptionsException>(() => With(invalid)).Message);
         }
     }
 
-    private void CheckFile(FlagDefinition flag, string right)
+    private void CheckFile(FlagDefinition flag, string valid)
     {
-        if (ConfigFile.KeyOf(flag.Name) is not { } key)
+        if (flag.FileKey is not { } key)
         {
             return;
         }
 
         string value = flag.Kind switch
         {
-            FlagKind.Boolean or FlagKind.Unsigned or FlagKind.Integer => right,
+            FlagKind.Boolean or FlagKind.Unsigned or FlagKind.Integer => valid,
             FlagKind.Duration => "7000000000",
-            FlagKind.List when flag.Name != "host-whitelist" => $"[{right}]",
-            _ => $"\"{right}\"",
+            FlagKind.List when flag.Name != "host-whitelist" => $"[{valid}]",
+            _ => $"\"{valid}\"",
         };
         string[] sections = key.Split('.');
         File.WriteAllText(_file, string.Join("\n", sections.Select((name, depth) => $"{new string(' ', depth)}{name}:")) + " "
             + value);
         EtcdOptions options = Parse(["--config-file", _file]);
-        Assert.Equal(flag.Kind == FlagKind.Duration ? "7000000000ns" : right, options.Text(flag.Name));
+        Assert.Equal(flag.Kind == FlagKind.Duration ? "7000000000ns" : valid, options.Text(flag.Name));
     }
 }

@@ -6,46 +6,46 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>Host names at the first start of a member (spec 06 §7.3).</summary>
+/// <summary>The resolution of host names in peer URLs at the first start of a member (spec 06 §7.3).</summary>
 public sealed class HostNamesTests
 {
     private readonly FakeTimeProvider _time = new();
     private readonly RecordedLog _log = new();
-    private int _asked;
+    private int _lookups;
 
     [Theory]
     [InlineData("http://localhost:1", "http://localhost:1")]
     [InlineData("unix://a:1", "unix://a:1")]
     [InlineData("https://six:1", "https://[::1]:1")]
     [InlineData("http://both:1", "http://10.0.0.1:1")]
-    public async Task An_address_takes_the_place_of_the_name(string url, string expected) => Assert.Equal(expected,
+    public async Task A_host_name_is_replaced_by_its_IP_address_except_for_localhost_and_Unix_sockets(string url, string expected) => Assert.Equal(expected,
         await Names(name => name == "six" ? [IPAddress.IPv6Loopback] : [IPAddress.IPv6Loopback, IPAddress.Parse("10.0.0.1")])
             .ResolveAsync(url, CancellationToken.None));
 
     [Fact]
-    public async Task A_name_that_comes_late_is_waited_for()
+    public async Task A_failed_lookup_is_retried_until_the_name_resolves()
     {
-        Task<string> resolving = Names(_ => ++_asked < 5 ? throw Unknown() : [IPAddress.Loopback])
+        Task<string> resolving = Names(_ => ++_lookups < 5 ? throw HostNotFound() : [IPAddress.Loopback])
             .ResolveAsync("http://late:1", CancellationToken.None);
-        await PassAsync(resolving);
-        Assert.Equal(("http://127.0.0.1:1", 5), (await resolving, _asked));
+        await AdvanceTimeUntilAsync(resolving);
+        Assert.Equal(("http://127.0.0.1:1", 5), (await resolving, _lookups));
     }
 
     [Fact]
-    public async Task Names_without_an_address_are_waited_for_half_a_minute_together()
+    public async Task Retries_for_all_host_names_share_one_timeout_of_30_seconds()
     {
-        HostNames names = Names(_ => ++_asked > 0 ? throw Unknown() : []);
+        HostNames names = Names(_ => ++_lookups > 0 ? throw HostNotFound() : []);
         Task<string> first = names.ResolveAsync("http://never:1", CancellationToken.None);
-        await PassAsync(first);
-        string reason = Unknown().Message;
+        await AdvanceTimeUntilAsync(first);
+        string reason = HostNotFound().Message;
         Assert.Equal($"failed to resolve \"http://never:1\" ({reason})",
             (await Assert.ThrowsAsync<IOException>(() => first)).Message);
-        Assert.Equal(31, _asked);
+        Assert.Equal(31, _lookups);
         await Assert.ThrowsAsync<IOException>(() => names.ResolveAsync("http://other:1", CancellationToken.None));
-        Assert.Equal(32, _asked);
+        Assert.Equal(32, _lookups);
     }
 
-    private static SocketException Unknown() => new((int)SocketError.HostNotFound);
+    private static SocketException HostNotFound() => new((int)SocketError.HostNotFound);
 
     private HostNames Names(Func<string, IPAddress[]> lookup) => new(_log.Log, _time, (name, _) =>
     {
@@ -60,9 +60,10 @@ public sealed class HostNamesTests
     });
 
     /// <summary>
-    /// On a thread without a context, so that what waits for a second continues within the call that lets it pass.
+    /// Advances the fake clock until the task completes. This runs on a thread without a synchronization context, so that each
+    /// retry runs inside the call to Advance.
     /// </summary>
-    private Task PassAsync(Task task) => Task.Run(() =>
+    private Task AdvanceTimeUntilAsync(Task task) => Task.Run(() =>
     {
         while (!task.IsCompleted)
         {

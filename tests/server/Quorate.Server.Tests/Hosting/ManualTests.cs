@@ -1,14 +1,15 @@
 using System.Globalization;
 using System.Text;
 using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Flags;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>docs/etcd.md has every flag as the program has it.</summary>
+/// <summary>The tables in docs/etcd.md are generated from the definitions of the flags.</summary>
 public sealed class ManualTests
 {
     [Fact]
-    public void The_manual_has_every_flag()
+    public void The_manual_lists_every_flag_with_its_current_default_and_help_text()
     {
         DirectoryInfo folder = new(AppContext.BaseDirectory);
         while (!File.Exists(Path.Combine(folder.FullName, "Quorate.slnx")))
@@ -22,7 +23,7 @@ public sealed class ManualTests
         {
             string path = Path.Combine(Path.GetTempPath(), "etcd.md");
             File.WriteAllText(path, expected);
-            Assert.Fail($"docs/etcd.md is not what the flags are; {path} is.");
+            Assert.Fail($"docs/etcd.md is out of date. Replace it with {path}.");
         }
     }
 
@@ -32,20 +33,20 @@ public sealed class ManualTests
         foreach (IGrouping<string, FlagDefinition> group in ServerFlags.All.GroupBy(flag => flag.Group))
         {
             text.Append(CultureInfo.InvariantCulture,
-                $"\n## {group.Key}\n\n| flag | default | key in the file | |\n|---|---|---|---|\n");
+                $"\n## {group.Key}\n\n| flag | default | key in the file | description |\n|---|---|---|---|\n");
             foreach (FlagDefinition flag in group)
             {
-                string initial = flag.Default.Length > 0 ? $"`{flag.Default}`"
-                    : "", key = ConfigFile.KeyOf(flag.Name) is { } found ? $"`{found}`" : "";
+                string initial = flag.Default.Length > 0 ? $"`{flag.Default}`" : "";
+                string key = flag.FileKey is null ? "" : $"`{flag.FileKey}`";
                 text.Append(CultureInfo.InvariantCulture, $"| `--{flag.Name}` | {initial} | {key} | {flag.Help} |\n");
             }
         }
 
-        text.Append("\n## Feature gates\n\n| gate | stage | default |\n|---|---|---|\n");
+        text.Append("\n## Feature gates\n\n| gate | stage | default | description |\n|---|---|---|---|\n");
         foreach ((string name, bool isBeta, bool isOn) in new FeatureGates("").All)
         {
             text.Append(CultureInfo.InvariantCulture,
-                $"| `{name}` | {(isBeta ? "beta" : "alpha")} | `{(isOn ? "true" : "false")}` |\n");
+                $"| `{name}` | {(isBeta ? "beta" : "alpha")} | `{(isOn ? "true" : "false")}` | {FeatureGates.HelpOf(name)} |\n");
         }
 
         return text.ToString();

@@ -13,18 +13,18 @@ public sealed class QuotaTests
     [InlineData(8, 2)]
     [InlineData(20, 5)]
     [InlineData(1000, 8)]
-    public void The_default_is_a_quarter_of_the_disk_within_limits(long disk, long quota) =>
+    public void The_default_quota_is_a_quarter_of_the_disk_but_between_2_and_8_GiB(long disk, long quota) =>
         Assert.Equal(quota * GiB, DefaultQuota.ForDisk(disk * GiB));
 
     [Fact]
-    public void A_directory_that_does_not_exist_yet_has_the_disk_of_its_parent() => Assert.Equal(
+    public void The_default_quota_for_a_missing_directory_uses_the_disk_of_its_parent() => Assert.Equal(
         DefaultQuota.ForDisk(new DriveInfo(Path.GetTempPath()).TotalSize),
         DefaultQuota.For(Path.Combine(Path.GetTempPath(), Guid.NewGuid().ToString(), "data")));
 
     [Theory]
     [InlineData(32, 0)]
     [InlineData(33, 1)]
-    public async Task Only_a_quota_beyond_the_measured_size_is_warned_about(long quota, int warnings)
+    public async Task A_quota_above_32_GiB_logs_a_warning(long quota, int warnings)
     {
         DirectoryInfo directory = Directory.CreateTempSubdirectory("quorate-quota-");
         try

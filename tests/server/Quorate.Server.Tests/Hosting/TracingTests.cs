@@ -10,7 +10,7 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>What a server reports about itself: traces, and diagnostics (spec 06 §14.4, §16).</summary>
+/// <summary>The traces, debug log and diagnostic pages of a server (spec 06 §14.4, §16).</summary>
 public sealed class TracingTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-tracing").FullName;
@@ -21,7 +21,7 @@ public sealed class TracingTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public async Task Calls_and_what_they_ask_for_are_told_to_a_collector()
+    public async Task Spans_of_calls_are_exported_to_the_collector_with_their_request_attributes()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         var received = new MemoryStream();
@@ -47,7 +47,7 @@ public sealed class TracingTests : IDisposable
             }
         }
 
-        // Sent at the latest when the server stops.
+        // The server has stopped, so it has exported all remaining spans.
         string text = Encoding.Latin1.GetString(received.ToArray());
         Assert.All((string[])["etcdserverpb.KV/Put", "shop-etcd", "m-7", "net.sock.peer.addr", "range_begin", "delete_range",
             "compare_len",
@@ -57,7 +57,7 @@ public sealed class TracingTests : IDisposable
     }
 
     [Fact]
-    public async Task Each_call_is_logged_for_who_looks_for_faults()
+    public async Task The_debug_log_records_each_request_without_values_or_passwords()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         await using RunningServer server =
@@ -70,7 +70,7 @@ public sealed class TracingTests : IDisposable
         await client.AddUserAsync("u", "hidden", cancellation);
         await Assert.ThrowsAnyAsync<EtcdException>(() => client.AddUserAsync("u", "hidden", cancellation));
 
-        // As etcd 3.5 writes them, but for the blanks and brackets of 3.7.
+        // Requests are logged in the format of etcd 3.5, except that spaces and brackets follow etcd 3.7.
         const string Txn = """compare:<target:VALUE key:\"a\" value_size:6> success:<request_range:{key:\"a\"} """
             + """request_delete_range:{key:\"a\"}> failure:<request_put:<key:\"a\" value_size:1>>""";
         string[] expected =
@@ -96,7 +96,7 @@ public sealed class TracingTests : IDisposable
     }
 
     [Fact]
-    public async Task Diagnostics_are_answered_where_they_are_wanted()
+    public async Task Enable_pprof_serves_the_diagnostic_pages()
     {
         using var http = new HttpClient { BaseAddress = new Uri(ClientUrl) };
         CancellationToken cancellation = TestContext.Current.CancellationToken;

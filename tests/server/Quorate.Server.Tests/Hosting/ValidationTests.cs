@@ -3,7 +3,7 @@ using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>Settings that do not go together, with etcd's words for it (spec 06 §7.2).</summary>
+/// <summary>Invalid and contradictory settings are rejected with etcd's error messages (spec 06 §7.2).</summary>
 public sealed class ValidationTests
 {
     public static TheoryData<string, string> Cases => new()
@@ -59,7 +59,7 @@ public sealed class ValidationTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void Settings_that_do_not_go_together_are_refused(string arguments, string expected)
+    public void Invalid_or_contradictory_settings_are_rejected(string arguments, string expected)
     {
         var options = EtcdOptions.FromCommandLine(arguments.Split(' '), new Dictionary<string, string>());
         Assert.Equal(expected, Assert.Throws<OptionsException>(() =>
@@ -71,13 +71,11 @@ public sealed class ValidationTests
     }
 
     [Fact]
-    public void The_longest_election_timeout_and_the_advertised_URLs_of_a_file_will_do()
+    public void The_maximum_election_timeout_and_a_config_file_without_advertised_URLs_are_accepted()
     {
         EtcdOptions.FromCommandLine(["--election-timeout=50000"], new Dictionary<string, string>()).Validate();
-        new EtcdOptions(new Dictionary<string,
-            string>
-        { ["listen-client-urls"] = "http://127.0.0.1:1" })
-        { IsFromFile = true }.Validate();
+        var values = new Dictionary<string, string> { ["listen-client-urls"] = "http://127.0.0.1:1" };
+        new EtcdOptions(values) { IsFromFile = true }.Validate();
     }
 
     [Theory]
@@ -86,7 +84,9 @@ public sealed class ValidationTests
     [InlineData("--name=a --initial-advertise-peer-urls=http://h:2,http://h:1", "a=http://h:1,a=http://h:2")]
     [InlineData("--initial-advertise-peer-urls=http://h:1", "default=http://localhost:2380")]
     [InlineData("--name=a --discovery-srv=x", "")]
-    public void A_cluster_that_is_not_given_is_this_member_alone(string arguments, string expected) => Assert.Equal(expected,
-        EtcdOptions.FromCommandLine(arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries), new Dictionary<string,
-            string>()).InitialCluster);
+    public void The_initial_cluster_defaults_to_this_member_alone_unless_discovery_is_used(string flags, string expected)
+    {
+        string[] arguments = flags.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        Assert.Equal(expected, EtcdOptions.FromCommandLine(arguments, new Dictionary<string, string>()).InitialCluster);
+    }
 }

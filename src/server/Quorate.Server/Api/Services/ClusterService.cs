@@ -12,7 +12,7 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
         RunAsync(context, async () =>
     {
         string[] urls = [.. request.PeerURLs.Select(EtcdUrl.Normalize).Order(StringComparer.Ordinal)];
-        if (urls.Length == 0 || urls.Any(url => EtcdUrl.Fault(url) is not null))
+        if (urls.Length == 0 || urls.Any(url => EtcdUrl.GetValidationError(url) is not null))
         {
             throw EtcdErrors.MemberUrlsInvalid;
         }
@@ -40,7 +40,7 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
     {
         await services.CheckAdminAsync(context).ConfigureAwait(false);
         if (services.Member.Cluster.Members.ContainsKey(request.ID)
-            && (request.PeerURLs.Count == 0 || request.PeerURLs.Any(url => EtcdUrl.Fault(url) is not null)))
+            && (request.PeerURLs.Count == 0 || request.PeerURLs.Any(url => EtcdUrl.GetValidationError(url) is not null)))
         {
             // A malformed URL in the log would stop each of etcd's members that has this member as a peer (spec 03 §3.4).
             throw EtcdErrors.MemberUrlsInvalid;

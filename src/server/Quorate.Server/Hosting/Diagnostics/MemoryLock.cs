@@ -23,7 +23,8 @@ internal static partial class MemoryLock
         bool isUnlimited = getrlimit(LockedMemory, out ResourceLimit limit) == 0 && limit.Soft == ulong.MaxValue;
         if (!isUnlimited && geteuid() != 0)
         {
-            log.Warn("memory is not locked: the limit of locked memory is too low (ulimit -l unlimited, or LimitMEMLOCK=infinity in the unit)",
+            log.Warn("memory is not locked: the limit of locked memory is too low "
+                + "(ulimit -l unlimited, or LimitMEMLOCK=infinity in the unit)",
                 ("limit-bytes", limit.Soft));
             return;
         }

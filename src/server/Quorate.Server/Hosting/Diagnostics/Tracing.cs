@@ -3,6 +3,7 @@ using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
 using Quorate.Server.Api.Calls;
+using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
 using Quorate.Transport;
 using Quorate.Transport.Proxies;
@@ -19,30 +20,37 @@ internal sealed class Tracing : IDisposable
 
     private readonly TracerProvider _provider;
 
-    public Tracing(EtcdOptions options, EtcdLog log)
+    public Tracing(TracingFlags flags, EtcdLog log)
     {
-        string address = options.Text("distributed-tracing-address"), instance = options.Text("distributed-tracing-instance-id");
-        long rate = options.Integer("distributed-tracing-sampling-rate");
+        string instance = flags.InstanceId.Value;
+        ResourceBuilder resource = ResourceBuilder.CreateEmpty().AddService(flags.ServiceName.Value,
+            autoGenerateServiceInstanceId: false, serviceInstanceId: instance.Length > 0 ? instance : null);
         _provider = Sdk.CreateTracerProviderBuilder()
             .AddSource(RequestSpans.Source)
-            .SetResourceBuilder(ResourceBuilder.CreateEmpty().AddService(options.Text("distributed-tracing-service-name"),
-                autoGenerateServiceInstanceId: false, serviceInstanceId: instance.Length > 0 ? instance : null))
-            .SetSampler(new ParentBasedSampler(new TraceIdRatioBasedSampler(rate / Million)))
+            .SetResourceBuilder(resource)
+            .SetSampler(new ParentBasedSampler(new TraceIdRatioBasedSampler(flags.SamplingRate.Value / Million)))
             .AddOtlpExporter(exporter =>
             {
-                exporter.Endpoint = new Uri($"http://{address}");
+                exporter.Endpoint = new Uri($"http://{flags.Address.Value}");
                 exporter.Protocol = OtlpExportProtocol.Grpc;
-                exporter.HttpClientFactory = () => new HttpClient(new HttpConnector(TlsClient.Default, WebProxies.FromEnvironment(
-                    (proxy, target) => log.Info("sending traces through a web proxy", ("address", target), ("proxy", proxy))))
-                        .CreateHandler());
+                exporter.HttpClientFactory = () => CreateHttpClient(log);
             })
             .Build();
         log.Info("distributed tracing setup enabled");
         log.Write(LogLevel.Debug, "distributed tracing enabled",
-            [("address", address), ("service-name", options.Text("distributed-tracing-service-name")),
-            ("service-instance-id", instance), ("sampling-rate", rate)]);
+        [
+            ("address", flags.Address.Value), ("service-name", flags.ServiceName.Value),
+            ("service-instance-id", instance), ("sampling-rate", flags.SamplingRate.Value),
+        ]);
     }
 
     /// <summary>Exports the remaining spans.</summary>
     public void Dispose() => _provider.Dispose();
+
+    private static HttpClient CreateHttpClient(EtcdLog log)
+    {
+        var proxies = WebProxies.FromEnvironment((proxy, target) =>
+            log.Info("sending traces through a web proxy", ("address", target), ("proxy", proxy)));
+        return new HttpClient(new HttpConnector(TlsClient.Default, proxies).CreateHandler());
+    }
 }

@@ -4,6 +4,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Quorate.Protocol;
+using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
 using Quorate.Server.Membership;
 using Quorate.Server.Security;
@@ -17,37 +18,42 @@ namespace Quorate.Server.Hosting.Discovery;
 /// Finds the members of a new cluster through another etcd cluster. Each member registers itself there under a token, and waits
 /// until as many have registered as the cluster should have (spec 04 §8.10).
 /// </summary>
-internal sealed class DiscoveryService(EtcdOptions options, EtcdLog log) : IDisposable
+/// <param name="name">The name of this member.</param>
+internal sealed class DiscoveryService(string name, ClusteringFlags clustering, EtcdLog log) : IDisposable
 {
     private const string Registry = "/_etcd/registry/";
     private const int MaxBackoffSeconds = 256;
 
     /// <summary>
-    /// Lower limits for keepalive pings. Servers close a connection that sends them more often, and etcd's own client has the
-    /// same limits (spec 03 §9).
+    /// The lower limit for the time between keepalive pings. Servers close a connection that sends them more often, and etcd's
+    /// own client has the same limit (spec 03 §9).
     /// </summary>
     private static readonly TimeSpan s_leastKeepAlive = TimeSpan.FromSeconds(10);
+
+    /// <summary>The lower limit for the time to answer a ping, as in etcd's client.</summary>
     private static readonly TimeSpan s_leastKeepAliveTimeout = TimeSpan.FromSeconds(1);
 
+    private readonly DiscoveryFlags _flags = clustering.Discovery;
     private readonly List<GrpcChannel> _channels =
-        [.. options.List("discovery-endpoints").Select(endpoint => Connect(endpoint, options, log))];
+        [.. clustering.Discovery.Endpoints.Value.Select(endpoint => Connect(endpoint, clustering.Discovery, log))];
     private int _channel;
     private string? _token;
 
     /// <summary>Waits until all members have registered, and returns them in the format of --initial-cluster.</summary>
     public async Task<string> FindAsync(CancellationToken cancellation)
     {
-        string cluster = Registry + options.Text("discovery-token");
-        string[] urls = [.. options.Urls("initial-advertise-peer-urls").Select(url => url.Text)];
-        ulong id = MemberIds.OfMember([.. urls.Order(StringComparer.Ordinal)], options.Text("discovery-token"));
-        string members = $"{cluster}/members/", own = members + id.ToString("x");
+        string cluster = Registry + _flags.Token.Value;
+        IReadOnlyList<string> urls = clustering.AdvertisePeerUrls.Texts;
+        ulong id = MemberIds.OfMember([.. urls.Order(StringComparer.Ordinal)], _flags.Token.Value);
+        string members = $"{cluster}/members/";
+        string own = members + id.ToString("x");
         int size = await SizeAsync($"{cluster}/_config/size", cancellation).ConfigureAwait(false);
         CheckIsIncluded(await MembersAsync(members, cancellation).ConfigureAwait(false), own, size);
 
-        string value = string.Join(',', urls.Select(url => $"{options.Name}={url}"));
-        await TryAsync(async (channel, call) => await new KV.KVClient(channel).PutAsync(
-            new PutRequest { Key = ByteString.CopyFromUtf8(own), Value = ByteString.CopyFromUtf8(value) }, call), "register",
-                cancellation).ConfigureAwait(false);
+        string value = string.Join(',', urls.Select(url => $"{name}={url}"));
+        var put = new PutRequest { Key = ByteString.CopyFromUtf8(own), Value = ByteString.CopyFromUtf8(value) };
+        await TryAsync(async (channel, call) => await new KV.KVClient(channel).PutAsync(put, call), "register", cancellation)
+            .ConfigureAwait(false);
         RangeResponse found;
         while ((found = await MembersAsync(members, cancellation).ConfigureAwait(false)).Kvs.Count < size)
         {
@@ -61,21 +67,24 @@ internal sealed class DiscoveryService(EtcdOptions options, EtcdLog log) : IDisp
     }
 
     /// <summary>Returns the time between two keepalive pings, and the time limit for the response.</summary>
-    internal static (TimeSpan Delay, TimeSpan Timeout) KeepAliveOf(EtcdOptions options) =>
-        (AtLeast(s_leastKeepAlive, options.Duration("discovery-keepalive-time")),
-            AtLeast(s_leastKeepAliveTimeout, options.Duration("discovery-keepalive-timeout")));
+    internal static (TimeSpan Delay, TimeSpan Timeout) KeepAliveOf(DiscoveryFlags flags) =>
+        (AtLeast(s_leastKeepAlive, flags.KeepAliveTime.Value), AtLeast(s_leastKeepAliveTimeout, flags.KeepAliveTimeout.Value));
 
     public void Dispose() => _channels.ForEach(channel => channel.Dispose());
 
     private async Task<int> SizeAsync(string key, CancellationToken cancellation)
     {
+        var request = new RangeRequest { Key = ByteString.CopyFromUtf8(key) };
         RangeResponse answer =
-            await RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8(key) }, "get cluster size from discovery service",
-            cancellation)
-            .ConfigureAwait(false);
-        return answer.Kvs.Count == 0 ? throw new DiscoveryException("discovery: size key not found")
-            : int.TryParse(answer.Kvs[0].Value.ToStringUtf8(), NumberStyles.None, CultureInfo.InvariantCulture, out int size)
-                && size > 0 ? size
+            await RangeAsync(request, "get cluster size from discovery service", cancellation).ConfigureAwait(false);
+        if (answer.Kvs.Count == 0)
+        {
+            throw new DiscoveryException("discovery: size key not found");
+        }
+
+        string text = answer.Kvs[0].Value.ToStringUtf8();
+        return int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int size) && size > 0
+            ? size
             : throw new DiscoveryException("discovery: size key is bad");
     }
 
@@ -107,7 +116,7 @@ internal sealed class DiscoveryService(EtcdOptions options, EtcdLog log) : IDisp
         {
             Key = ByteString.CopyFromUtf8(prefix),
             RangeEnd = EndOf(prefix),
-            StartRevision = revision
+            StartRevision = revision,
         };
         try
         {
@@ -133,8 +142,8 @@ internal sealed class DiscoveryService(EtcdOptions options, EtcdLog log) : IDisp
     }
 
     /// <summary>
-    /// Repeats a request until it succeeds, because the discovery service may not be running yet. The pauses grow from 2 s to 256
-    /// s.
+    /// Repeats a request until it succeeds, because the discovery service may not be running yet. The pauses grow
+    /// from 2 s to 256 s.
     /// </summary>
     private async Task<T> TryAsync<T>(Func<GrpcChannel, CallOptions, Task<T>> ask, string what, CancellationToken cancellation)
     {
@@ -147,9 +156,8 @@ internal sealed class DiscoveryService(EtcdOptions options, EtcdLog log) : IDisp
                 try
                 {
                     Metadata headers = await HeadersAsync(channel, cancellation).ConfigureAwait(false);
-                    return await ask(channel,
-                        new CallOptions(headers, DateTime.UtcNow + options.Duration("discovery-request-timeout"), cancellation))
-                        .ConfigureAwait(false);
+                    var call = new CallOptions(headers, DateTime.UtcNow + _flags.RequestTimeout.Value, cancellation);
+                    return await ask(channel, call).ConfigureAwait(false);
                 }
                 catch (RpcException error) when (IsStaleToken(error.Status.Detail) && !hasNewToken)
                 {
@@ -172,33 +180,31 @@ internal sealed class DiscoveryService(EtcdOptions options, EtcdLog log) : IDisp
 
     private async Task<Metadata> HeadersAsync(GrpcChannel channel, CancellationToken cancellation)
     {
-        string[] user = options.Text("discovery-user").Split(':', 2);
+        string[] user = _flags.User.Value.Split(':', 2);
         if (user[0].Length == 0)
         {
             return [];
         }
 
-        string password = user.Length > 1 ? user[1] : options.Text("discovery-password");
+        string password = user.Length > 1 ? user[1] : _flags.Password.Value;
         _token ??= (await new Protocol.Auth.AuthClient(channel).AuthenticateAsync(
             new AuthenticateRequest { Name = user[0], Password = password }, cancellationToken: cancellation)).Token;
         return new Metadata { { "token", _token } };
     }
 
     private static bool IsStaleToken(string error) =>
-        EtcdErrors.KindOf(error) == EtcdErrorKind.InvalidAuthToken || EtcdErrors.KindOf(error) == EtcdErrorKind.AuthOldRevision;
+        EtcdErrors.KindOf(error) is EtcdErrorKind.InvalidAuthToken or EtcdErrorKind.AuthOldRevision;
 
-    private static GrpcChannel Connect(string endpoint, EtcdOptions options, EtcdLog log)
+    private static GrpcChannel Connect(string endpoint, DiscoveryFlags flags, EtcdLog log)
     {
-        bool isPlain = options.Boolean("discovery-insecure-transport")
-            && !endpoint.StartsWith("https://", StringComparison.Ordinal);
-        string address = endpoint.Contains("://", StringComparison.Ordinal)
-            ? endpoint : (isPlain ? "http://" : "https://") + endpoint;
+        string scheme = flags.InsecureTransport.Value ? "http" : "https";
+        string address = endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"{scheme}://{endpoint}";
         var tls = new TlsFiles
         {
-            CertFile = options.Text("discovery-cert"),
-            KeyFile = options.Text("discovery-key"),
-            TrustedCaFile = options.Text("discovery-cacert"),
-            TrustsAnyServer = options.Boolean("discovery-insecure-skip-tls-verify"),
+            CertFile = flags.Cert.Value,
+            KeyFile = flags.Key.Value,
+            TrustedCaFile = flags.CaCert.Value,
+            TrustsAnyServer = flags.InsecureSkipTlsVerify.Value,
         };
         if (tls.IsConfigured)
         {
@@ -208,15 +214,15 @@ internal sealed class DiscoveryService(EtcdOptions options, EtcdLog log) : IDisp
         var proxies = WebProxies.FromEnvironment((proxy, target) =>
             log.Info("calling the discovery service through a web proxy", ("endpoint", target), ("proxy", proxy)));
         SocketsHttpHandler handler = new HttpConnector(tls.CreateClient(), proxies).CreateHandler();
-        handler.ConnectTimeout = options.Duration("discovery-dial-timeout", Timeout.InfiniteTimeSpan);
+        handler.ConnectTimeout = flags.DialTimeout.Value > TimeSpan.Zero ? flags.DialTimeout.Value : Timeout.InfiniteTimeSpan;
         handler.KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests;
-        (handler.KeepAlivePingDelay, handler.KeepAlivePingTimeout) = KeepAliveOf(options);
+        (handler.KeepAlivePingDelay, handler.KeepAlivePingTimeout) = KeepAliveOf(flags);
         return GrpcChannel.ForAddress(address, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true });
     }
 
     /// <param name="time">Zero or less means infinite.</param>
-    private static TimeSpan AtLeast(TimeSpan least, TimeSpan time) => time <= TimeSpan.Zero ? Timeout.InfiniteTimeSpan
-        : time < least ? least : time;
+    private static TimeSpan AtLeast(TimeSpan least, TimeSpan time) =>
+        time <= TimeSpan.Zero ? Timeout.InfiniteTimeSpan : time.AtLeast(least);
 
     /// <summary>Returns the end of the range of keys with a prefix.</summary>
     private static ByteString EndOf(string prefix)

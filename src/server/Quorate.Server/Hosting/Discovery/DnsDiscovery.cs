@@ -1,83 +1,83 @@
+using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using DnsClient;
-using DnsClient.Protocol;
-using Quorate.Client.Connections;
+using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
+using Quorate.Transport.NameResolution;
 
 namespace Quorate.Server.Hosting.Discovery;
 
 /// <summary>Finds the members of a new cluster through the SRV records of a domain (spec 06 §8.4, RFC 2782).</summary>
-internal static class DnsDiscovery
+/// <param name="name">The name of this member.</param>
+/// <param name="lookup">The DNS client; null for the system's name servers.</param>
+internal sealed class DnsDiscovery(string name, ClusteringFlags clustering, EtcdLog log, ILookupClient? lookup = null)
 {
-    /// <summary>
-    /// Returns the members in the format of --initial-cluster. Throws an <see cref="IOException"/> if this member is not among
-    /// them.
-    /// </summary>
-    /// <param name="lookup">The DNS client; null for the system's name servers.</param>
-    public static async Task<string> FindAsync(EtcdOptions options, EtcdLog log, CancellationToken cancellation,
-        ILookupClient? lookup = null)
+    private static readonly (string Service, string Scheme)[] s_services =
+        [("etcd-server-ssl", "https"), ("etcd-server", "http")];
+
+    /// <summary>Returns the members in the format of --initial-cluster.</summary>
+    /// <exception cref="IOException">There are no records, or this member is not among them.</exception>
+    public async Task<string> FindAsync(CancellationToken cancellation)
     {
-        IReadOnlyList<EtcdUrl> advertised = options.Urls("initial-advertise-peer-urls");
+        const string Failure = "error setting up initial cluster";
         List<string> members = [];
         List<string> errors = [];
-        foreach ((string service, string scheme) in ((string, string)[])[("etcd-server-ssl", "https"), ("etcd-server", "http")])
+        foreach ((string service, string scheme) in s_services)
         {
-            string name = options.Text("discovery-srv-name") is { Length: > 0 } ending ? $"{service}-{ending}" : service;
+            string fullService = SrvLookup.WithSuffix(service, clustering.Discovery.SrvName.Value);
             try
             {
-                IReadOnlyList<string> found =
-                    await AskAsync(lookup ?? NameServers.System, name, scheme, options, advertised, log,
-                    cancellation).ConfigureAwait(false);
-                log.Info($"get cluster for {service} SRV", ("service-scheme", scheme), ("service-name", name),
-                    ("server-name", options.Name),
-                    ("discovery-srv", options.Text("discovery-srv")),
-                        ("advertise-peer-urls", advertised.Select(url => url.Text)), ("found-cluster", string.Join(',', found)));
+                List<string> found = await FindMembersAsync(fullService, scheme, cancellation).ConfigureAwait(false);
+                log.Info($"get cluster for {service} SRV",
+                    ("service-scheme", scheme),
+                    ("service-name", fullService),
+                    ("server-name", name),
+                    clustering.Discovery.Srv.LogField,
+                    ("advertise-peer-urls", clustering.AdvertisePeerUrls.Texts),
+                    ("found-cluster", string.Join(',', found)));
                 members.AddRange(found);
             }
             catch (Exception error) when (error is DnsResponseException or SocketException or IOException or ArgumentException)
             {
-                errors.Add($"error querying DNS SRV records for _{name} {error.Message}");
+                errors.Add($"error querying DNS SRV records for _{fullService} {error.Message}");
             }
         }
 
         if (members.Count == 0)
         {
-            throw new IOException($"error setting up initial cluster: {string.Join("; ", errors)}");
+            throw new IOException($"{Failure}: {string.Join("; ", errors)}");
         }
 
-        return members.Any(member => member.StartsWith(options.Name + "=", StringComparison.Ordinal))
+        return members.Any(member => member.StartsWith(name + "=", StringComparison.Ordinal))
             ? string.Join(',', members)
-            : throw new IOException($"error setting up initial cluster: cannot find local etcd member \"{options.Name}\" in SRV records");
+            : throw new IOException($"{Failure}: cannot find local etcd member \"{name}\" in SRV records");
     }
 
-    private static async Task<IReadOnlyList<string>> AskAsync(ILookupClient lookup, string service, string scheme,
-        EtcdOptions options,
-        IReadOnlyList<EtcdUrl> advertised, EtcdLog log, CancellationToken cancellation)
+    /// <summary>Returns name=url for each record of a service. Other members get numbers as their names.</summary>
+    private async Task<List<string>> FindMembersAsync(string service, string scheme, CancellationToken cancellation)
     {
-        string question = $"_{service}._tcp.{options.Text("discovery-srv")}";
-        IDnsQueryResponse answer =
-            await lookup.QueryAsync(question, QueryType.SRV, cancellationToken: cancellation).ConfigureAwait(false);
-        if (!answer.Answers.OfType<SrvRecord>().Any())
+        string query = SrvLookup.RecordName(service, clustering.Discovery.Srv.Value);
+        IReadOnlyList<SrvTarget> targets = await SrvLookup.QueryAsync([query], lookup, cancellation).ConfigureAwait(false);
+        if (targets.Count == 0)
         {
-            throw new IOException($"lookup {question}: no such host");
+            throw new IOException($"lookup {query}: no such host");
         }
 
         List<string> members = [];
         int unnamed = 0;
-        foreach (SrvRecord record in answer.Answers.OfType<SrvRecord>().OrderBy(record => record.Priority).ThenBy(record =>
-            record.Target.Value, StringComparer.Ordinal))
+        foreach (SrvTarget target in targets.OrderBy(each => each.Priority).ThenBy(each => each.Host, StringComparer.Ordinal))
         {
-            string host = record.Target.Value.TrimEnd('.');
-            EtcdUrl? own = await OwnAsync(host, record.Port, advertised, cancellation).ConfigureAwait(false);
+            string url = $"{scheme}://{target.Host}:{target.Port}";
+            EtcdUrl? own = await FindOwnUrlAsync(target.Host, target.Port, cancellation).ConfigureAwait(false);
             if (own is not null && own.Scheme != scheme)
             {
-                throw new IOException($"bootstrap at {scheme}://{host}:{record.Port} from DNS for {service} has scheme mismatch with expected peer {own.Text}");
+                throw new IOException(
+                    $"bootstrap at {url} from DNS for {service} has scheme mismatch with expected peer {own.Text}");
             }
 
-            string name = own is not null
-                ? options.Name : (unnamed++).ToString(System.Globalization.CultureInfo.InvariantCulture);
-            members.Add($"{name}={scheme}://{host}:{record.Port}");
+            string member = own is not null ? name : (unnamed++).ToString(CultureInfo.InvariantCulture);
+            members.Add($"{member}={url}");
             log.Info("got bootstrap from DNS for etcd-server", ("node", members[^1]));
         }
 
@@ -85,11 +85,10 @@ internal static class DnsDiscovery
     }
 
     /// <summary>Returns the announced URL of this member that has the same address and port; null if there is none.</summary>
-    private static async Task<EtcdUrl?> OwnAsync(string host, ushort port, IReadOnlyList<EtcdUrl> advertised,
-        CancellationToken cancellation)
+    private async Task<EtcdUrl?> FindOwnUrlAsync(string host, int port, CancellationToken cancellation)
     {
         IPAddress[] there = await AddressesAsync(host, cancellation).ConfigureAwait(false);
-        foreach (EtcdUrl url in advertised.Where(url => url.Port == port))
+        foreach (EtcdUrl url in clustering.AdvertisePeerUrls.Value.Where(url => url.Port == port))
         {
             IPAddress[] own = await AddressesAsync(url.Host, cancellation).ConfigureAwait(false);
             if (string.Equals(url.Host, host, StringComparison.OrdinalIgnoreCase) || own.Intersect(there).Any())

@@ -1,0 +1,55 @@
+using System.ComponentModel;
+
+namespace Quorate.Server.Hosting;
+
+/// <summary>
+/// Removes passwords from settings before they appear in logs and on diagnostic pages, which more people can read than the
+/// command line.
+/// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public static class Secrets
+{
+    private const string Hidden = "***";
+
+    /// <summary>Returns the command line's arguments without passwords.</summary>
+    public static string[] Hide(IReadOnlyList<string> arguments)
+    {
+        var shown = new string[arguments.Count];
+        for (int index = 0; index < shown.Length; index++)
+        {
+            string argument = arguments[index];
+            if (argument.Split('=', 2) is [var name, var value])
+            {
+                shown[index] = $"{name}={Hide(name, value)}";
+                continue;
+            }
+
+            shown[index] = argument;
+            bool takesSecret = argument.StartsWith('-') && (IsPassword(argument) || IsUser(argument));
+            if (takesSecret && ++index < shown.Length)
+            {
+                shown[index] = Hide(argument, arguments[index]);
+            }
+        }
+
+        return shown;
+    }
+
+    /// <summary>Returns the value of a flag or an environment variable without a password.</summary>
+    public static string Hide(string name, string value)
+    {
+        if (value.Length > 0 && IsPassword(name))
+        {
+            return Hidden;
+        }
+
+        return IsUser(name) && value.Split(':', 2) is [var user, _] ? $"{user}:{Hidden}" : value;
+    }
+
+    private static bool IsPassword(string name) => Normalize(name).EndsWith("password", StringComparison.Ordinal);
+
+    /// <summary>Whether the value may have the form user:password.</summary>
+    private static bool IsUser(string name) => Normalize(name).EndsWith("-user", StringComparison.Ordinal);
+
+    private static string Normalize(string name) => name.TrimStart('-').Replace('_', '-').ToLowerInvariant();
+}

@@ -1,6 +1,0 @@
-namespace Quorate.Server.Hosting;
-
-/// <summary>
-/// Invalid or contradictory settings. The program logs them as "failed to verify flags" and exits with code 1 (spec 06 §7.2).
-/// </summary>
-public sealed class OptionsException(string message) : Exception(message);

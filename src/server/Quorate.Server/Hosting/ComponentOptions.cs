@@ -1,0 +1,111 @@
+using Quorate.Http.Http2;
+using Quorate.Server.Api;
+using Quorate.Server.Browser;
+using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Logging;
+using Quorate.Server.Operations;
+using Quorate.Server.Operations.Compaction;
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Hosting;
+
+/// <summary>Converts the flags into the options of the member, its API and its background tasks.</summary>
+internal static class ComponentOptions
+{
+    public static MemberOptions ForMember(EtcdOptions options, bool isInitialized, EtcdLog log) => new()
+    {
+        Name = options.Name,
+        DataDirectory = options.DataDirectory,
+        WalDirectory = options.Member.WalDir.Value,
+        PeerUrls = options.Clustering.AdvertisePeerUrls.Texts,
+        ClientUrls = options.Clustering.AdvertiseClientUrls.Texts,
+        InitialCluster = InitialMembers(options, isInitialized),
+        InitialClusterToken = options.Clustering.InitialClusterToken.Value,
+        JoinsExisting = options.Clustering.JoinsExisting,
+        ForceNewCluster = options.Unsafe.ForceNewCluster.Value,
+        CompatVersion = options.CompatVersion,
+        HeartbeatInterval = TimeSpan.FromMilliseconds(options.Member.HeartbeatInterval.Value),
+        ElectionTimeout = TimeSpan.FromMilliseconds(options.Member.ElectionTimeout.Value),
+        PreVote = options.Clustering.PreVote.Value,
+        InitialElectionTickAdvance = options.Member.InitialElectionTickAdvance.Value,
+        StrictReconfigCheck = options.Clustering.StrictReconfigCheck.Value,
+        MaxLearners = (int)options.Features.MaxLearners.Value,
+        SnapshotCount = (ulong)options.Member.SnapshotCount.PositiveOrFallback,
+        SnapshotCatchUpEntries = (ulong)options.Member.SnapshotCatchUpEntries.PositiveOrFallback,
+        QuotaBackendBytes = options.QuotaBytes,
+        MaxRequestBytes = (int)options.Member.MaxRequestBytes.Value,
+        MaxSnapshots = (int)options.Member.MaxSnapshots.Value,
+        MaxWals = (int)options.Member.MaxWals.Value,
+        BackendBatchInterval = options.Member.BackendBatchInterval.PositiveOrFallback,
+        BackendBatchLimit = (int)options.Member.BackendBatchLimit.PositiveOrFallback,
+        UnsafeNoSync = options.Unsafe.NoFsync.Value,
+        LeaseCheckpoint = options.Gates.LeaseCheckpoint,
+        LeaseCheckpointPersist = options.Gates.LeaseCheckpointPersist,
+        PriorityRequest = options.Gates.PriorityRequest,
+        CompactionBatchLimit = (int)options.Features.CompactionBatchLimit.PositiveOrFallback,
+        CompactionSleepInterval = options.Features.CompactionSleepInterval.PositiveOrFallback,
+        BootstrapDefragThresholdBytes = options.Features.BootstrapDefragThresholdMegabytes.Value * 1024 * 1024,
+        DowngradeCheckInterval = options.Features.DowngradeCheckTime.PositiveOrFallback,
+        BcryptCost = (int)(options.Auth.HasValidBcryptCost ? options.Auth.BcryptCost.Value : options.Auth.BcryptCost.Fallback),
+        AuthToken = options.Auth.Token.Value,
+        AuthTokenTtl = (int)options.Auth.TokenTtl.Value,
+        WarningApplyDuration = options.Logging.WarningApplyDuration.PositiveOrFallback,
+        ResolveUrl = new HostNames(log).ResolveAsync,
+        Metrics = new MemberMetrics(options.Monitoring.Metrics.Value == "extensive"),
+        Log = log.Write,
+        LogStepDuration = () => log.LineDuration,
+    };
+
+    public static ApiOptions ForApi(EtcdOptions options) => new()
+    {
+        MaxTxnOperations = (int)options.Member.MaxTxnOps.Value,
+        WatchProgressInterval =
+            options.Features.WatchProgressNotifyInterval.PositiveOrFallback.AtLeast(FeatureFlags.MinWatchProgressInterval),
+        ClientCertAuth = options.Security.ClientCertAuth.Value,
+        EnableGateway = options.Member.EnableGrpcGateway.Value,
+        CorsOrigins = options.Security.Cors.Value,
+        HostWhitelist = options.Security.HostWhitelist.Value,
+        Console = options.Security.Console.Value switch
+        {
+            "read-only" => ConsoleMode.ReadOnly,
+            var text => FlagValues.ToBoolean(text) ? ConsoleMode.On : ConsoleMode.Off,
+        },
+        LogsCalls = options.Logging.Level.Value.Equals("debug", StringComparison.OrdinalIgnoreCase),
+        SlowCall = options.Logging.WarningUnaryRequestDuration.PositiveOrFallback,
+        Http2 = Http2Limits.Of(
+            options.Member.MaxConcurrentStreams.Value,
+            options.Member.GrpcKeepAliveMinTime.Value,
+            options.Member.GrpcKeepAliveInterval.Value,
+            options.Member.GrpcKeepAliveTimeout.Value),
+        StopOnDefrag = options.Gates.StopGrpcServiceOnDefrag,
+    };
+
+    public static OperationsOptions ForBackgroundTasks(EtcdOptions options) => new()
+    {
+        Retention = Retention(options),
+        InitialCorruptionCheck = options.Gates.InitialCorruptCheck,
+        CorruptionCheckInterval = options.Features.CorruptCheckTime.Value,
+        CompactionHashInterval = options.Features.CompactHashCheckTime.Value,
+        CompactionHashAlarm = options.Gates.CompactHashCheck,
+    };
+
+    /// <exception cref="FormatException">--auto-compaction-retention is malformed.</exception>
+    public static CompactionRetention Retention(EtcdOptions options) =>
+        CompactionRetention.Parse(options.Clustering.AutoCompactionMode.Value, options.Clustering.AutoCompactionRetention.Value);
+
+    /// <summary>
+    /// Parses --initial-cluster. Errors are ignored if the member already has a log, because it does not need the value.
+    /// </summary>
+    private static IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> InitialMembers(
+        EtcdOptions options, bool isInitialized)
+    {
+        try
+        {
+            return EtcdOptions.ParseCluster(options.InitialCluster);
+        }
+        catch (OptionsException error)
+        {
+            return isInitialized ? [] : throw new OptionsException($"error setting up initial cluster: {error.Message}");
+        }
+    }
+}

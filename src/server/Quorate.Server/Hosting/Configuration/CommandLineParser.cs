@@ -1,0 +1,129 @@
+using Quorate.Server.Hosting.Flags;
+
+namespace Quorate.Server.Hosting.Configuration;
+
+/// <summary>
+/// Parses the server's command line by the rules of Go's flag package (spec 06 §1): one hyphen means the same as two, and the
+/// first other argument ends the flags. etcdctl and the proxies follow different rules (FlagSet in Quorate.CommandLine).
+/// </summary>
+internal sealed class CommandLineParser
+{
+    /// <summary>Removed flags that may still be given, as booleans. They have no effect (spec 06 §6.3).</summary>
+    private static readonly HashSet<string> s_ignored =
+    [
+        "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config", "force", "max-result-buffer",
+        "max-retry-attempts", "peer-heartbeat-interval", "peer-election-timeout", "retry-interval", "snapshot", "v", "vv",
+        "test.coverprofile", "test.outputdir",
+    ];
+
+    private readonly Queue<string> _arguments;
+    private readonly ConfiguredValues _result = new();
+    private readonly List<(OldFlag Flag, string Value)> _renamed = [];
+
+    private CommandLineParser(IReadOnlyList<string> arguments) => _arguments = new Queue<string>(arguments);
+
+    /// <exception cref="FlagException">The command line is malformed.</exception>
+    /// <exception cref="HelpException">It asks for help.</exception>
+    /// <exception cref="OptionsException">It has other arguments than flags, or a flag under two names.</exception>
+    public static ConfiguredValues Parse(IReadOnlyList<string> arguments) => new CommandLineParser(arguments).ParseAll();
+
+    private static FlagException Undefined(string name) => new($"flag provided but not defined: -{name}");
+
+    private ConfiguredValues ParseAll()
+    {
+        while (_arguments.TryPeek(out string? argument) && argument is ['-', _, ..])
+        {
+            _arguments.Dequeue();
+            if (argument == "--")
+            {
+                break;
+            }
+
+            string text = argument[1] == '-' ? argument[2..] : argument[1..];
+            if (text[0] is '-' or '=')
+            {
+                throw new FlagException($"bad flag syntax: {argument}");
+            }
+
+            string[] parts = text.Split('=', 2);
+            ParseFlag(parts[0], parts.ElementAtOrDefault(1));
+        }
+
+        OldFlag.Apply(_renamed, _result.Values);
+        return _arguments.TryPeek(out string? extra) ? throw new OptionsException($"\"{extra}\" is not a valid flag") : _result;
+    }
+
+    /// <param name="value">The text after the equals sign; null if there is none.</param>
+    private void ParseFlag(string name, string? value)
+    {
+        if (s_ignored.Contains(name))
+        {
+            return;
+        }
+
+        if (name is "h" or "help")
+        {
+            throw new HelpException();
+        }
+
+        OldFlag? old = OldFlag.Find(name);
+        if (old is { Flag: null })
+        {
+            SkipRemovedFlag(old, value);
+            return;
+        }
+
+        if ((old?.Flag ?? ServerFlags.ByName.GetValueOrDefault(name)) is not { IsFileOnly: false } flag)
+        {
+            throw Undefined(name);
+        }
+
+        value = ReadValue(flag, name, value);
+        if (old is not null)
+        {
+            _result.Warn(old.Warning(value));
+            _renamed.Add((old, value));
+        }
+        else if (name == ServerFlags.Defaults.Features.Gates.Name && _result.Values.TryGetValue(name, out string? before))
+        {
+            _result.Values[name] = $"{before},{value}";
+        }
+        else
+        {
+            _result.Values[name] = value;
+        }
+    }
+
+    private void SkipRemovedFlag(OldFlag old, string? value)
+    {
+        value ??= old.TakesValue && _arguments.TryPeek(out string? next) && !next.StartsWith('-') ? _arguments.Dequeue() : "";
+        if (!old.Accepts(value))
+        {
+            throw Undefined(old.Name);
+        }
+
+        _result.Warn(old.Warning(value));
+    }
+
+    /// <summary>Returns the checked value of a flag. Unless it is a boolean, the value may be the next argument.</summary>
+    /// <param name="name">The name on the command line, which may be an old one.</param>
+    private string ReadValue(FlagDefinition flag, string name, string? value)
+    {
+        if (flag.Kind == FlagKind.Boolean)
+        {
+            value ??= "true";
+            return flag.GetValidationError(value) is { } reason
+                ? throw new FlagException($"invalid boolean value \"{value}\" for -{name}: {reason}")
+                : value;
+        }
+
+        if (value is null && !_arguments.TryDequeue(out value))
+        {
+            throw new FlagException($"flag needs an argument: -{name}");
+        }
+
+        return flag.GetValidationError(value) is { } error
+            ? throw new FlagException($"invalid value \"{value}\" for flag -{name}: {error}")
+            : value;
+    }
+}

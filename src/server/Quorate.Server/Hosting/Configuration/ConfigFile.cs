@@ -1,0 +1,267 @@
+using System.Globalization;
+using Quorate.Protocol;
+using Quorate.Server.Hosting.Flags;
+using YamlDotNet.Core;
+
+namespace Quorate.Server.Hosting.Configuration;
+
+/// <summary>Reads a configuration file in YAML, which includes JSON (spec 06 §3).</summary>
+internal sealed class ConfigFile
+{
+    private const string NotRead = "a key of the configuration file is not read";
+
+    private static readonly ServerFlags s_flags = ServerFlags.Defaults;
+
+    private readonly string _path;
+    private readonly ConfiguredValues _result = new();
+    private readonly Dictionary<string, int> _lines = [];
+    private readonly List<(OldFlag Flag, string Value)> _renamed = [];
+
+    private ConfigFile(string path) => _path = path;
+
+    /// <summary>Reads the settings of a file, with a note for each key that has no effect.</summary>
+    /// <exception cref="OptionsException">The file cannot be read. The message names the line and the key.</exception>
+    public static ConfiguredValues Read(string path) => new ConfigFile(path).Parse(ReadText(path));
+
+    private static string ReadText(string path)
+    {
+        try
+        {
+            return File.ReadAllText(path);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            string reason = error is UnauthorizedAccessException ? "permission denied" : "no such file or directory";
+            throw new OptionsException(Directory.Exists(path) ? $"read {path}: is a directory" : $"open {path}: {reason}");
+        }
+    }
+
+    private ConfiguredValues Parse(string text)
+    {
+        try
+        {
+            switch (YamlFile.Read(text, WarnOfLaterDocument))
+            {
+                case YamlValue.Mapping { Entries.Count: > 0 } top:
+                    ReadSection(top, "");
+                    OldFlag.Apply(_renamed, _result.Values);
+                    break;
+                case YamlValue.Mapping or YamlValue.Scalar { IsNull: true }:
+                    _result.Warn("the configuration file has no settings: all have their defaults", ("path", _path));
+                    break;
+                case var other:
+                    throw ErrorAt(other.Line, "the file must have lines such as \"name: m1\"");
+            }
+        }
+        catch (YamlException error)
+        {
+            // The parser reports a position after the line that it could not read.
+            int tab = Array.FindIndex(text.Split('\n'), line => line.TrimStart(' ').StartsWith('\t') && line.Trim().Length > 0);
+            throw tab >= 0
+                ? ErrorAt(tab + 1, "the line begins with a tab, where YAML must have blanks")
+                : ErrorAt((int)Math.Max(error.Start.Line, error.End.Line), $"this is no YAML: {error.Message}");
+        }
+
+        return _result;
+    }
+
+    private OptionsException ErrorAt(int line, string text) => new($"{_path} line {line}: {text}");
+
+    private void WarnOfLaterDocument(YamlValue document)
+    {
+        const string Hint = "only the first YAML document is read: remove the --- line above";
+        if (document is YamlValue.Mapping mapping)
+        {
+            foreach ((string key, _, int line) in mapping.Entries)
+            {
+                _result.Warn(NotRead, ("path", _path), ("line", line), ("key", key), ("hint", Hint));
+            }
+        }
+        else if (document is not YamlValue.Scalar { IsNull: true })
+        {
+            _result.Warn(NotRead, ("path", _path), ("line", document.Line), ("hint", Hint));
+        }
+    }
+
+    private void ReadSection(YamlValue.Mapping mapping, string prefix)
+    {
+        foreach ((string name, YamlValue value, int line) in mapping.Entries)
+        {
+            string key = prefix + name.ToLowerInvariant();
+            if (FileKeys.IsSection(key))
+            {
+                if (value is YamlValue.Mapping section)
+                {
+                    ReadSection(section, key + ".");
+                }
+                else if (value is not YamlValue.Scalar { IsNull: true })
+                {
+                    throw ErrorAt(line, $"{key} must have settings of its own, each in a further line behind more blanks");
+                }
+            }
+            else if (OldFlag.Find(key) is { } old && old.Accepts((value as YamlValue.Scalar)?.Text ?? ""))
+            {
+                SetOld(old, key, value, line);
+            }
+            else if (FileKeys.FlagOf(key) is not { } flag)
+            {
+                WarnOfUnusedKey(key, line);
+            }
+            else if (value is not YamlValue.Scalar { IsNull: true })
+            {
+                // An empty value keeps the default.
+                WarnIfRepeated(key, line);
+                Set(flag, key, value, line);
+            }
+        }
+    }
+
+    /// <summary>Warns of a key that has no effect. If it should have protected the server, that may leave it open.</summary>
+    private void WarnOfUnusedKey(string key, int line)
+    {
+        (string, object?)[] fields = [("path", _path), ("line", line), ("key", key)];
+        _result.Warn(NotRead, FileKeys.HintFor(key) is { } hint ? [.. fields, ("hint", hint)] : fields);
+    }
+
+    private void WarnIfRepeated(string key, int line)
+    {
+        if (_lines.TryGetValue(key, out int before) && before != line)
+        {
+            _result.Warn("a key stands in the configuration file twice; the last one counts",
+                ("path", _path), ("line", line), ("key", key), ("first-line", before));
+        }
+
+        _lines[key] = line;
+    }
+
+    private void SetOld(OldFlag old, string key, YamlValue value, int line)
+    {
+        string text = "";
+        if (old.Flag is { } renamed && value is not YamlValue.Scalar { IsNull: true })
+        {
+            text = TextOf(renamed, key, value, line);
+            _renamed.Add((old, text));
+            _result.Places[renamed.Name] = $"{_path} line {line}: {key}";
+        }
+
+        _result.Warn(old.Warning(text), ("path", _path), ("line", line));
+    }
+
+    private void Set(FlagDefinition flag, string key, YamlValue value, int line)
+    {
+        string text = TextOf(flag, key, value, line);
+        if (text.Length == 0 && flag.Kind == FlagKind.Urls)
+        {
+            return;
+        }
+
+        bool isClusterState = Is(flag, s_flags.Clustering.InitialClusterState);
+        if (MeansDefault(flag, text))
+        {
+            text = flag.Default;
+        }
+        else if (isClusterState)
+        {
+            text = text.ToLowerInvariant();
+        }
+
+        _result.Places[flag.Name] = $"{_path} line {line}: {key}";
+        if (flag.GetValidationError(text) is not { } error)
+        {
+            _result.Values[flag.Name] = text;
+            return;
+        }
+
+        if (isClusterState)
+        {
+            throw ErrorAt(line, $"unexpected clusterState \"{text}\": {key} must be new or existing");
+        }
+
+        if (Is(flag, s_flags.Features.Gates))
+        {
+            throw ErrorAt(line, error);
+        }
+
+        // etcd reports the advertised client URLs under the name of the peer URLs.
+        string reported = Is(flag, s_flags.Clustering.AdvertiseClientUrls) ? "advertise-peer-urls" : flag.Name;
+        throw new FileUrlException(reported, $"{error} ({_result.Places[flag.Name]})");
+    }
+
+    /// <summary>Converts a value to the text that its flag expects, from every form with an unambiguous meaning.</summary>
+    private string TextOf(FlagDefinition flag, string key, YamlValue value, int line)
+    {
+        bool takesList = flag.Kind is FlagKind.List or FlagKind.Urls || Is(flag, s_flags.Clustering.InitialCluster);
+        if (value is YamlValue.Sequence list && takesList)
+        {
+            return list.Items.All(item => item is YamlValue.Scalar)
+                ? string.Join(',', list.Items.Cast<YamlValue.Scalar>().Select(item => item.Text))
+                : throw ErrorAt(line, $"{key} must be a list of texts");
+        }
+
+        if (value is not YamlValue.Scalar scalar)
+        {
+            string found = value is YamlValue.Sequence ? "a list" : "a section with keys";
+            throw ErrorAt(line, $"{key} must be one value, not {found}");
+        }
+
+        string? text = flag.Kind switch
+        {
+            FlagKind.Boolean => BooleanText(scalar),
+            FlagKind.Integer or FlagKind.Unsigned or FlagKind.Duration => NumberText(flag.Kind, scalar.Text),
+            _ => scalar.Text,
+        };
+        return text ?? throw ErrorAt(line, $"{key} must be {Expected(flag, scalar.Text)}, not \"{scalar.Text}\"");
+    }
+
+    private static bool Is(FlagDefinition definition, params Flag[] flags) => flags.Any(flag => flag.Name == definition.Name);
+
+    /// <summary>Whether etcd takes this text in a file for a missing value.</summary>
+    private static bool MeansDefault(FlagDefinition flag, string text) => text switch
+    {
+        "" => Is(flag, s_flags.Clustering.InitialClusterState, s_flags.Security.Cors, s_flags.Security.HostWhitelist),
+        "0" => Is(flag, s_flags.Security.SelfSignedCertValidity),
+        _ => false,
+    };
+
+    /// <summary>Returns "true" or "false" for a boolean of YAML or Go; null for other values.</summary>
+    private static string? BooleanText(YamlValue.Scalar scalar)
+    {
+        bool? truth = scalar.Truth ?? (GoValues.TryBoolean(scalar.Text, out bool parsed) ? parsed : null);
+        return truth?.ToString().ToLowerInvariant();
+    }
+
+    /// <summary>Returns a whole number in decimal digits, a duration in nanoseconds; null if it is none or too large.</summary>
+    private static string? NumberText(FlagKind kind, string text)
+    {
+        if (ParseNumber(text) is not { } number || !decimal.IsInteger(number))
+        {
+            return null;
+        }
+
+        bool fits = kind == FlagKind.Unsigned ? number is >= 0 and <= ulong.MaxValue : number <= long.MaxValue;
+        string unit = kind == FlagKind.Duration ? "ns" : "";
+        return fits ? number.ToString("0", CultureInfo.InvariantCulture) + unit : null;
+    }
+
+    private static decimal? ParseNumber(string text)
+    {
+        if (GoValues.TryInteger(text, out Int128 integer))
+        {
+            return (decimal)integer;
+        }
+
+        return decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out decimal number) ? number : null;
+    }
+
+    /// <summary>Describes the values that a boolean or numeric flag accepts in a file.</summary>
+    private static string Expected(FlagDefinition flag, string given) => flag.Kind switch
+    {
+        FlagKind.Boolean => "true or false",
+        FlagKind.Duration when Durations.TryParse(given, out TimeSpan time) =>
+            $"in nanoseconds: {time.Ticks * TimeSpan.NanosecondsPerTick}",
+        FlagKind.Duration => "a whole number of nanoseconds",
+        _ when Is(flag, s_flags.Member.HeartbeatInterval, s_flags.Member.ElectionTimeout) => "a whole number of milliseconds",
+        _ when flag.Name.EndsWith("-bytes", StringComparison.Ordinal) => "a whole number of bytes",
+        _ => "a whole number",
+    };
+}

@@ -1,0 +1,18 @@
+namespace Quorate.Server.Hosting.Configuration;
+
+/// <summary>What was read from a command line with its environment, or from a configuration file.</summary>
+internal sealed class ConfiguredValues
+{
+    /// <summary>The text of each flag that is set, by the flag's name.</summary>
+    public Dictionary<string, string> Values { get; } = [];
+
+    /// <summary>Messages to log once the log is open.</summary>
+    public List<(string Level, string Message, (string Key, object? Value)[] Fields)> Notes { get; } = [];
+
+    /// <summary>The file, line and key of each value that comes from a file, by the flag's name.</summary>
+    public Dictionary<string, string> Places { get; } = [];
+
+    public void Info(string message, params (string Key, object? Value)[] fields) => Notes.Add(("info", message, fields));
+
+    public void Warn(string message, params (string Key, object? Value)[] fields) => Notes.Add(("warn", message, fields));
+}

@@ -1,0 +1,130 @@
+using Quorate.Server.Hosting.Flags;
+
+namespace Quorate.Server.Hosting.Configuration;
+
+/// <summary>
+/// A flag, environment variable or configuration key of etcd 3.4 to 3.6 that was renamed or removed. etcd 3.7 refuses the old
+/// names; Quorate accepts them, so that an old cluster's manifests and systemd units start a member unchanged (spec 06 §5, §6).
+/// </summary>
+internal sealed record OldFlag
+{
+    private const string Experimental = "experimental-";
+    private const string NoV2 = "there is no API v2 any more";
+
+    /// <summary>Maps flags that were replaced to their feature gates.</summary>
+    private static readonly Dictionary<string, string> s_gates = new()
+    {
+        ["experimental-compact-hash-check-enabled"] = "CompactHashCheck",
+        ["experimental-initial-corrupt-check"] = "InitialCorruptCheck",
+        ["experimental-enable-lease-checkpoint"] = "LeaseCheckpoint",
+        ["experimental-enable-lease-checkpoint-persist"] = "LeaseCheckpointPersist",
+        ["experimental-stop-grpc-service-on-defrag"] = "StopGRPCServiceOnDefrag",
+        ["experimental-txn-mode-write-with-shared-buffer"] = "TxnModeWriteWithSharedBuffer",
+    };
+
+    /// <summary>Maps flags without an effect to the reason.</summary>
+    private static readonly Dictionary<string, string> s_gone = new()
+    {
+        ["enable-v2"] = NoV2,
+        ["experimental-enable-v2v3"] = NoV2,
+        ["proxy"] = NoV2,
+        ["proxy-dial-timeout"] = NoV2,
+        ["proxy-failure-wait"] = NoV2,
+        ["proxy-read-timeout"] = NoV2,
+        ["proxy-refresh-interval"] = NoV2,
+        ["proxy-write-timeout"] = NoV2,
+        ["discovery"] = NoV2,
+        ["discovery-proxy"] = NoV2,
+        ["debug"] = "use --log-level instead",
+        ["log-package-levels"] = "use --log-level instead",
+    };
+
+    private string? _gate;
+
+    private OldFlag(string name) => Name = name;
+
+    public string Name { get; }
+
+    /// <summary>The current flag, which defines the valid values; null if the old flag has no effect.</summary>
+    public FlagDefinition? Flag { get; private init; }
+
+    /// <summary>Whether a flag without an effect is followed by a value, which a boolean is not.</summary>
+    public bool TakesValue => Name is not ("enable-v2" or "debug");
+
+    /// <summary>False for values that ask for the v2 proxy or v2 discovery. Ignoring them would start a new cluster.</summary>
+    public bool Accepts(string value) => value.Length == 0 || (Name == "proxy" ? value == "off" : Name != "discovery");
+
+    public string Warning(string value)
+    {
+        if (Flag is null)
+        {
+            return $"--{Name} has no effect: {s_gone[Name]}";
+        }
+
+        string gateValue = value.Length > 0 ? value : "true|false";
+        string replacement = _gate is null ? Flag.Name : $"feature-gates={_gate}={gateValue}";
+        return $"--{Name} is deprecated: use --{replacement} instead";
+    }
+
+    /// <summary>Returns the old flag with a name; null if there is none.</summary>
+    public static OldFlag? Find(string name)
+    {
+        if (s_gone.ContainsKey(name))
+        {
+            return new OldFlag(name);
+        }
+
+        if (s_gates.TryGetValue(name, out string? gate))
+        {
+            return new OldFlag(name) { Flag = new FlagDefinition(name, FlagKind.Boolean, "false", "", ""), _gate = gate };
+        }
+
+        string now = name switch
+        {
+            // The configuration file of 3.6 spelled this key differently.
+            "experimental-snapshot-catch-up-entries" => ServerFlags.Defaults.Member.SnapshotCatchUpEntries.Name,
+            "log-output" => ServerFlags.Defaults.Logging.Outputs.Name,
+            _ => name.StartsWith(Experimental, StringComparison.Ordinal) ? name[Experimental.Length..] : "",
+        };
+        return ServerFlags.ByName.TryGetValue(now, out FlagDefinition? flag) ? new OldFlag(name) { Flag = flag } : null;
+    }
+
+    /// <summary>Returns the old flag for an environment variable; null if there is none.</summary>
+    public static OldFlag? FindVariable(string variable) =>
+        Find(variable["ETCD_".Length..].ToLowerInvariant().Replace('_', '-'));
+
+    /// <summary>Adds the values under the flags' current names. Call it after all other settings were read.</summary>
+    /// <exception cref="OptionsException">The old and the new flag are both set.</exception>
+    public static void Apply(IEnumerable<(OldFlag Flag, string Value)> given, Dictionary<string, string> values)
+    {
+        foreach ((OldFlag flag, string value) in given.GroupBy(each => each.Flag.Name).Select(same => same.Last()))
+        {
+            flag.Set(values, value);
+        }
+    }
+
+    private void Set(Dictionary<string, string> values, string value)
+    {
+        if (_gate is null)
+        {
+            if (!values.TryAdd(Flag!.Name, value))
+            {
+                throw new OptionsException(
+                    $"cannot set --{Name} and --{Flag.Name} at the same time, please use --{Flag.Name} only");
+            }
+
+            return;
+        }
+
+        string gates = ServerFlags.Defaults.Features.Gates.Name;
+        string before = values.GetValueOrDefault(gates, "");
+        if (before.Split(',').Any(gate => gate.Split('=')[0].Trim() == _gate))
+        {
+            throw new OptionsException(
+                $"cannot specify both flags: --{Name}={value} and --feature-gates={before} at the same time, "
+                + $"please just use --feature-gates={_gate}={value}");
+        }
+
+        values[gates] = (before.Length > 0 ? before + "," : "") + $"{_gate}={value}";
+    }
+}

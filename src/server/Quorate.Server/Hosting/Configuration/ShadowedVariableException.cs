@@ -1,0 +1,14 @@
+using System.ComponentModel;
+
+namespace Quorate.Server.Hosting;
+
+/// <summary>
+/// A setting was given both as a flag and as an environment variable. That is an error even if the values are equal (spec 06 §2).
+/// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public sealed class ShadowedVariableException(string variable) : Exception(
+    "conflicting environment variable is shadowed by corresponding command-line flag "
+    + "(either unset environment variable or disable flag))")
+{
+    public string Variable => variable;
+}

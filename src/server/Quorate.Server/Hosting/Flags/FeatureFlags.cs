@@ -1,0 +1,43 @@
+namespace Quorate.Server.Hosting.Flags;
+
+/// <summary>The flags for feature gates and background work.</summary>
+internal sealed class FeatureFlags(FlagReader flags)
+{
+    /// <summary>The lower limit of <see cref="WatchProgressNotifyInterval"/>.</summary>
+    public static readonly TimeSpan MinWatchProgressInterval = TimeSpan.FromMilliseconds(100);
+
+    public Flag<string> Gates { get; } = flags.Text("feature-gates", "",
+        "Comma-separated list of optional features to turn on or off, as Name=true or Name=false.",
+        validate: FeatureGates.GetValidationError);
+
+    public Flag<TimeSpan> CorruptCheckTime { get; } = flags.Duration("corrupt-check-time", "0",
+        "Time between corruption checks, in which the leader compares hashes of all members' data; 0 disables them.");
+
+    public Flag<TimeSpan> CompactHashCheckTime { get; } = flags.Duration("compact-hash-check-time", "1m",
+        "Time between checks in which the leader compares the hashes that the members computed during compaction.");
+
+    public Flag<long> CompactionBatchLimit { get; } = flags.Integer("compaction-batch-limit", "0",
+        "Maximum number of revisions that a compaction processes in one batch. A batch also ends after 1 MiB.",
+        zeroMeans: "1000");
+
+    public Flag<TimeSpan> CompactionSleepInterval { get; } = flags.Duration("compaction-sleep-interval", "0",
+        "Pause between two batches of a compaction.",
+        zeroMeans: "10ms");
+
+    public Flag<TimeSpan> WatchProgressNotifyInterval { get; } = flags.Duration("watch-progress-notify-interval", "0",
+        "Time between progress notifications for watches that request them.",
+        zeroMeans: "10m");
+
+    public Flag<TimeSpan> DowngradeCheckTime { get; } = flags.Duration("downgrade-check-time", "5s",
+        "Time between checks whether a cluster downgrade has finished.");
+
+    public Flag<long> BootstrapDefragThresholdMegabytes { get; } = flags.Unsigned("bootstrap-defrag-threshold-megabytes", "0",
+        "Defragment the database at startup if that frees at least this many megabytes; 0 disables it.");
+
+    public Flag<long> MaxLearners { get; } = flags.Integer("max-learners", "1",
+        "Maximum number of learners (non-voting members) in the cluster. Use the same value on all members.");
+
+    public Flag<string> CompatVersion { get; } = flags.Text("compat-version", "3.7",
+        "The etcd version that this member reports and behaves like: 3.4, 3.5, 3.6 or 3.7. Only Quorate has this flag.",
+        validate: value => value is "3.4" or "3.5" or "3.6" or "3.7" ? null : "must be one of 3.4, 3.5, 3.6, 3.7");
+}

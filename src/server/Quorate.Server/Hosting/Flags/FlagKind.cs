@@ -1,0 +1,13 @@
+namespace Quorate.Server.Hosting.Flags;
+
+/// <summary>The type of a flag's value (spec 06 §1.2).</summary>
+internal enum FlagKind
+{
+    Text,
+    Boolean,
+    Integer,
+    Unsigned,
+    Duration,
+    Urls,
+    List,
+}

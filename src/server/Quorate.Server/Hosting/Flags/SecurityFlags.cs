@@ -1,0 +1,119 @@
+using Quorate.Protocol;
+
+namespace Quorate.Server.Hosting.Flags;
+
+/// <summary>The flags for TLS and for access from browsers.</summary>
+internal sealed class SecurityFlags(FlagReader flags)
+{
+    private const string ClientSection = "client-transport-security.";
+    private const string PeerSection = "peer-transport-security.";
+
+    public Flag<string> CertFile { get; } = flags.Text("cert-file", "",
+        "Path of the TLS certificate that the server presents to clients.",
+        key: ClientSection + "cert-file");
+
+    public Flag<string> KeyFile { get; } = flags.Text("key-file", "",
+        "Path of the private key for --cert-file.",
+        key: ClientSection + "key-file");
+
+    public Flag<string> ClientCertFile { get; } = flags.Text("client-cert-file", "",
+        "Path of the certificate with which etcd connects to its own client URLs. Quorate checks the file, but makes no such "
+        + "connections.",
+        key: ClientSection + "client-cert-file");
+
+    public Flag<string> ClientKeyFile { get; } = flags.Text("client-key-file", "",
+        "Path of the private key for --client-cert-file.",
+        key: ClientSection + "client-key-file");
+
+    public Flag<bool> ClientCertAuth { get; } = flags.Boolean("client-cert-auth", "false",
+        "Require a valid TLS certificate from each client. With authentication enabled, its common name is the user name.",
+        key: ClientSection + "client-cert-auth");
+
+    public Flag<string> ClientCrlFile { get; } = flags.Text("client-crl-file", "",
+        "Path of the certificate revocation list (CRL) for client certificates.",
+        key: FlagReader.NoKey);
+
+    /// <summary>The common names that a client's certificate may have. Only a file can set them (spec 06 §3.3).</summary>
+    public Flag<IReadOnlyList<string>> ClientCertAllowedCn { get; } = flags.FileOnlyList("client-cert-allowed-cn",
+        key: ClientSection + "allowed-cn");
+
+    public Flag<IReadOnlyList<string>> ClientCertAllowedHostname { get; } = flags.List("client-cert-allowed-hostname", "",
+        "Comma-separated host names. If set, a client's certificate must be valid for one of them.",
+        key: ClientSection + "allowed-hostname");
+
+    public Flag<string> TrustedCaFile { get; } = flags.Text("trusted-ca-file", "",
+        "Path of the CA certificates that verify client certificates. If set, clients must present a certificate.",
+        key: ClientSection + "trusted-ca-file");
+
+    public Flag<bool> AutoTls { get; } = flags.Boolean("auto-tls", "false",
+        "Generate a self-signed certificate for client connections.",
+        key: ClientSection + "auto-tls");
+
+    public Flag<string> PeerCertFile { get; } = flags.Text("peer-cert-file", "",
+        "Path of the TLS certificate that this member presents to other members.",
+        key: PeerSection + "cert-file");
+
+    public Flag<string> PeerKeyFile { get; } = flags.Text("peer-key-file", "",
+        "Path of the private key for --peer-cert-file.",
+        key: PeerSection + "key-file");
+
+    public Flag<string> PeerClientCertFile { get; } = flags.Text("peer-client-cert-file", "",
+        "Path of the TLS certificate for outgoing connections to other members. If empty, --peer-cert-file is used.",
+        key: PeerSection + "client-cert-file");
+
+    public Flag<string> PeerClientKeyFile { get; } = flags.Text("peer-client-key-file", "",
+        "Path of the private key for --peer-client-cert-file.",
+        key: PeerSection + "client-key-file");
+
+    public Flag<bool> PeerClientCertAuth { get; } = flags.Boolean("peer-client-cert-auth", "false",
+        "Require a valid TLS certificate from each member that connects to this one.",
+        key: PeerSection + "client-cert-auth");
+
+    public Flag<string> PeerTrustedCaFile { get; } = flags.Text("peer-trusted-ca-file", "",
+        "Path of the CA certificates that verify other members' certificates. If set, members must present a certificate.",
+        key: PeerSection + "trusted-ca-file");
+
+    public Flag<bool> PeerAutoTls { get; } = flags.Boolean("peer-auto-tls", "false",
+        "Generate a self-signed certificate for peer connections. Other members' certificates are then not verified.",
+        key: PeerSection + "auto-tls");
+
+    public Flag<IReadOnlyList<string>> PeerCertAllowedCn { get; } = flags.List("peer-cert-allowed-cn", "",
+        "Comma-separated common names (CN). If set, a peer's certificate must have one of them.",
+        key: PeerSection + "allowed-cn");
+
+    public Flag<IReadOnlyList<string>> PeerCertAllowedHostname { get; } = flags.List("peer-cert-allowed-hostname", "",
+        "Comma-separated host names. If set, a peer's certificate must be valid for one of them.",
+        key: PeerSection + "allowed-hostname");
+
+    public Flag<string> PeerCrlFile { get; } = flags.Text("peer-crl-file", "",
+        "Path of the certificate revocation list (CRL) for peer certificates.",
+        key: FlagReader.NoKey);
+
+    public Flag<bool> PeerSkipClientSanVerification { get; } = flags.Boolean("peer-skip-client-san-verification", "false",
+        "Do not check that a connecting peer's IP address matches a subject alternative name (SAN) in its certificate.",
+        key: PeerSection + "skip-client-san-verification");
+
+    public Flag<long> SelfSignedCertValidity { get; } = flags.Unsigned("self-signed-cert-validity", "1",
+        "Validity of the certificates that --auto-tls and --peer-auto-tls generate, in years.");
+
+    public Flag<IReadOnlyList<string>> CipherSuites { get; } = flags.List("cipher-suites", "",
+        "Comma-separated cipher suites to allow for TLS 1.2. If empty, the system's defaults are used.");
+
+    public Flag<string> TlsMinVersion { get; } = flags.Text("tls-min-version", "TLS1.2",
+        "Minimum TLS version: TLS1.2 or TLS1.3.");
+
+    public Flag<string> TlsMaxVersion { get; } = flags.Text("tls-max-version", "",
+        "Maximum TLS version: TLS1.2 or TLS1.3. If empty, it is TLS1.3.");
+
+    public Flag<string> Console { get; } = flags.Text("console", "true",
+        "Serve the browser console at /console/ on the client URLs: true, false or read-only.",
+        validate: value => value == "read-only" || GoValues.TryBoolean(value, out _) ? null : "must be true, false or read-only");
+
+    public Flag<IReadOnlyList<string>> Cors { get; } = flags.List("cors", "*",
+        "Comma-separated origins, each with its port, whose web pages may send requests to this member (CORS); '*' allows "
+        + "all.",
+        validate: value => value == "*" ? null : FlagValues.GetUrlsError(value));
+
+    public Flag<IReadOnlyList<string>> HostWhitelist { get; } = flags.List("host-whitelist", "*",
+        "Comma-separated host names that are accepted in the Host header of HTTP requests without TLS; '*' allows all.");
+}

@@ -1,0 +1,200 @@
+using System.Net;
+using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Logging;
+using Quorate.Server.Operations;
+using Quorate.Server.Operations.Compaction;
+
+namespace Quorate.Server.Hosting;
+
+/// <summary>
+/// Checks that involve several settings, in etcd's order. The first failure is thrown as an <see cref="OptionsException"/>.
+/// </summary>
+/// <param name="log">Receives warnings about valid but questionable settings.</param>
+internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
+{
+    public void ValidateAll()
+    {
+        ValidateLogging();
+        ValidateListeners();
+        ValidateAdvertisedHosts();
+        ValidateDiscovery();
+        ValidateTimes();
+        ValidateClientUrlsAreAdvertised();
+        ValidateCompaction();
+        ValidateTracing();
+        ValidateFeatures();
+        if (options.HasDefaultName)
+        {
+            log?.Warn("it isn't recommended to use default name, please set a value for --name. "
+                + "Note that etcd might run into issue when multiple members have the same default name");
+        }
+
+        ValidateTls();
+    }
+
+    /// <summary>Checks the rules that must pass before the log can be opened.</summary>
+    public void ValidateLogging()
+    {
+        LoggingFlags logging = options.Logging;
+        string logger = logging.Logger.Value;
+        IReadOnlyList<string> outputs = logging.Outputs.Value;
+        Require(options.Discovery.Fallback.Value != "proxy",
+            "v2 proxy is deprecated, and --discovery-fallback can't be configured as \"proxy\"");
+        Require(logger != "capnslog" || options.CompatVersion.Minor == 4, "--logger=capnslog is removed in v3.5");
+        Require(logger is "zap" or "capnslog", $"unknown logger option \"{logger}\"", logging.Logger);
+        Require(outputs.Count <= 1 || !outputs.Contains("default"),
+            "multi logoutput for \"default\" is not supported yet", logging.Outputs);
+        Require(outputs.Count <= 1 || !outputs.Contains(EtcdLog.Journal),
+            "running with systemd/journal but other '--log-outputs' values "
+            + $"([{string.Join(' ', outputs.Select(output => $"\"{output}\""))}]) are configured with 'default'; "
+            + "override 'default' value with something else");
+        Require(!logging.EnableRotation.Value || outputs.Count(EtcdLog.IsFile) == 1,
+            "--log-outputs requires a single file path when --log-rotate-config-json is defined");
+    }
+
+    private void ValidateListeners()
+    {
+        ValidateListenUrls(options.Member.ListenPeerUrls);
+        ValidateListenUrls(options.Member.ListenClientUrls);
+        ValidateListenUrls(options.Member.ListenClientHttpUrls);
+        if (options.Member.ListenClientHttpUrls.Value.Count == 0)
+        {
+            log?.Warn("Running http and grpc server on single port. This is not recommended for production.");
+        }
+
+        ValidateListenUrls(options.Monitoring.ListenMetricsUrls);
+    }
+
+    private void ValidateListenUrls(Flag<IReadOnlyList<EtcdUrl>> flag)
+    {
+        foreach (EtcdUrl url in flag.Value.Where(url => !url.IsUnix))
+        {
+            Require(url.Host == "localhost" || IPAddress.TryParse(url.Host, out _),
+                $"expected IP in URL for binding ({url.Text})", flag);
+        }
+    }
+
+    private void ValidateAdvertisedHosts()
+    {
+        foreach (EtcdUrl url in options.Clustering.AdvertisePeerUrls.Value)
+        {
+            Require(url.Host.Length > 0,
+                $"--initial-advertise-peer-urls \"{url.Text}\" must be \"host:port\" (unexpected empty host ({url.Text}))");
+        }
+
+        foreach (EtcdUrl url in options.Clustering.AdvertiseClientUrls.Value)
+        {
+            Require(url.Host.Length > 0,
+                $"--advertise-client-urls \"{url.Text}\" must be in the format \"host:port\", \"unix:/path/to/socket\" or "
+                + $"\"unixs:/path/to/socket\" (unexpected empty host ({url.Text}))");
+        }
+    }
+
+    private void ValidateDiscovery()
+    {
+        DiscoveryFlags discovery = options.Discovery;
+        string endpoints = discovery.Endpoints.Text;
+        Flag[] bootstraps = [options.Clustering.InitialCluster, discovery.Srv, discovery.Endpoints];
+        Require(bootstraps.Count(flag => flag.Text.Length > 0) <= 1,
+            "multiple discovery or bootstrap flags are set. "
+            + "Choose one of \"initial-cluster\", \"discovery-endpoints\" or \"discovery-srv\"",
+            bootstraps);
+        Require((discovery.Token.Value.Length > 0) == (endpoints.Length > 0),
+            "both --discovery-token and --discovery-endpoints must be set");
+        Require(endpoints.Length == 0 || endpoints.Split(',').All(endpoint => endpoint.Trim().Length > 0),
+            "--discovery-endpoints must not contain empty endpoints");
+    }
+
+    private void ValidateTimes()
+    {
+        long heartbeat = options.Member.HeartbeatInterval.Value;
+        long election = options.Member.ElectionTimeout.Value;
+        Require(heartbeat > 0, "--heartbeat-interval must be >0 (set to 0ms)");
+        Require(election > 0, "--election-timeout must be >0 (set to 0ms)");
+        Require(5 * heartbeat <= election,
+            $"--election-timeout[{election}ms] should be at least as 5 times as --heartbeat-interval[{heartbeat}ms]");
+        Require(election <= 50000, $"--election-timeout[{election}ms] is too long, and should be set less than 50000ms");
+    }
+
+    private void ValidateClientUrlsAreAdvertised()
+    {
+        if (options.Member.ListenClientUrls.IsSet && !options.Clustering.AdvertiseClientUrls.IsSet && !options.IsFromFile)
+        {
+            throw new OptionsException("--advertise-client-urls is required when --listen-client-urls is set explicitly")
+            {
+                ExtraWarning = "advertise client URLs are not set",
+            };
+        }
+    }
+
+    private void ValidateCompaction()
+    {
+        Flag<string> mode = options.Clustering.AutoCompactionMode;
+        Flag<string> retention = options.Clustering.AutoCompactionRetention;
+        Require(mode.Value.Length > 0, "undefined auto-compaction-mode", mode);
+        Require(mode.Value is "periodic" or "revision", $"unknown auto-compaction-mode \"{mode.Value}\"", mode);
+        try
+        {
+            // The value of a file is checked here, where its line is known. As in etcd, a flag fails later.
+            _ = CompactionRetention.Parse(mode.Value, options.IsFromFile ? retention.Value : "");
+        }
+        catch (FormatException error)
+        {
+            throw new OptionsException(options.Locate($"{error.Message}; use a number or a duration such as 24h", retention));
+        }
+    }
+
+    private void ValidateTracing()
+    {
+        const string Invalid = "distributed tracing configurition is not valid";
+        if (options.Tracing.Enable.Value)
+        {
+            Flag<long> rate = options.Tracing.SamplingRate;
+            Require(rate.Value >= 0, $"{Invalid}: (tracing sampling rate must be positive)", rate);
+            Require(rate.Value <= 1_000_000, $"{Invalid}: (tracing sampling rate must be less than 1000000)", rate);
+        }
+    }
+
+    private void ValidateFeatures()
+    {
+        FeatureGates gates = options.Gates;
+        Require(gates.LeaseCheckpoint || !gates.LeaseCheckpointPersist,
+            "enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint",
+            options.Features.Gates);
+        if (gates.LeaseCheckpoint && !gates.LeaseCheckpointPersist)
+        {
+            log?.Warn("Detected that checkpointing is enabled without persistence. "
+                + "Consider enabling feature gate LeaseCheckpointPersist");
+        }
+
+        TimeSpan interval = options.Features.CompactHashCheckTime.Value;
+        Require(interval > TimeSpan.Zero, $"--compact-hash-check-time must be >0 (set to {GoDuration.Format(interval)})");
+    }
+
+    private void ValidateTls()
+    {
+        SecurityFlags security = options.Security;
+        Flag<string>[] versions = [security.TlsMinVersion, security.TlsMaxVersion];
+        foreach (Flag<string> version in versions)
+        {
+            Require(version.Value is "" or "TLS1.2" or "TLS1.3",
+                $"unexpected TLS version \"{version.Value}\" (must be one of: TLS1.2, TLS1.3)", version);
+        }
+
+        if (security.TlsMinVersion.Value == "TLS1.3")
+        {
+            Require(security.TlsMaxVersion.Value != "TLS1.2",
+                "min version (TLS1.3) is greater than max version (TLS1.2)", versions);
+            Require(security.CipherSuites.Value.Count == 0,
+                "cipher suites cannot be configured when only TLS1.3 is enabled", security.CipherSuites);
+        }
+    }
+
+    private void Require(bool condition, string message, params Flag[] flags)
+    {
+        if (!condition)
+        {
+            throw new OptionsException(options.Locate(message, flags));
+        }
+    }
+}

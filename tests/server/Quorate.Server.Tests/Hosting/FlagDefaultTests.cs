@@ -1,0 +1,53 @@
+using Quorate.Server.Api;
+using Quorate.Server.Hosting;
+using Quorate.Server.Logging;
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Tests.Hosting;
+
+/// <summary>Programs and tests create members without flags, so the option types repeat the defaults of the flags.</summary>
+public sealed class FlagDefaultTests
+{
+    [Fact]
+    public void Default_flags_give_the_defaults_of_MemberOptions()
+    {
+        MemberOptions fromFlags = ComponentOptions.ForMember(new EtcdOptions(), isInitialized: false, EtcdLog.Default);
+        var defaults = new MemberOptions
+        {
+            Name = fromFlags.Name,
+            DataDirectory = fromFlags.DataDirectory,
+            PeerUrls = fromFlags.PeerUrls,
+            ClientUrls = fromFlags.ClientUrls,
+
+            // The server derives the default quota from the size of the disk.
+            QuotaBackendBytes = fromFlags.QuotaBackendBytes,
+        };
+
+        Assert.Equal(NumbersAndSwitches(defaults), NumbersAndSwitches(fromFlags));
+    }
+
+    [Fact]
+    public void Default_flags_give_the_defaults_of_ApiOptions()
+    {
+        var defaults = new ApiOptions { Console = Quorate.Server.Browser.ConsoleMode.On };
+
+        Assert.Equal(NumbersAndSwitches(defaults), NumbersAndSwitches(ComponentOptions.ForApi(new EtcdOptions())));
+    }
+
+    [Theory]
+    [InlineData("0", 100)]
+    [InlineData("-1s", 100)]
+    [InlineData("7ms", 7)]
+    public void A_batch_interval_that_is_not_positive_falls_back_to_100_ms(string value, int milliseconds)
+    {
+        var options = new EtcdOptions(new Dictionary<string, string> { ["backend-batch-interval"] = value });
+
+        MemberOptions member = ComponentOptions.ForMember(options, isInitialized: false, EtcdLog.Default);
+
+        Assert.Equal(TimeSpan.FromMilliseconds(milliseconds), member.BackendBatchInterval);
+    }
+
+    private static IEnumerable<string> NumbersAndSwitches(object options) => options.GetType().GetProperties()
+        .Where(property => property.PropertyType.IsValueType)
+        .Select(property => $"{property.Name}={property.GetValue(options)}");
+}
