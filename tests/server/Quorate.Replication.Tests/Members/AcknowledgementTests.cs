@@ -2,13 +2,13 @@ using Quorate.Raft;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A follower does not answer an append that only says what is committed.</summary>
+/// <summary>A follower does not respond to an append that only advances the commit index.</summary>
 public sealed class AcknowledgementTests
 {
     private readonly VirtualCluster _cluster = VirtualCluster.Started("a", "b", "c");
 
     [Fact]
-    public void A_put_is_acknowledged_once()
+    public void A_follower_sends_one_append_response_for_a_put()
     {
         _cluster.RunFor(TimeSpan.FromSeconds(10));
         VirtualMember follower = _cluster.Machines.First(machine => machine != _cluster.Leader);

@@ -6,29 +6,30 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class BootstrapTests
 {
     [Fact]
-    public void An_own_name_that_is_not_in_the_cluster_is_refused() =>
-        Refused("couldn't find local name \"other\" in the initial cluster configuration", options =>
+    public void Start_fails_if_the_member_name_is_not_in_the_initial_cluster() =>
+        AssertStartFails("couldn't find local name \"other\" in the initial cluster configuration", options =>
             options with { Name = "other" });
 
     [Fact]
-    public void Advertised_urls_that_differ_are_refused() => Refused(
+    public void Start_fails_if_the_advertised_urls_differ_from_the_initial_cluster() => AssertStartFails(
         "--initial-cluster has a=http://10.0.0.1:2380 but missing from --initial-advertise-peer-urls=http://10.0.0.7:2380 "
             + "(resolved urls: \"http://10.0.0.7:2380\" != \"http://10.0.0.1:2380\")",
         options => options with { PeerUrls = ["http://10.0.0.7:2380"] });
 
     [Fact]
-    public void Fewer_advertised_urls_than_the_cluster_has_are_refused() => Refused(
+    public void Start_fails_if_a_url_of_the_initial_cluster_is_not_advertised() => AssertStartFails(
         "--initial-cluster has a=http://10.0.0.2:2380 but missing from --initial-advertise-peer-urls=http://10.0.0.1:2380 "
             + "(len([\"http://10.0.0.1:2380\"]) != len([\"http://10.0.0.1:2380\" \"http://10.0.0.2:2380\"]))",
         options => options with { InitialCluster = [("a", ["http://10.0.0.1:2380", "http://10.0.0.2:2380"])] });
 
     [Fact]
-    public void More_advertised_urls_than_the_cluster_has_are_refused() => Refused(
-        "--initial-advertise-peer-urls has http://10.0.0.7:2380 but missing from --initial-cluster=a=http://10.0.0.1:2380,a=http://10.0.0.7:2380",
+    public void Start_fails_if_an_advertised_url_is_not_in_the_initial_cluster() => AssertStartFails(
+        "--initial-advertise-peer-urls has http://10.0.0.7:2380 but missing from "
+        + "--initial-cluster=a=http://10.0.0.1:2380,a=http://10.0.0.7:2380",
         options => options with { PeerUrls = ["http://10.0.0.1:2380", "http://10.0.0.7:2380"] });
 
     [Fact]
-    public void Urls_that_resolve_to_the_same_are_accepted()
+    public void Start_accepts_different_urls_that_resolve_to_the_same_address()
     {
         var cluster = new VirtualCluster("a");
         cluster[0].Adjust = options => options with
@@ -41,17 +42,17 @@ public sealed class BootstrapTests
     }
 
     [Fact]
-    public void A_url_that_is_there_twice_is_refused() => Refused(
+    public void Start_fails_if_the_initial_cluster_has_a_duplicate_url() => AssertStartFails(
         "initial cluster a=http://10.0.0.1:2380,b=http://10.0.0.1:2380 has duplicate url",
         options => options with { InitialCluster = [("b", ["http://10.0.0.1:2380"]), ("a", ["http://10.0.0.1:2380"])] });
 
     [Fact]
-    public void Nobody_to_join_is_told() => Refused(
+    public void Joining_fails_if_no_peer_can_be_reached() => AssertStartFails(
         "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs",
         options => options with { JoinsExisting = true });
 
     [Fact]
-    public void A_number_of_members_that_does_not_match_is_refused()
+    public void Joining_fails_if_the_member_count_differs_from_the_running_cluster()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember joiner = cluster.AddMachine("b");
@@ -61,7 +62,7 @@ public sealed class BootstrapTests
     }
 
     [Fact]
-    public void A_member_that_lags_does_not_keep_a_new_one_out()
+    public void Joining_succeeds_although_one_peer_has_an_outdated_member_list()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c", "d", "e");
         cluster.RunFor(TimeSpan.FromSeconds(6));
@@ -79,21 +80,21 @@ public sealed class BootstrapTests
     }
 
     [Fact]
-    public void A_member_that_was_there_before_may_not_begin_anew()
+    public void A_member_that_has_run_before_cannot_start_with_an_empty_data_directory()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         ulong id = cluster[2].Running.Id;
         cluster[2].Stop();
         cluster[2].Adjust = options => options with { DataDirectory = "/empty" };
 
-        // One member lags behind and does not know yet that the other one has started before.
-        cluster[0].ToldMember = member => member with { ClientUrls = [] };
+        // The first peer lags behind, and does not know yet that the restarted member has run before.
+        cluster[0].ReportedMember = member => member with { ClientUrls = [] };
         BootstrapException error = Assert.Throws<BootstrapException>(() => cluster[2].Start());
         Assert.Equal($"member {id:x} has already been bootstrapped", error.Message);
     }
 
     [Fact]
-    public void A_cluster_of_a_newer_version_is_not_joined()
+    public void Joining_fails_if_the_cluster_version_is_newer_than_the_member()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember joiner = cluster.AddMachine("b");
@@ -104,7 +105,7 @@ public sealed class BootstrapTests
     }
 
     [Fact]
-    public void A_directory_of_a_newer_cluster_is_refused()
+    public void Start_fails_on_a_data_directory_of_a_newer_version()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster[0].Stop();
@@ -116,7 +117,7 @@ public sealed class BootstrapTests
     }
 
     [Fact]
-    public void The_first_log_of_a_cluster_is_the_same_at_all_its_members()
+    public void All_initial_members_write_identical_first_log_entries()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Start());
@@ -131,7 +132,7 @@ public sealed class BootstrapTests
     }
 
     [Fact]
-    public void Of_a_cluster_that_is_lost_one_member_makes_a_new_one()
+    public void Force_new_cluster_turns_one_survivor_into_a_single_member_cluster()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.Put(cluster[0], "key", "value");
@@ -150,7 +151,7 @@ public sealed class BootstrapTests
         cluster.Put(cluster[1], "key", "again");
     }
 
-    private static void Refused(string message, Func<MemberOptions, MemberOptions> adjust)
+    private static void AssertStartFails(string message, Func<MemberOptions, MemberOptions> adjust)
     {
         var cluster = new VirtualCluster("a");
         cluster[0].Adjust = adjust;

@@ -25,7 +25,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void Many_proposals_at_once_go_into_few_writes()
+    public void Concurrent_proposals_are_batched_into_few_disk_syncs()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         long syncs = cluster.Leader.Disk.Syncs;
@@ -37,7 +37,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void When_the_leader_is_lost_the_others_go_on_and_it_catches_up_later()
+    public void A_crashed_leader_is_replaced_and_catches_up_after_its_restart()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.Put(cluster[0], "before", "1");
@@ -53,7 +53,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void Nothing_acknowledged_is_lost_when_all_crash_at_once()
+    public void No_acknowledged_write_is_lost_when_all_members_crash_at_once()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         for (int number = 0; number < 20; number++)
@@ -71,7 +71,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void A_member_that_was_away_for_long_is_sent_a_snapshot()
+    public void A_member_that_missed_compacted_entries_receives_a_snapshot()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Adjust = options =>
@@ -104,7 +104,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void Without_a_quorum_writes_and_reads_end_with_their_errors()
+    public void Writes_and_reads_time_out_without_a_quorum()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember alone = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -121,7 +121,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void A_caller_who_gives_up_is_let_go()
+    public void Cancelling_a_pending_proposal_throws_OperationCanceledException()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember alone = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -133,7 +133,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void The_leader_is_moved_and_hands_over_when_it_stops()
+    public void Leadership_is_transferred_on_request_and_when_the_leader_stops()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember first = cluster.Leader, second = cluster.Machines.First(machine => machine != first);
@@ -153,7 +153,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void A_lease_is_renewed_and_looked_at_through_any_member()
+    public void A_follower_forwards_lease_renewals_and_TTL_requests_to_the_leader()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -167,7 +167,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void The_first_entries_and_published_names_are_as_etcd_writes_them()
+    public void A_new_cluster_numbers_its_first_entries_as_etcd_does_and_publishes_client_urls()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         Message append = cluster.Machines.SelectMany(machine => machine.Sent)
@@ -179,7 +179,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void Next_to_members_of_3_4_the_entries_are_of_the_second_api()
+    public void Members_propose_v2_entries_in_a_cluster_with_a_3_4_member()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[1].CompatVersion = new Version(3, 4);

@@ -3,14 +3,14 @@ using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Changes of the members that are asked for at once: each is judged by what those before it have left.</summary>
+/// <summary>Each of several concurrent membership changes is checked against the result of the earlier ones.</summary>
 public sealed class ConcurrentChangesTests
 {
-    /// <summary>Each of three would be allowed alone, and with all three the cluster would have no quorum.</summary>
+    /// <summary>Each of the three additions is allowed on its own, but all three together would break the quorum.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Members_added_at_once_leave_a_quorum(bool throughAllMembers)
+    public void Concurrent_member_additions_are_rejected_before_they_break_the_quorum(bool throughAllMembers)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(10));
@@ -27,11 +27,11 @@ public sealed class ConcurrentChangesTests
         cluster.Put(cluster[0], "key", "value");
     }
 
-    /// <summary>One of five is down: of the four others two may go, not three.</summary>
+    /// <summary>One of five members is down, so at most two of the running members may be removed.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Members_removed_at_once_leave_a_quorum(bool throughAllMembers)
+    public void Concurrent_member_removals_are_rejected_before_they_break_the_quorum(bool throughAllMembers)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c", "d", "e");
         VirtualMember down = cluster.Machines.First(machine => machine != cluster.Leader);
@@ -46,7 +46,7 @@ public sealed class ConcurrentChangesTests
         ];
         cluster.Until(() => Array.TrueForAll(changes, change => change.IsCompleted));
         Assert.True(changes.Count(change => change.IsCompletedSuccessfully) is 1 or 2);
-        // The member that was asked may have gone itself meanwhile.
+        // The member that received the request may itself have been removed in the meantime.
         Assert.All(changes.Where(change => change.IsFaulted), change => Assert.Contains(change.Exception!.InnerException!.Message,
             (string[])[EtcdErrors.UnhealthyCluster.Message, EtcdErrors.ServerStopped.Message]));
         cluster.Put(leader, "key", "value");

@@ -4,7 +4,7 @@ using Quorate.Protocol;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// A leader that stood still while another was elected has no say in leases any more (spec 08 §21, B-36 and B-37).
+/// A leader that was paused while another one was elected must not renew or revoke leases (spec 08 §21, B-36 and B-37).
 /// </summary>
 public sealed class DeposedLeaderTests
 {
@@ -16,7 +16,7 @@ public sealed class DeposedLeaderTests
     public DeposedLeaderTests() => _old = _cluster.Leader;
 
     [Fact]
-    public void It_ends_no_lease_that_its_successor_keeps()
+    public void A_deposed_leader_does_not_revoke_a_lease_that_the_new_leader_renews()
     {
         Grant(ttl: 5);
         VirtualMember next = Depose();
@@ -34,7 +34,7 @@ public sealed class DeposedLeaderTests
     }
 
     [Fact]
-    public void It_renews_no_lease_that_its_successor_has_ended()
+    public void A_deposed_leader_does_not_renew_a_lease_that_the_new_leader_has_revoked()
     {
         Grant(ttl: 600);
         VirtualMember next = Depose();
@@ -47,14 +47,13 @@ public sealed class DeposedLeaderTests
 
     private void Grant(long ttl) => Propose(_old, new InternalRaftRequest
     {
-        LeaseGrant =
-        new LeaseGrantRequest { ID = Id, TTL = ttl }
+        LeaseGrant = new LeaseGrantRequest { ID = Id, TTL = ttl },
     });
 
     private void Propose(VirtualMember machine, InternalRaftRequest request) =>
         _cluster.Wait(machine.Running.ProposeAsync(request, CancellationToken.None).AsTask());
 
-    /// <summary>Holds the leader up until another leads.</summary>
+    /// <summary>Pauses the leader until another member is elected, and returns the new leader.</summary>
     private VirtualMember Depose()
     {
         _old.MayRun = _ => false;

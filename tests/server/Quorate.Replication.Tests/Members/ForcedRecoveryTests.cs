@@ -3,11 +3,11 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A start with --force-new-cluster.</summary>
+/// <summary>Tests recovery by a start with --force-new-cluster.</summary>
 public sealed class ForcedRecoveryTests
 {
     [Fact]
-    public void The_only_member_keeps_the_write_just_before_its_crash()
+    public void Recovery_of_a_single_member_keeps_the_last_write_before_its_crash()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster.Put(cluster[0], "key", "last");
@@ -16,7 +16,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void A_follower_keeps_a_write_that_it_does_not_know_to_be_committed()
+    public void Recovery_of_a_follower_keeps_a_write_that_it_does_not_know_to_be_committed()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.Single(machine => machine != leader);
@@ -31,7 +31,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void A_learner_becomes_the_only_voter()
+    public void Recovery_of_a_learner_makes_it_the_only_voter()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember learner = cluster.AddMachine("b");
@@ -44,7 +44,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void An_addition_that_is_not_committed_is_undone()
+    public void Recovery_also_removes_a_member_whose_addition_was_not_committed()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(6));
@@ -57,7 +57,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void A_member_that_has_not_received_its_own_addition_gets_its_advertised_URL()
+    public void Recovery_of_a_member_that_has_not_received_any_entry_uses_its_advertised_URL()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember joining = cluster.AddMachine("b");
@@ -69,7 +69,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Each_recovery_is_a_new_history_that_replaces_the_one_of_the_lost_cluster()
+    public void Each_recovery_writes_a_new_history_id_that_supersedes_that_of_the_lost_cluster()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.Machines.ForEach(machine => machine.Crash());
@@ -87,7 +87,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void An_abandoned_recovery_does_not_stop_the_cluster_that_has_replaced_its_member()
+    public void Restarting_a_recovered_member_does_not_stop_the_original_cluster_that_has_replaced_it()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(1));
@@ -126,7 +126,7 @@ public sealed class ForcedRecoveryTests
         return new HistoryFile(options.Files, $"{options.DataDirectory}/member");
     }
 
-    /// <summary>Crashes all members, and makes one a cluster that takes writes.</summary>
+    /// <summary>Crashes all members, restarts one with --force-new-cluster, and checks that it accepts writes.</summary>
     private static void Force(VirtualCluster cluster, VirtualMember machine)
     {
         cluster.RunningMachines.ToList().ForEach(running => running.Crash());

@@ -5,8 +5,8 @@ using Quorate.Protocol;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// Entries that this version would refuse to propose, as an old log or a leader of Go's has them. A member must survive them, and
-/// a restart behind them, with the state that other members have.
+/// An old log or a Go etcd leader can contain entries that this version would not propose. A member must apply them as other
+/// members do, and must be able to restart afterwards.
 /// </summary>
 public sealed class ForeignEntriesTests
 {
@@ -15,14 +15,13 @@ public sealed class ForeignEntriesTests
     [Theory]
     [InlineData(MaxKeySize, true)]
     [InlineData(MaxKeySize + 1, false)]
-    public void A_name_is_stored_up_to_the_limit_of_a_key(int length, bool isStored)
+    public void User_and_role_names_are_stored_only_up_to_the_maximum_key_size(int length, bool isStored)
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         string name = new('n', length);
         string? userError = Apply(cluster, new InternalRaftRequest
         {
-            AuthUserAdd =
-            new AuthUserAddRequest { Name = name, Options = new() { NoPassword = true } }
+            AuthUserAdd = new AuthUserAddRequest { Name = name, Options = new() { NoPassword = true } },
         });
         string? roleError = Apply(cluster, new InternalRaftRequest { AuthRoleAdd = new AuthRoleAddRequest { Name = name } });
         Restart(cluster);
@@ -35,17 +34,16 @@ public sealed class ForeignEntriesTests
     }
 
     [Fact]
-    public void A_password_hash_that_is_none_changes_nothing()
+    public void A_password_change_with_a_malformed_hash_is_rejected()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         Apply(cluster, new InternalRaftRequest
         {
-            AuthUserAdd =
-            new AuthUserAddRequest { Name = "u", HashedPassword = "aGFzaA==" }
+            AuthUserAdd = new AuthUserAddRequest { Name = "u", HashedPassword = "aGFzaA==" },
         });
         ulong revision = cluster[0].Running.Auth.Revision;
 
-        // The text is that of etcd 3.5.30.
+        // etcd 3.5.30 returns the same error message.
         Assert.Equal("auth: authentication failed, password was given for no password user",
             Apply(cluster, new InternalRaftRequest
             {
@@ -57,7 +55,7 @@ public sealed class ForeignEntriesTests
     }
 
     [Fact]
-    public void Transactions_are_applied_as_deep_as_etcd_nests_them()
+    public void A_transaction_nested_as_deeply_as_etcd_allows_is_applied()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         var txn = new TxnRequest();
@@ -75,11 +73,11 @@ public sealed class ForeignEntriesTests
     }
 
     [Fact]
-    public void What_cannot_be_read_does_not_end_a_member()
+    public void A_malformed_entry_does_not_stop_the_member()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
 
-        // Field 1100, a user to be added, whose name ends behind the entry.
+        // This is field 1100 (AuthUserAdd) with a name whose length exceeds the entry.
         Apply(cluster, [0xe2, 0x44, 0x04, 0x0a, 0x09, 0xff, 0xfe]);
         Restart(cluster);
         cluster.Put(cluster[0], "a", "b");
@@ -87,7 +85,7 @@ public sealed class ForeignEntriesTests
 
     private static string? Apply(VirtualCluster cluster, InternalRaftRequest request) => Apply(cluster, request.ToByteArray());
 
-    /// <summary>Puts a request into the log as it is; gives the error of its application, or null.</summary>
+    /// <summary>Proposes a request without validation. Returns the error from applying it, or null.</summary>
     private static string? Apply(VirtualCluster cluster, byte[] request)
     {
         ulong id = cluster[0].Running.NextRequestId();
@@ -98,7 +96,7 @@ public sealed class ForeignEntriesTests
         return applied.Exception?.InnerException?.Message;
     }
 
-    /// <summary>Once with the entries still to be applied, once behind a commit of the database.</summary>
+    /// <summary>Crashes and restarts the member twice: before the entries are committed to the database, and after.</summary>
     private static void Restart(VirtualCluster cluster)
     {
         for (int start = 0; start < 2; start++)

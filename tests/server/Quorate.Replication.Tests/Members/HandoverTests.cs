@@ -2,14 +2,17 @@ using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Proposals at moments when the core would drop them: their callers must not wait for a timeout.</summary>
+/// <summary>
+/// Raft drops proposals in some states, such as a leadership transfer. Clients must not have to wait for the request timeout
+/// then.
+/// </summary>
 public sealed class HandoverTests
 {
     private static readonly TimeSpan s_untilHealthy = TimeSpan.FromSeconds(6);
     private static readonly TimeSpan s_soon = TimeSpan.FromMilliseconds(500);
 
     [Fact]
-    public void Writes_through_any_member_go_on_while_leadership_moves()
+    public void Writes_through_any_member_succeed_during_a_leadership_transfer()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         for (int round = 0; round < 10; round++)
@@ -28,7 +31,7 @@ public sealed class HandoverTests
     }
 
     [Fact]
-    public void A_leader_that_is_removed_gives_leadership_away_before()
+    public void A_leader_transfers_leadership_before_its_own_removal()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);
@@ -42,7 +45,7 @@ public sealed class HandoverTests
     }
 
     [Fact]
-    public void Changes_of_the_membership_through_several_members_at_once_are_all_made()
+    public void Concurrent_membership_changes_through_different_members_all_succeed()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);
@@ -55,7 +58,7 @@ public sealed class HandoverTests
     }
 
     [Fact]
-    public void A_member_that_is_added_again_in_the_second_of_its_removal_has_a_new_id()
+    public void A_member_that_is_removed_and_added_again_within_one_second_gets_a_new_id()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);
@@ -69,7 +72,7 @@ public sealed class HandoverTests
     }
 
     [Fact]
-    public void A_write_whose_leader_died_with_it_is_given_up_after_an_election_timeout()
+    public void A_write_forwarded_to_a_failed_leader_times_out_soon_after_the_next_election()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

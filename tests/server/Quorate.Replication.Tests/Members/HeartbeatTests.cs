@@ -3,14 +3,14 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class HeartbeatTests
 {
     [Fact]
-    public void Heartbeats_that_leave_too_late_are_counted_and_told()
+    public void Late_heartbeats_are_counted_and_logged()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(1));
         VirtualMember leader = cluster.Leader;
         long before = leader.Running.Options.Metrics.HeartbeatFailures.Value;
 
-        // The leader is held up for five heartbeats, which is not enough for an election.
+        // The leader is paused for five heartbeat intervals, which is less than the election timeout.
         cluster.Time.Advance(TimeSpan.FromMilliseconds(500));
         cluster.Settle();
         Assert.Equal(before + 2, leader.Running.Options.Metrics.HeartbeatFailures.Value);

@@ -2,19 +2,20 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A first start that ends at any operation on the disk; the next one makes a member that serves.</summary>
+/// <summary>Crashes the first start at each disk operation in turn. The next start must succeed and serve writes.</summary>
 public sealed class InterruptedStartTests
 {
     [Theory]
     [InlineData(CrashLoss.None)]
     [InlineData(CrashLoss.All)]
     [InlineData(CrashLoss.AnySector)]
-    public void Of_the_only_member(CrashLoss loss) => Interrupt(loss, _ => new VirtualCluster("a"), joins: false);
+    public void A_single_member_recovers_from_a_crash_during_its_first_start(CrashLoss loss) =>
+        Interrupt(loss, _ => new VirtualCluster("a"), joins: false);
 
     [Theory]
     [InlineData(CrashLoss.None)]
     [InlineData(CrashLoss.AnySector)]
-    public void Of_one_that_joins(CrashLoss loss) => Interrupt(loss, _ =>
+    public void A_joining_member_recovers_from_a_crash_during_its_first_start(CrashLoss loss) => Interrupt(loss, _ =>
     {
         VirtualCluster cluster = VirtualCluster.Started("b");
         VirtualMember joiner = cluster.AddMachine("a");
@@ -40,7 +41,7 @@ public sealed class InterruptedStartTests
             }
             catch (Exception error) when (IsCrash(error))
             {
-                // In the start itself.
+                // The crash happened before Start returned.
             }
 
             machine.Disk.CrashAfter(long.MaxValue);

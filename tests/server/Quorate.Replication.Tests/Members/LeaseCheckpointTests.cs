@@ -2,7 +2,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>What leases have left survives a change of the leader where checkpoints are on (spec 02 §11.3).</summary>
+/// <summary>With lease checkpoints enabled, the remaining TTL survives a leader change (spec 02 §11.3).</summary>
 public sealed class LeaseCheckpointTests
 {
     private const long Ttl = 900;
@@ -10,7 +10,7 @@ public sealed class LeaseCheckpointTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_lease_goes_on_with_what_it_had_left_unless_it_was_renewed(bool isRenewed)
+    public void A_lease_keeps_its_remaining_TTL_after_a_leader_change_unless_it_was_renewed(bool isRenewed)
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Adjust = options => options with { LeaseCheckpoint = true });

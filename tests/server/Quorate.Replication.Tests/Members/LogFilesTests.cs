@@ -2,11 +2,11 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>The log on the disk is bounded in bytes, however few its entries are.</summary>
+/// <summary>The size of the WAL is limited in bytes, not only by the number of entries.</summary>
 public sealed class LogFilesTests
 {
     [Fact]
-    public void Large_entries_cause_a_snapshot_long_before_their_number_does()
+    public void Large_entries_trigger_a_snapshot_before_the_snapshot_count_is_reached()
     {
         var cluster = new VirtualCluster("a");
         VirtualMember machine = cluster[0];

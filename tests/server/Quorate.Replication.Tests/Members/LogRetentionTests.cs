@@ -1,6 +1,6 @@
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>How much of the log stays in memory depends on who needs it, and on what a snapshot would cost.</summary>
+/// <summary>The leader keeps log entries in memory while a member needs them and a snapshot would cost more.</summary>
 public sealed class LogRetentionTests
 {
     private readonly VirtualCluster _cluster = new("a", "b", "c");
@@ -8,7 +8,7 @@ public sealed class LogRetentionTests
     [Theory]
     [InlineData(1, 1)]
     [InlineData(300_000, 0)]
-    public void A_member_that_was_away_needs_no_snapshot_if_the_database_is_large(int valueSize, int snapshots)
+    public void The_leader_keeps_entries_for_a_disconnected_member_only_if_the_database_is_large(int valueSize, int snapshots)
     {
         Start(maxEntryBytes: 2_000_000);
         Write(10, valueSize);
@@ -16,7 +16,7 @@ public sealed class LogRetentionTests
         _cluster.RunFor(TimeSpan.FromSeconds(1));
         VirtualMember away = _cluster.Machines.First(machine => machine != _cluster.Leader);
         int received = 0;
-        away.SnapshotCame = _ => received++;
+        away.SnapshotReceived = _ => received++;
         away.IsConnected = false;
         Write(300, 1);
         _cluster.Put(_cluster.Leader, "last", "1");
@@ -26,7 +26,7 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
-    public void Large_entries_that_all_members_have_leave_the_memory()
+    public void Large_entries_are_dropped_from_memory_once_all_members_have_them()
     {
         Start(maxEntryBytes: 512 << 20);
         Write(20, 1_000_000);
@@ -36,7 +36,7 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
-    public void A_follower_that_cannot_apply_takes_only_what_fits_and_gets_the_rest_later()
+    public void A_follower_with_a_stalled_applier_limits_its_backlog_and_catches_up_later()
     {
         const int Backlog = 500_000, ValueSize = 100_000;
         Start(maxEntryBytes: 512 << 20, Backlog);

@@ -4,18 +4,21 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A member that has lost its data directory must not take part under its old id.</summary>
+/// <summary>
+/// A member that has lost its data directory must not take part under its old id. The history id (<see cref="History"/>)
+/// distinguishes clusters that were created separately but have the same cluster id.
+/// </summary>
 public sealed class LostDiskTests
 {
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_wiped_member_that_started_in_silence_does_not_vote_for_a_member_that_lacks_writes(bool restartsInSilence)
+    public void A_wiped_member_that_started_while_its_peers_were_down_stops_without_voting(bool restartsWhilePeersAreDown)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember wiped, VirtualMember lagging) = LoseOneOfTwoCopies();
         wiped.Start();
         cluster.RunFor(TimeSpan.FromSeconds(3));
-        if (restartsInSilence)
+        if (restartsWhilePeersAreDown)
         {
             wiped.Crash();
             wiped.Start();
@@ -46,7 +49,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_peer_knows_of_a_start_as_soon_as_the_entry_is_in_its_log()
+    public void A_wiped_member_is_detected_by_a_peer_that_has_not_yet_applied_its_publication()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[0].Start();
@@ -82,7 +85,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void Members_of_one_founding_agree_on_their_history_and_another_founding_has_another_one()
+    public void Members_share_one_history_id_and_a_recreated_cluster_gets_a_different_one()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         History first = Assert.Single(cluster.Machines.Select(machine => machine.Running.History).Distinct())!;
@@ -99,7 +102,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_member_without_a_history_learns_it_from_the_leader()
+    public void A_member_without_a_history_id_gets_it_from_the_leader()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -113,7 +116,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_cluster_without_a_history_inherits_one_when_all_its_members_run()
+    public void A_cluster_without_a_history_id_derives_one_when_all_its_members_run()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Crash(Simulation.Disks.CrashLoss.None));
@@ -126,11 +129,12 @@ public sealed class LostDiskTests
         cluster[2].Start();
         cluster.RunFor(TimeSpan.FromSeconds(11));
 
-        Assert.All(cluster.Machines, machine => Assert.Equal(History.Inherited(machine.Running.ClusterId), machine.Running.History));
+        Assert.All(cluster.Machines,
+            machine => Assert.Equal(History.Inherited(machine.Running.ClusterId), machine.Running.History));
     }
 
     [Fact]
-    public void A_leader_without_a_history_takes_the_one_that_a_follower_has()
+    public void A_leader_without_a_history_id_adopts_that_of_a_follower()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         History? kept = cluster[2].Running.History;
@@ -149,7 +153,9 @@ public sealed class LostDiskTests
         Assert.All(cluster.Machines, machine => Assert.Equal(kept, machine.Running.History));
     }
 
-    /// <summary>All are down. Two members have acknowledged a write, and one of them has lost its disk.</summary>
+    /// <summary>
+    /// Returns a cluster with all members down. Two of them have acknowledged a write, and one of these has lost its disk.
+    /// </summary>
     private static (VirtualCluster, VirtualMember Leader, VirtualMember Wiped, VirtualMember Lagging) LoseOneOfTwoCopies()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");

@@ -3,11 +3,11 @@ using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Changes of the members at the wrong moment, or on false evidence.</summary>
+/// <summary>Tests membership changes that are badly timed or based on wrong information.</summary>
 public sealed class MistakenChangeTests
 {
     [Fact]
-    public void The_last_member_reads_what_the_removed_one_has_acknowledged()
+    public void A_read_on_the_last_member_sees_a_write_that_the_removed_member_acknowledged()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.RunFor(TimeSpan.FromSeconds(6));
@@ -21,7 +21,7 @@ public sealed class MistakenChangeTests
         leaving.MayRun = null;
         cluster.Wait(put);
 
-        // The leader applies the removal, and stops before the put.
+        // The leader applies the removal, and its applier pauses before the put.
         leader.MayRun = loop => loop != "applier" || leader.Running.Cluster.Members.Count == 2;
         cluster.Settle();
         Assert.Null(VirtualCluster.Peek(leader, "key"));
@@ -35,7 +35,7 @@ public sealed class MistakenChangeTests
     }
 
     [Fact]
-    public void A_report_of_a_removal_that_no_member_confirms_changes_nothing()
+    public void A_member_ignores_a_report_of_its_removal_that_no_peer_confirms()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
 
@@ -48,7 +48,7 @@ public sealed class MistakenChangeTests
     [Theory]
     [InlineData("is down", "does not answer")]
     [InlineData("has a disk that hangs", "does not keep up")]
-    public void A_learner_that_has_most_of_the_log_is_not_promoted_if_it(string state, string advice)
+    public void A_learner_that_is_down_or_stalled_is_not_promoted_although_it_has_most_of_the_log(string state, string advice)
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember learner = cluster.AddMachine("b");

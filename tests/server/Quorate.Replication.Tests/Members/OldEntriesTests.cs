@@ -6,13 +6,13 @@ using Quorate.Storage.Wal;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// Members of etcd 3.7 stop at entries of the second API. When a cluster that was of 3.5 or less is raised to 3.6 or more, none
-/// is left that such a member could be sent, or could find when it starts on the directory of another one.
+/// etcd 3.7 stops when it reads a log entry of the v2 API. After an upgrade from 3.5 or older to 3.6 or newer, no such entry may
+/// remain that could be sent to a 3.7 member or be read from a data directory.
 /// </summary>
 public sealed class OldEntriesTests
 {
     [Fact]
-    public void None_is_left_when_the_cluster_is_raised()
+    public void An_upgrade_from_3_4_to_3_7_removes_all_v2_entries_from_the_log()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.CompatVersion = new Version(3, 4));
@@ -33,7 +33,7 @@ public sealed class OldEntriesTests
         cluster.Put(cluster[0], "key", "value");
         Assert.All(cluster.Machines, machine => Assert.Empty(OldEntries(machine)));
 
-        // The directory as it is found by the next start.
+        // Check the WAL that the next start would read.
         VirtualMember stopped = cluster.Machines.First(machine => machine != cluster.Leader);
         MemberOptions options = stopped.Running.Options;
         stopped.Stop();
@@ -45,7 +45,7 @@ public sealed class OldEntriesTests
         VirtualMember joiner = cluster.AddMachine("d");
         cluster.Wait(cluster.Leader.Running.AddMemberAsync([joiner.PeerUrl], isLearner: true, CancellationToken.None));
         bool cameBySnapshot = false;
-        joiner.SnapshotCame = _ => cameBySnapshot = true;
+        joiner.SnapshotReceived = _ => cameBySnapshot = true;
         joiner.Start(joins: true);
         cluster.Until(() => VirtualCluster.Peek(joiner, "key") == "value");
         Assert.True(cameBySnapshot);

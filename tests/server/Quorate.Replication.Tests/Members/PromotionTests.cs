@@ -4,8 +4,8 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// Old patches of etcd take a learner for a voter once its URLs were updated, and then refuse the promotion that all others make.
-/// The members would count different majorities, so that it is refused before.
+/// Old patch releases of etcd treat a learner as a voter after its URLs were updated, and then reject the promotion that the
+/// other members apply. The members would disagree on the quorum, so the leader rejects such a promotion before proposing it.
 /// </summary>
 public sealed class PromotionTests
 {
@@ -26,21 +26,21 @@ public sealed class PromotionTests
     }
 
     [Fact]
-    public void A_learner_that_another_member_takes_for_a_voter_is_not_promoted()
+    public void A_learner_is_not_promoted_while_another_member_lists_it_as_a_voter()
     {
-        _other.ToldMember = member => member with { IsLearner = false };
+        _other.ReportedMember = member => member with { IsLearner = false };
         EtcdException error = Assert.Throws<EtcdException>(Promote);
         Assert.Contains($"member {_other.Running.Id:x} takes it for a voter since its URLs were updated", error.Message,
             StringComparison.Ordinal);
-        _other.ToldMember = null;
+        _other.ReportedMember = null;
         Promote();
         Assert.False(_cluster.Leader.Running.Cluster.Members[_id].IsLearner);
     }
 
     [Fact]
-    public void After_such_an_update_all_members_must_answer()
+    public void Promotion_needs_all_members_to_respond_after_a_URL_update_without_the_learner_flag()
     {
-        // As members of etcd write it.
+        // Old etcd members propose the update without the learner flag.
         byte[] update = new ClusterMember(_id, [_learner.PeerUrl], "", [], false).ToJson();
         _cluster.Wait(_cluster.Leader.Running.OnLoopAsync(node => node.TryPropose(
             [new Entry(0, 0, EntryType.ConfChange, RaftWire.Encode(new ConfChange(1, ConfChangeType.UpdateNode, _id, update)))]),

@@ -5,33 +5,36 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// What members of different patch releases judge differently does not get into the log (spec 04 §7.6). The rules of this
-/// server's own version are applied to an entry all the same.
+/// Requests that different patch releases of etcd would apply differently are rejected before they enter the log (spec 04 §7.6).
+/// An entry that is in the log is still applied by the rules of this server's version.
 /// </summary>
 public sealed class ProposalRulesTests
 {
     private const string Denied = "etcdserver: permission denied";
 
-    /// <summary>Requests by user u, who may write b and d; lease 7 has the key a of root.</summary>
+    /// <summary>
+    /// Transactions of user u, who may write the keys b and d. Lease 7 is attached to the key a, which u may not write.
+    /// </summary>
     public static TheoryData<string, TxnRequest, string, bool> Transactions => new()
     {
-        { "a future range", new() { Success = { Put("b"), Range("b", 99) } },
+        { "a range at a future revision", new() { Success = { Put("b"), Range("b", 99) } },
             "etcdserver: mvcc: required revision is a future revision", false },
         {
             "a compacted range in the other branch of a nested transaction",
             new() { Success = { Put("b"), Nested(new() { Failure = { Range("b", 1) } }) } },
             "etcdserver: mvcc: required revision has been compacted", false
         },
-        { "a lease of others", new() { Success = { Put("b", lease: 7) } }, Denied, false },
-        { "a nested lease of others", new() { Success = { Nested(new() { Success = { Put("b", lease: 7) } }) } }, Denied, false },
-        { "a key before that may not be read", new() { Success = { Put("d", hasPrevious: true) } }, Denied, false },
-        { "a deletion that ends below its key", new() { Success = { Put("b"), Delete("d", "b") } }, Denied, true },
+        { "a lease with a key that u may not write", new() { Success = { Put("b", lease: 7) } }, Denied, false },
+        { "the same in a nested transaction", new() { Success = { Nested(new() { Success = { Put("b", lease: 7) } }) } },
+            Denied, false },
+        { "prev_kv without read permission", new() { Success = { Put("d", hasPrevious: true) } }, Denied, false },
+        { "a range_end below the key", new() { Success = { Put("b"), Delete("d", "b") } }, Denied, true },
     };
 
     [Theory]
     [MemberData(nameof(Transactions))]
-    public void A_transaction_on_which_members_disagree_is_not_proposed(string what, TxnRequest txn, string refusal,
-        bool isNeverProposed)
+    public void A_transaction_that_etcd_versions_would_apply_differently_is_not_proposed(string what, TxnRequest txn,
+        string refusal, bool isNeverProposed)
     {
         foreach (Version version in (Version[])[new(3, 5), new(3, 7)])
         {
@@ -40,7 +43,7 @@ public sealed class ProposalRulesTests
             ulong before = member.CommittedIndex;
             bool mayPropose = version.Minor == 7 && !isNeverProposed;
 
-            string answer = Ask(cluster, new InternalRaftRequest { Txn = txn, Header = By("u", member) });
+            string answer = Propose(cluster, new InternalRaftRequest { Txn = txn, Header = HeaderOf("u", member) });
 
             Assert.True(before + (mayPropose ? 1UL : 0) == member.CommittedIndex,
                 $"{what}, {version}: {member.CommittedIndex - before} entries");
@@ -50,11 +53,11 @@ public sealed class ProposalRulesTests
     }
 
     [Fact]
-    public void A_nested_put_without_space_is_not_proposed_beside_old_members()
+    public void A_nested_put_is_not_proposed_in_a_3_5_cluster_with_a_NOSPACE_alarm()
     {
         VirtualCluster cluster = Start(new(3, 5));
         Server.Replication.Member member = cluster[0].Running;
-        Ask(cluster, new InternalRaftRequest
+        Propose(cluster, new InternalRaftRequest
         {
             Alarm = new AlarmRequest
             {
@@ -67,13 +70,13 @@ public sealed class ProposalRulesTests
         var txn = new TxnRequest { Success = { Nested(new() { Success = { Put("b") } }) } };
 
         Assert.Equal("etcdserver: mvcc: database space exceeded",
-            Ask(cluster, new InternalRaftRequest { Txn = txn, Header = By("root", member) }));
+            Propose(cluster, new InternalRaftRequest { Txn = txn, Header = HeaderOf("root", member) }));
         Assert.Equal(before, member.CommittedIndex);
     }
 
-    /// <summary>Members of etcd refuse an expiry in nobody's name, and keep the keys.</summary>
+    /// <summary>etcd members reject a revocation without a user name, and would keep the keys.</summary>
     [Fact]
-    public void A_lease_expires_in_the_name_of_root_while_auth_is_on()
+    public void An_expired_lease_is_revoked_as_root_while_auth_is_enabled()
     {
         VirtualCluster cluster = Start(new(3, 7), "a", "b");
         cluster.RunFor(TimeSpan.FromSeconds(12));
@@ -97,9 +100,9 @@ public sealed class ProposalRulesTests
             && machine.Running.Cluster.Version is not null));
         foreach (string user in (string[])["root", "u"])
         {
-            Ask(cluster, new() { AuthRoleAdd = new() { Name = user } });
-            Ask(cluster, new() { AuthUserAdd = new() { Name = user, Options = new() { NoPassword = true } } });
-            Ask(cluster, new() { AuthUserGrantRole = new() { User = user, Role = user } });
+            Propose(cluster, new() { AuthRoleAdd = new() { Name = user } });
+            Propose(cluster, new() { AuthUserAdd = new() { Name = user, Options = new() { NoPassword = true } } });
+            Propose(cluster, new() { AuthUserGrantRole = new() { User = user, Role = user } });
         }
 
         foreach (string key in (string[])["b", "d"])
@@ -110,18 +113,18 @@ public sealed class ProposalRulesTests
                 : Permission.Types.Type.Write,
                 Key = Bytes(key)
             };
-            Ask(cluster, new() { AuthRoleGrantPermission = new() { Name = "u", Perm = permission } });
+            Propose(cluster, new() { AuthRoleGrantPermission = new() { Name = "u", Perm = permission } });
         }
 
-        Ask(cluster, new() { LeaseGrant = new() { ID = 7, TTL = 5 } });
-        Ask(cluster, new() { Put = new() { Key = Bytes("a"), Lease = 7 } });
-        Ask(cluster, new() { Put = new() { Key = Bytes("c") } });
-        Ask(cluster, new() { Compaction = new() { Revision = 3 } });
-        Ask(cluster, new() { AuthEnable = new() });
+        Propose(cluster, new() { LeaseGrant = new() { ID = 7, TTL = 5 } });
+        Propose(cluster, new() { Put = new() { Key = Bytes("a"), Lease = 7 } });
+        Propose(cluster, new() { Put = new() { Key = Bytes("c") } });
+        Propose(cluster, new() { Compaction = new() { Revision = 3 } });
+        Propose(cluster, new() { AuthEnable = new() });
         return cluster;
     }
 
-    private static string Ask(VirtualCluster cluster, InternalRaftRequest request)
+    private static string Propose(VirtualCluster cluster, InternalRaftRequest request)
     {
         try
         {
@@ -134,7 +137,7 @@ public sealed class ProposalRulesTests
         }
     }
 
-    private static RequestHeader By(string user, Server.Replication.Member member) =>
+    private static RequestHeader HeaderOf(string user, Server.Replication.Member member) =>
         new() { Username = user, AuthRevision = member.Auth.Revision };
 
     private static RequestOp Put(string key, long lease = 0, bool hasPrevious = false) =>

@@ -3,7 +3,9 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A start after a crash finds a recent key index, even if the last one was stored only seconds before.</summary>
+/// <summary>
+/// After a crash, a member finds a recent stored key index, even if the usual interval for storing it had not passed.
+/// </summary>
 public sealed class QuickStartTests
 {
     private const int StoredIndexBytes = 100_000;
@@ -22,7 +24,7 @@ public sealed class QuickStartTests
     }
 
     [Fact]
-    public void After_a_burst_of_writes()
+    public void A_restart_uses_the_stored_index_after_a_burst_of_writes()
     {
         Write("second", 5 * StoredIndexBytes);
         long written = _machine.Running.Keyspace.Revision;
@@ -33,7 +35,7 @@ public sealed class QuickStartTests
     }
 
     [Fact]
-    public void After_a_compaction_of_newer_rows_than_the_index_has()
+    public void A_restart_uses_the_stored_index_after_a_compaction_beyond_its_revision()
     {
         _cluster.Put(_machine, "key", "1");
         _cluster.Put(_machine, "key", "2");
@@ -46,7 +48,9 @@ public sealed class QuickStartTests
 
     private void Write(string key, int size) => _cluster.Put(_machine, key, new string('v', size));
 
-    /// <summary>Only a start with the index leaves pages to be checked later.</summary>
+    /// <summary>
+    /// Crashes and restarts the member. Only a start that uses the stored index defers the check of database pages.
+    /// </summary>
     private bool StartsWithIndex()
     {
         _machine.Crash(CrashLoss.All);

@@ -3,11 +3,11 @@ using Quorate.Storage.Bolt;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>The quota counts the data, and lets the file take up to twice as much.</summary>
+/// <summary>The quota limits the size of the data. The database file may grow to twice the quota.</summary>
 public sealed class QuotaTests
 {
     [Fact]
-    public void Pages_that_a_copy_keeps_raise_the_alarm_only_at_twice_the_quota()
+    public void Pages_pinned_by_an_open_snapshot_raise_NOSPACE_only_at_twice_the_quota()
     {
         const int Quota = 1_000_000;
         var cluster = new VirtualCluster("a");

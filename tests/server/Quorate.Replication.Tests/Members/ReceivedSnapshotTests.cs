@@ -3,15 +3,15 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>What becomes of the snapshots that a member receives (spec 08 §21, B-39 and B-41).</summary>
+/// <summary>Tests how a follower stores and installs the snapshots that it receives (spec 08 §21, B-39 and B-41).</summary>
 public sealed class ReceivedSnapshotTests
 {
-    /// <summary>What a disk does for the files of a snapshot, before it comes to the log.</summary>
-    private const int BeforeLog = 4;
+    /// <summary>The number of disk operations for the files of a snapshot, before the WAL is written.</summary>
+    private const int OperationsBeforeLog = 4;
 
     private readonly VirtualCluster _cluster = new("a", "b", "c");
-    private readonly VirtualMember _away;
-    /// <summary>The index of the last snapshot that came.</summary>
+    private readonly VirtualMember _lagging;
+    /// <summary>The index of the last snapshot received.</summary>
     private ulong _received;
     private bool _stopsAtSnapshot;
 
@@ -21,51 +21,52 @@ public sealed class ReceivedSnapshotTests
             options with { SnapshotCount = 50, SnapshotCatchUpEntries = 10 });
         _cluster.Machines.ForEach(machine => machine.Start());
         _cluster.Until(() => _cluster.Machines.TrueForAll(machine => machine.Running.IsReady));
-        _away = _cluster.Machines.First(machine => !machine.Running.IsLeader);
-        _away.SnapshotCame = snapshot =>
+        _lagging = _cluster.Machines.First(machine => !machine.Running.IsLeader);
+        _lagging.SnapshotReceived = snapshot =>
         {
             _received = snapshot.Index;
-            _away.MayRun = _stopsAtSnapshot ? _ => false : _away.MayRun;
+            _lagging.MayRun = _stopsAtSnapshot ? _ => false : _lagging.MayRun;
         };
     }
 
     [Fact]
-    public void A_second_one_leaves_the_first_its_database_until_it_is_installed()
+    public void A_second_snapshot_does_not_delete_the_database_of_one_that_is_not_installed_yet()
     {
-        _away.MayRun = loop => loop != "applier";
+        _lagging.MayRun = loop => loop != "applier";
         for (int time = 0; time < 2; time++)
         {
             FallBehind();
-            _cluster.Until(() => _away.Sent.Exists(message => message.Type == MessageType.AppResp && !message.Reject
+            _cluster.Until(() => _lagging.Sent.Exists(message => message.Type == MessageType.AppResp && !message.Reject
                 && message.Index >= _received));
         }
 
-        _away.MayRun = null;
+        _lagging.MayRun = null;
         _cluster.Put(_cluster.Leader, "last", "one");
-        _cluster.Until(() => VirtualCluster.Peek(_away, "last") == "one");
+        _cluster.Until(() => VirtualCluster.Peek(_lagging, "last") == "one");
     }
 
     /// <summary>
-    /// Entries that are lost are sent again; those whose snapshot the log does not count yet would have a gap before them.
+    /// Losing the entries is harmless, because the leader sends them again. Keeping them while the snapshot is lost would leave a
+    /// gap in the log.
     /// </summary>
     [Theory]
     [InlineData(CrashLoss.Tail)]
     [InlineData(CrashLoss.AnySector)]
-    public void Any_part_of_what_is_written_with_one_may_be_lost(CrashLoss loss)
+    public void A_member_restarts_after_a_crash_while_it_writes_a_snapshot_and_entries_to_its_log(CrashLoss loss)
     {
         for (int time = 0; time < 10; time++)
         {
-            // What is behind the snapshot comes before the member has looked at it, so that one write has both.
+            // Deliver the next entries before the member handles the snapshot, so that one WAL write contains both.
             _stopsAtSnapshot = true;
             FallBehind();
             _stopsAtSnapshot = false;
             _cluster.Put(_cluster.Leader, "long", new string('x', 2000));
             Message next = _cluster.Leader.Sent.Last(message => message.Entries.Count > 0
                 && message.Entries[0].Index == _received + 1);
-            _away.Running.Receive(new Message
+            _lagging.Running.Receive(new Message
             {
                 Type = next.Type,
-                To = _away.Running.Id,
+                To = _lagging.Running.Id,
                 From = next.From,
                 Term = next.Term,
                 Index = next.Index,
@@ -73,30 +74,30 @@ public sealed class ReceivedSnapshotTests
                 Entries = next.Entries,
                 Commit = next.Commit,
             });
-            _away.MayRun = loop => loop != "log-writer";
+            _lagging.MayRun = loop => loop != "log-writer";
             _cluster.Settle();
-            _away.Disk.CrashAfter(BeforeLog + (time % 5));
-            _away.MayRun = null;
+            _lagging.Disk.CrashAfter(OperationsBeforeLog + (time % 5));
+            _lagging.MayRun = null;
             _cluster.Settle();
-            _away.Crash(loss);
-            _away.Start();
-            _cluster.Until(() => _away.Running.IsReady);
+            _lagging.Crash(loss);
+            _lagging.Start();
+            _cluster.Until(() => _lagging.Running.IsReady);
         }
     }
 
     private void FallBehind()
     {
         ulong before = _received;
-        _away.IsConnected = false;
+        _lagging.IsConnected = false;
 
-        // For 30 s after a snapshot the leader keeps what follows it.
+        // The leader keeps the entries after a snapshot for 30 s, so wait longer than that.
         _cluster.RunFor(TimeSpan.FromSeconds(35));
         for (int number = 0; number < 300; number++)
         {
             _cluster.Put(_cluster.Leader, $"key{number}", "value");
         }
 
-        _away.IsConnected = true;
+        _lagging.IsConnected = true;
         _cluster.Until(() => _received != before);
     }
 }

@@ -4,8 +4,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// A member that was removed stays until the others can do without its vote. Of two members the leader is removed, and the other
-/// one crashes when it has stored the removal, but not that it is committed.
+/// A removed member keeps running until the others no longer need its vote. In these tests the leader of two members is removed.
+/// The other member crashes after it has stored the removal, but before it learns that the removal is committed.
 /// </summary>
 public sealed class RemovalTests
 {
@@ -34,27 +34,27 @@ public sealed class RemovalTests
     }
 
     [Fact]
-    public void It_gives_its_vote_to_who_does_not_know_of_the_removal_and_ends_then()
+    public void A_removed_member_keeps_voting_until_the_remaining_member_knows_of_the_removal()
     {
         _cluster.RunFor(TimeSpan.FromMinutes(5));
         Assert.False(_removed.Running.Stopped.IsCompleted);
         Assert.Contains(_removed.Lines, line => line.Contains("waits-for=", StringComparison.Ordinal)
             && line.Contains(_remaining.PeerUrl, StringComparison.Ordinal));
-        ExpectTheOtherToGoOn();
+        AssertRemainingMemberRecovers();
     }
 
     [Fact]
-    public void It_does_so_after_a_restart_too()
+    public void A_removed_member_keeps_voting_after_its_own_restart()
     {
         _removed.Crash();
         _removed.Start();
         _cluster.RunFor(TimeSpan.FromMinutes(5));
         Assert.False(_removed.Running.Stopped.IsCompleted);
-        ExpectTheOtherToGoOn();
+        AssertRemainingMemberRecovers();
     }
 
     [Fact]
-    public void It_does_not_wait_for_ever()
+    public void A_removed_member_stops_after_an_hour_if_the_remaining_member_stays_down()
     {
         _removed.Lines.Clear();
         for (int minute = 0; minute < 61; minute++)
@@ -66,7 +66,7 @@ public sealed class RemovalTests
         Assert.Contains(_removed.Lines, line => line.Contains("keep the data-dir", StringComparison.Ordinal));
     }
 
-    private void ExpectTheOtherToGoOn()
+    private void AssertRemainingMemberRecovers()
     {
         _remaining.Start();
         _cluster.Until(() => _remaining.Running.IsLeader && _removed.Running.Stopped.IsCompleted);

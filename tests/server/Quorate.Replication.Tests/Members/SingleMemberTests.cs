@@ -5,7 +5,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class SingleMemberTests
 {
     [Fact]
-    public void A_member_alone_starts_puts_and_gets()
+    public void A_single_member_serves_puts_and_gets()
     {
         VirtualCluster cluster = VirtualCluster.Started("alone");
         cluster.Put(cluster[0], "foo", "bar");
@@ -15,7 +15,7 @@ public sealed class SingleMemberTests
     }
 
     [Fact]
-    public void A_member_alone_serves_before_its_first_tick_also_after_a_restart()
+    public void A_single_member_is_ready_before_its_first_tick_also_after_a_restart()
     {
         var cluster = new VirtualCluster("alone");
         for (int start = 0; start < 2; start++)
@@ -28,7 +28,7 @@ public sealed class SingleMemberTests
     }
 
     [Fact]
-    public void A_read_of_a_member_alone_waits_for_nothing()
+    public void A_linearizable_read_on_a_single_member_completes_synchronously()
     {
         VirtualCluster cluster = VirtualCluster.Started("alone");
         Assert.True(cluster[0].Running.ReadBarrierAsync(CancellationToken.None).IsCompletedSuccessfully);
@@ -37,7 +37,7 @@ public sealed class SingleMemberTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void What_was_put_is_there_after_a_restart(bool crashes)
+    public void Keys_survive_a_restart(bool crashes)
     {
         VirtualCluster cluster = VirtualCluster.Started("alone");
         for (int number = 0; number < 50; number++)
@@ -66,7 +66,7 @@ public sealed class SingleMemberTests
     }
 
     [Fact]
-    public void Snapshots_are_taken_as_entries_come_and_a_restart_goes_on_from_the_last()
+    public void Snapshots_are_taken_periodically_and_a_restart_resumes_from_the_last_one()
     {
         var cluster = new VirtualCluster("alone");
         cluster[0].Adjust = options => options with { SnapshotCount = 10, SnapshotCatchUpEntries = 5 };
@@ -89,7 +89,7 @@ public sealed class SingleMemberTests
     }
 
     [Fact]
-    public void A_request_over_the_limit_is_refused()
+    public void A_request_over_the_size_limit_is_rejected()
     {
         VirtualCluster cluster = VirtualCluster.Started("alone");
         EtcdException error = Assert.Throws<EtcdException>(() => cluster.Put(cluster[0], "big", new string('x', 1_572_864)));
@@ -97,7 +97,7 @@ public sealed class SingleMemberTests
     }
 
     [Fact]
-    public void Leases_expire_and_take_their_keys_along()
+    public void An_expired_lease_deletes_its_keys()
     {
         VirtualCluster cluster = VirtualCluster.Started("alone");
         Server.Replication.Member member = cluster[0].Running;
@@ -118,7 +118,7 @@ public sealed class SingleMemberTests
     }
 
     [Fact]
-    public void The_quota_raises_the_alarm_and_the_alarm_stops_what_needs_space()
+    public void Exceeding_the_quota_raises_NOSPACE_which_rejects_puts_but_allows_deletes()
     {
         var cluster = new VirtualCluster("alone");
         cluster[0].Adjust = options => options with { QuotaBackendBytes = 60_000 };
@@ -144,8 +144,7 @@ public sealed class SingleMemberTests
             {
                 DeleteRange = new DeleteRangeRequest
                 {
-                    Key =
-                Google.Protobuf.ByteString.CopyFromUtf8("key0")
+                    Key = Google.Protobuf.ByteString.CopyFromUtf8("key0"),
                 }
             },
             CancellationToken.None).AsTask());

@@ -2,13 +2,13 @@ using Quorate.Protocol;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A remedy for one sick member must work, and must not fire when all members are as sick.</summary>
+/// <summary>A leader with a slow disk transfers leadership, but not if the disks of all members are equally slow.</summary>
 public sealed class SlowDiskTests
 {
     [Theory]
     [InlineData(1300)]
     [InlineData(3000)]
-    public void Slow_disks_on_all_members_keep_the_leader_and_every_write(int milliseconds)
+    public void Slow_disks_on_all_members_cause_no_election_and_no_failed_write(int milliseconds)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         ulong term = cluster.Leader.Running.Term;
@@ -54,7 +54,7 @@ public sealed class SlowDiskTests
     [Theory]
     [InlineData(0)]
     [InlineData(1300)]
-    public void A_leader_whose_log_hangs_hands_over_to_members_with_faster_disks(int milliseconds)
+    public void A_leader_whose_WAL_hangs_transfers_leadership_to_a_member_with_a_faster_disk(int milliseconds)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader;
@@ -67,7 +67,7 @@ public sealed class SlowDiskTests
     }
 
     [Fact]
-    public void The_time_in_which_a_follower_was_down_does_not_delay_a_handover()
+    public void Earlier_downtime_of_a_follower_does_not_delay_the_transfer_from_a_stalled_leader()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);
@@ -85,7 +85,7 @@ public sealed class SlowDiskTests
     }
 
     [Fact]
-    public void A_leader_that_applies_nothing_hands_over_and_leases_expire_again()
+    public void A_leader_with_a_stalled_applier_transfers_leadership_so_that_leases_expire()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, other = cluster.Machines.First(machine => machine != leader);
@@ -100,7 +100,7 @@ public sealed class SlowDiskTests
     }
 
     [Fact]
-    public void A_leader_stays_if_no_member_applies_anything()
+    public void A_leader_keeps_leadership_if_the_appliers_of_all_members_are_stalled()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         ulong term = cluster.Leader.Running.Term;
@@ -112,7 +112,7 @@ public sealed class SlowDiskTests
         Assert.All(cluster.Machines, machine => Assert.Equal(term, machine.Running.Term));
     }
 
-    /// <summary>Each write of the log ends some time after it was asked for.</summary>
+    /// <summary>Delays each WAL write of a member by the given time.</summary>
     private static void SlowDown(VirtualCluster cluster, VirtualMember machine, int milliseconds)
     {
         DateTimeOffset? done = null;

@@ -3,7 +3,7 @@ using Quorate.Raft;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A peer that takes nothing decides neither how much memory a leader needs, nor for how long.</summary>
+/// <summary>A peer that accepts no data must not make the leader's memory grow without limit.</summary>
 public sealed class SlowPeerTests
 {
     private const int MaxBytes = 400_000;
@@ -26,7 +26,7 @@ public sealed class SlowPeerTests
     private RaftLog Log => _cluster.Leader.Running.Loop.Node.LogEntries;
 
     [Fact]
-    public void The_log_is_compacted_while_a_snapshot_is_not_answered()
+    public void The_leader_compacts_its_log_while_a_snapshot_transfer_hangs()
     {
         VirtualMember slow = _cluster.Machines.First(machine => machine != _cluster.Leader);
         slow.IsConnected = false;
@@ -41,7 +41,7 @@ public sealed class SlowPeerTests
             Assert.InRange(Log.Bytes, 0, MaxBytes + 200_000);
         }
 
-        // It is not sent the whole database again and again either.
+        // The leader does not send further snapshots while the first is pending.
         Assert.Equal(1, sent);
         _cluster.LosesSnapshot = null;
         _cluster.Leader.Running.ReportSnapshot(slow.Running.Id, failed: true);
@@ -49,7 +49,7 @@ public sealed class SlowPeerTests
     }
 
     [Fact]
-    public void After_failures_a_snapshot_is_tried_less_and_less_often()
+    public void Failed_snapshot_transfers_are_retried_with_backoff()
     {
         VirtualMember slow = _cluster.Machines.First(machine => machine != _cluster.Leader);
         slow.IsConnected = false;
@@ -67,7 +67,7 @@ public sealed class SlowPeerTests
     }
 
     [Fact]
-    public void What_cannot_be_committed_is_refused_beyond_a_limit()
+    public void Proposals_are_rejected_when_uncommitted_entries_exceed_the_memory_limit()
     {
         VirtualMember leader = _cluster.Leader;
         foreach (VirtualMember machine in _cluster.Machines.Where(machine => machine != leader))

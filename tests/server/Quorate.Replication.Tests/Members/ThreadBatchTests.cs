@@ -2,13 +2,13 @@ using Quorate.Diagnostics.Threads;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Work that is put off until the end of what happens on a thread.</summary>
+/// <summary>ThreadBatch defers actions until the current thread ends its batch.</summary>
 public sealed class ThreadBatchTests
 {
     private readonly List<string> _done = [];
 
     [Fact]
-    public void The_same_work_in_a_row_is_done_once()
+    public void An_action_queued_twice_in_a_row_runs_once()
     {
         Action work = () => _done.Add("work");
         ThreadBatch.Begin();
@@ -20,7 +20,7 @@ public sealed class ThreadBatchTests
     }
 
     [Fact]
-    public void Work_that_asks_for_itself_is_done_again()
+    public void An_action_that_queues_itself_runs_again()
     {
         Action? work = null;
         work = () =>
@@ -38,7 +38,7 @@ public sealed class ThreadBatchTests
     }
 
     [Fact]
-    public void A_failure_leaves_nothing_behind()
+    public void An_exception_ends_the_batch_and_discards_the_remaining_actions()
     {
         ThreadBatch.Begin();
         ThreadBatch.Do(() => throw new InvalidOperationException());

@@ -6,7 +6,7 @@ using Quorate.Raft;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Members with simulated disks and links under virtual time, all on the test's thread.</summary>
+/// <summary>A cluster with simulated disks, network and time. All members run on the test's thread.</summary>
 public sealed class VirtualCluster
 {
     private static readonly TimeSpan s_step = TimeSpan.FromMilliseconds(10);
@@ -31,10 +31,10 @@ public sealed class VirtualCluster
 
     public VirtualMember this[int index] => Machines[index];
 
-    /// <summary>Messages that do not arrive; null for none.</summary>
+    /// <summary>Returns true for messages that the network drops. If it is null, all arrive.</summary>
     public Predicate<Message>? Loses { get; set; }
 
-    /// <summary>Told of each snapshot that is sent; true if nobody ever answers it.</summary>
+    /// <summary>Is called for each snapshot that is sent. If it returns true, the transfer hangs and reports no result.</summary>
     public Predicate<Message>? LosesSnapshot { get; set; }
 
     public IEnumerable<VirtualMember> RunningMachines => Machines.Where(machine => machine.Member is not null);
@@ -68,7 +68,7 @@ public sealed class VirtualCluster
             {
                 if (Find(message.To) is { IsConnected: true } to && !to.Running.IsRemoved(message.From))
                 {
-                    // Whoever calls tells where it is to be reached.
+                    // As in the real transport, the receiver learns the sender's address from its request.
                     to.AddRemote(message.From, []);
                     to.Running.Receive(message);
                 }
@@ -93,14 +93,14 @@ public sealed class VirtualCluster
         }
         catch (Simulation.Disks.SimulatedCrashException)
         {
-            // The receiver's power goes in the middle of it.
+            // The receiver crashed while it stored the snapshot.
             arrives = false;
         }
 
         from.Member?.ReportSnapshot(message.To, failed: !arrives);
     });
 
-    /// <summary>Does everything that there is to do now.</summary>
+    /// <summary>Runs all members and delivers all messages until nothing is left to do, without advancing time.</summary>
     public void Settle()
     {
         bool more = true;
@@ -138,7 +138,7 @@ public sealed class VirtualCluster
             Settle();
             if (Time.GetUtcNow() > end)
             {
-                Assert.Fail("it did not happen within two minutes:\n" + string.Join('\n', Machines.SelectMany(machine =>
+                Assert.Fail("the condition was not met within two minutes:\n" + string.Join('\n', Machines.SelectMany(machine =>
                     machine.Lines.TakeLast(40).Select(line => $"{machine.Name}: {line}"))));
             }
         }
@@ -170,14 +170,14 @@ public sealed class VirtualCluster
             },
             cancellation).AsTask();
 
-    /// <summary>A linearizable read at a member.</summary>
+    /// <summary>Reads a key from a member with a linearizable read.</summary>
     public string? Get(VirtualMember machine, string key)
     {
         Wait(machine.Running.ReadBarrierAsync(CancellationToken.None).AsTask());
         return Peek(machine, key);
     }
 
-    /// <summary>What a member has, be it old.</summary>
+    /// <summary>Reads a key from a member's local state, which may be stale.</summary>
     public static string? Peek(VirtualMember machine, string key)
     {
         using Mvcc.RangeResult result = machine.Running.Keyspace.Range(new RangeRequest { Key = ByteString.CopyFromUtf8(key) });

@@ -7,7 +7,7 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A machine of a <see cref="VirtualCluster"/>: a disk, a link, and a member while it runs.</summary>
+/// <summary>A machine of a <see cref="VirtualCluster"/>. It has a disk and a network connection, and may run a member.</summary>
 public sealed class VirtualMember(VirtualCluster cluster, string name, int number) : IPeerTransport
 {
     private readonly Dictionary<ulong, DateTimeOffset> _peers = [];
@@ -36,11 +36,13 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         }
     }
 
-    /// <summary>Holds up loops of the member by their names, as a slow disk would; null for none.</summary>
+    /// <summary>
+    /// Returns false for the names of loops to pause, which simulates a slow disk. If it is null, all loops run.
+    /// </summary>
     public Predicate<string>? MayRun { get; set; }
 
-    /// <summary>Told of a snapshot that has just come, before the member looks at it.</summary>
-    public Action<SnapshotMetadata>? SnapshotCame { get; set; }
+    /// <summary>Is called when a snapshot has arrived, before the member handles it.</summary>
+    public Action<SnapshotMetadata>? SnapshotReceived { get; set; }
 
     public List<string> Lines { get; } = [];
 
@@ -48,11 +50,11 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     public Version CompatVersion { get; set; } = new(3, 7);
 
-    /// <summary>The version that others are told, as if it were one of etcd's; null for its own.</summary>
-    public string? ToldVersion { get; set; }
+    /// <summary>Overrides the version that this member reports to its peers, to imitate an etcd release.</summary>
+    public string? ReportedVersion { get; set; }
 
-    /// <summary>Changes how others are told of a member here; null for as it is.</summary>
-    public Func<ClusterMember, ClusterMember>? ToldMember { get; set; }
+    /// <summary>If set, transforms each entry of the member list that this member reports to its peers.</summary>
+    public Func<ClusterMember, ClusterMember>? ReportedMember { get; set; }
 
     public Func<MemberOptions, MemberOptions> Adjust { get; set; } = options => options;
 
@@ -89,10 +91,10 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         Member = null;
     }
 
-    /// <summary>The member has ended, or never came to run.</summary>
+    /// <summary>Drops the reference to a member that has stopped by itself or failed to start.</summary>
     public void Forget() => Member = null;
 
-    /// <summary>The power fails, and what was not synced may be lost.</summary>
+    /// <summary>Simulates a power failure. Data that was not synced may be lost.</summary>
     public void Crash(CrashLoss loss = CrashLoss.All)
     {
         Running.Crash();
@@ -100,7 +102,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         Disk.Crash(loss);
     }
 
-    /// <summary>The disk is lost, and an empty one takes its place.</summary>
+    /// <summary>Crashes the member and replaces its disk by an empty one.</summary>
     public void Wipe()
     {
         Crash();
@@ -116,7 +118,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     {
         foreach (Message message in messages)
         {
-            // Over the wire and back, so that nothing is shared.
+            // Encode and decode the message, so that sender and receiver share no objects.
             Sent.Add(message);
             cluster.Carry(this, RaftWire.DecodeMessage(RaftWire.Encode(message)));
         }
@@ -153,11 +155,13 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
             && peerUrls.Contains(machine.PeerUrl))
             is { } found
             ? new RemoteCluster(found.Running.ClusterId,
-                [.. found.Running.Cluster.Sorted.Select(found.ToldMember ?? (member => member))],
+                [.. found.Running.Cluster.Sorted.Select(found.ReportedMember ?? (member => member))],
                 found.Running.AppliedIndex)
             {
                 History = found.Running.History,
-                StandingOfAsker = Member is null ? null : found.Running.FindStanding(found.Running.Loop.Node.LogEntries, Member.Id),
+                StandingOfAsker = Member is null
+                    ? null
+                    : found.Running.FindStanding(found.Running.Loop.Node.LogEntries, Member.Id),
             }
             : null);
 
@@ -170,7 +174,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     public Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation) => Task.FromResult(
         cluster.Find(member.Id) is { Member: { } running, IsConnected: true }
-            ? new PeerVersion(cluster.Find(member.Id).ToldVersion
+            ? new PeerVersion(cluster.Find(member.Id).ReportedVersion
                 ?? running.AdvertisedVersion, running.Cluster.Version is { } version ? $"{version.ToString(2)}.0" : "not_decided")
             : null);
 
@@ -205,7 +209,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     public Task StopAsync() => Task.CompletedTask;
 
-    /// <summary>A snapshot arrives, as the peer endpoint takes it.</summary>
+    /// <summary>Stores and delivers a snapshot as the peer endpoint does.</summary>
     public void Receive(Message message, byte[] database)
     {
         using (var incoming = new IncomingDatabase(Running.Options.Files, Running.SnapshotDirectory, "tmp"))
@@ -215,6 +219,6 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         }
 
         Running.Receive(RaftWire.DecodeMessage(RaftWire.Encode(message)));
-        SnapshotCame?.Invoke(message.Snapshot.Metadata);
+        SnapshotReceived?.Invoke(message.Snapshot.Metadata);
     }
 }

@@ -7,19 +7,19 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>What a crash leaves of the log's last write.</summary>
+/// <summary>Tests what remains of the last WAL write after a crash.</summary>
 public sealed class WalWriterTests
 {
     private const int Sector = 512;
     private const int Alignment = 8;
 
     /// <summary>
-    /// With a received snapshot come its commit index and what follows it. Without the commit index a restart takes the snapshot
-    /// before, from which there is a gap to the entries (spec 08 §21, B-39); so none of them may outlive it. With each size the
-    /// end of the write lies elsewhere in its sector.
+    /// A received snapshot is written together with its commit index and the following entries. If a crash lost the commit index
+    /// but kept the entries, a restart would use the previous snapshot and find a gap before them (spec 08 §21, B-39). Each entry
+    /// size makes the write end at another offset in its sector.
     /// </summary>
     [Fact]
-    public void Entries_never_outlive_the_commit_index_of_their_snapshot()
+    public void A_crash_never_keeps_entries_after_a_snapshot_while_losing_its_commit_index()
     {
         for (int size = 0; size < Sector; size += Alignment)
         {
@@ -45,7 +45,7 @@ public sealed class WalWriterTests
                 MessagesAfter = [],
             });
 
-            // The first sync is that of the snapshot's record.
+            // The first sync writes the snapshot record, so crash at the second.
             int syncs = 0;
             disk.Operating = operation =>
             {

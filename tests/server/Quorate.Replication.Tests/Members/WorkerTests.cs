@@ -2,30 +2,30 @@ using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A loop with a thread of its own, whose short work is done by whoever wakes it.</summary>
+/// <summary>A worker has its own thread, but short work runs on the thread that wakes it.</summary>
 public sealed class WorkerTests
 {
     [Fact]
-    public void Short_work_of_a_sleeping_loop_is_done_where_it_is_woken()
+    public void Short_work_runs_on_the_thread_that_wakes_a_sleeping_worker()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
         loop.WaitUntilAsleep();
 
-        loop.Give(() => { });
+        loop.Enqueue(() => { });
 
         Assert.Equal(Environment.CurrentManagedThreadId, loop.LastThread);
         loop.Stop();
     }
 
     [Fact]
-    public void Long_work_is_done_on_the_loops_own_thread()
+    public void Long_work_runs_on_the_thread_of_the_worker()
     {
         var loop = new Loop();
         loop.StartThread();
         using var done = new ManualResetEventSlim();
 
-        loop.Give(done.Set);
+        loop.Enqueue(done.Set);
 
         done.Wait(TestContext.Current.CancellationToken);
         Assert.NotEqual(Environment.CurrentManagedThreadId, loop.LastThread);
@@ -33,14 +33,14 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void What_comes_while_another_thread_does_the_work_is_done_too()
+    public void Work_queued_while_a_caller_runs_the_worker_is_not_lost()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
         loop.WaitUntilAsleep();
         using var later = new ManualResetEventSlim();
 
-        loop.Give(() => Task.Run(() => loop.Give(later.Set), TestContext.Current.CancellationToken)
+        loop.Enqueue(() => Task.Run(() => loop.Enqueue(later.Set), TestContext.Current.CancellationToken)
             .Wait(TestContext.Current.CancellationToken));
 
         later.Wait(TestContext.Current.CancellationToken);
@@ -48,39 +48,39 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void Work_that_falls_due_after_another_thread_was_here_is_done_in_time()
+    public void A_timer_set_while_a_caller_runs_the_worker_fires_without_another_wake_up()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
         loop.WaitUntilAsleep();
 
-        loop.Give(() => loop.DueAt = Environment.TickCount64 + 5);
+        loop.Enqueue(() => loop.DueAt = Environment.TickCount64 + 5);
 
-        // Nobody wakes it again.
-        loop.CameByItself.Wait(TestContext.Current.CancellationToken);
+        // The worker is not woken again, so only its timer can run it.
+        loop.TimerFired.Wait(TestContext.Current.CancellationToken);
         loop.Stop();
     }
 
     [Fact]
-    public void A_failure_on_another_thread_ends_the_loop()
+    public void An_exception_on_the_thread_of_a_caller_stops_the_worker()
     {
         var loop = new Loop { CanBeShort = true };
-        Exception? told = null;
-        loop.Failed = (_, error) => told = error;
+        Exception? failure = null;
+        loop.Failed = (_, error) => failure = error;
         loop.StartThread();
         loop.WaitUntilAsleep();
 
-        loop.Give(() => throw new InvalidOperationException("broken"));
+        loop.Enqueue(() => throw new InvalidOperationException("broken"));
 
-        Assert.Equal("broken", told?.Message);
+        Assert.Equal("broken", failure?.Message);
         loop.Stop();
-        int turns = loop.Turns;
-        loop.Give(() => { });
-        Assert.Equal(turns, loop.Turns);
+        int steps = loop.Steps;
+        loop.Enqueue(() => { });
+        Assert.Equal(steps, loop.Steps);
     }
 
     [Fact]
-    public void Many_threads_that_wake_it_never_run_it_twice_at_a_time_and_nothing_is_left()
+    public void Concurrent_wake_ups_never_run_the_worker_in_parallel_and_lose_no_work()
     {
         const int Threads = 4, Each = 20_000;
         var loop = new Loop { CanBeShort = true };
@@ -92,8 +92,8 @@ public sealed class WorkerTests
         {
             for (int count = 0; count < Each; count++)
             {
-                // Not atomic: the loop is the only one who counts.
-                loop.Give(() =>
+                // The increment is deliberately not atomic: parallel runs of the worker would lose counts.
+                loop.Enqueue(() =>
                 {
                     if (++done == Threads * Each)
                     {
@@ -105,7 +105,7 @@ public sealed class WorkerTests
 
         all.Wait(TestContext.Current.CancellationToken);
         loop.Stop();
-        Assert.Equal(1, loop.MostAtATime);
+        Assert.Equal(1, loop.MaxConcurrency);
     }
 
     private sealed class Loop() : Worker("test")
@@ -117,47 +117,47 @@ public sealed class WorkerTests
 
         public int LastThread { get; private set; }
 
-        public int Turns { get; private set; }
+        public int Steps { get; private set; }
 
-        public int MostAtATime { get; private set; }
+        public int MaxConcurrency { get; private set; }
 
-        /// <summary>On the clock of <see cref="Environment.TickCount64"/>; 0 for never.</summary>
+        /// <summary>When the timer fires, as a value of <see cref="Environment.TickCount64"/>; 0 for never.</summary>
         public long DueAt { get; set; }
 
-        public ManualResetEventSlim CameByItself { get; } = new();
+        public ManualResetEventSlim TimerFired { get; } = new();
 
         protected override bool IsShort => CanBeShort;
 
         protected override TimeSpan DueIn =>
             DueAt == 0 ? Timeout.InfiniteTimeSpan : Left(TimeSpan.FromMilliseconds(DueAt - Environment.TickCount64));
 
-        public void Give(Action work)
+        public void Enqueue(Action work)
         {
             _work.Enqueue(work);
             Wake();
         }
 
         /// <summary>
-        /// A loop that is given work while it falls asleep does it itself, so that one turn here comes after the sleep.
+        /// Queues empty work until it runs on the calling thread, which happens only when the worker is asleep.
         /// </summary>
         public void WaitUntilAsleep()
         {
             do
             {
-                Give(() => { });
+                Enqueue(() => { });
             }
             while (LastThread != Environment.CurrentManagedThreadId);
         }
 
         protected override void Work()
         {
-            MostAtATime = Math.Max(MostAtATime, Interlocked.Increment(ref _running));
-            Turns++;
+            MaxConcurrency = Math.Max(MaxConcurrency, Interlocked.Increment(ref _running));
+            Steps++;
             LastThread = Environment.CurrentManagedThreadId;
             if (_work.IsEmpty && DueAt != 0)
             {
                 DueAt = 0;
-                CameByItself.Set();
+                TimerFired.Set();
             }
 
             while (_work.TryDequeue(out Action? next))

@@ -2,6 +2,7 @@ using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Tests.Membership;
 
+/// <summary>A history id distinguishes clusters that have the same cluster id but separate origins.</summary>
 public sealed class HistoryTests
 {
     [Theory]
@@ -16,7 +17,7 @@ public sealed class HistoryTests
     [InlineData("restored-0-0", "inherited-0-a", true)]
     [InlineData("recovered-a-b", "founded-0-a", true)]
     [InlineData("recovered-a-b", null, false)]
-    public void Two_histories_differ_if_a_part_that_both_know_differs(string one, string? other, bool differ)
+    public void Two_history_ids_differ_only_if_a_field_that_is_set_in_both_differs(string one, string? other, bool differ)
     {
         Assert.Equal(one, History.Parse(one)!.ToString());
         Assert.Equal(differ, History.Differ(History.Parse(one), History.Parse(other)));
@@ -29,10 +30,10 @@ public sealed class HistoryTests
     [InlineData("0-0-0")]
     [InlineData("founded-0-g")]
     [InlineData("founded-0-0-0")]
-    public void Other_text_is_no_history(string text) => Assert.Null(History.Parse(text));
+    public void Parsing_a_malformed_history_id_returns_null(string text) => Assert.Null(History.Parse(text));
 
     [Fact]
-    public void A_recovery_replaces_only_the_history_that_it_was_made_from()
+    public void The_history_id_of_a_recovery_supersedes_only_that_of_its_source_cluster()
     {
         History recovered = History.Recovered(History.Parse("founded-0-a"), new Random(1));
 

@@ -5,7 +5,7 @@ namespace Quorate.Replication.Tests.Membership;
 public sealed class MemberIdTests
 {
     [Fact]
-    public void The_founding_cluster_has_its_ids()
+    public void A_three_member_cluster_gets_the_same_ids_as_in_etcd()
     {
         ulong[] members = [.. new[] { 109, 110, 114 }.Select(host =>
             MemberIds.OfMember([$"http://192.168.10.{host}:2380"], "etcd-cluster-1"))];
@@ -14,11 +14,11 @@ public sealed class MemberIdTests
     }
 
     [Fact]
-    public void Several_urls_are_hashed_in_order_whatever_the_order_they_are_given_in() =>
+    public void Peer_urls_are_sorted_before_they_are_hashed_into_the_member_id() =>
         Assert.Equal(0x28c231230a164a17UL, MemberIds.OfMember(["http://127.0.0.1:21102", "http://127.0.0.1:21101"], "tok"));
 
     [Fact]
-    public void A_cluster_of_one_by_default_has_its_ids()
+    public void A_single_member_with_the_default_token_gets_the_same_ids_as_in_etcd()
     {
         ulong member = MemberIds.OfMember(["http://127.0.0.1:2380"], "etcd-cluster");
         Assert.Equal(0xb71f75320dc06a6cUL, member);
@@ -29,6 +29,6 @@ public sealed class MemberIdTests
     [InlineData("http://127.0.0.1:21132", 1795482475, 0xd8ffc14d1d672bc8UL)]
     [InlineData("http://127.0.0.1:2380", 1700000000, 0x71b3e183c260adbeUL)]
     [InlineData("http://127.0.0.1:21233", 1795479765, 0x9c5457f707856a9cUL)]
-    public void An_added_member_has_an_id_by_its_time(string url, long seconds, ulong id) =>
+    public void The_id_of_an_added_member_is_derived_from_its_url_and_the_time(string url, long seconds, ulong id) =>
         Assert.Equal(id, MemberIds.OfAddedMember([url], DateTimeOffset.FromUnixTimeSeconds(seconds)));
 }

@@ -29,7 +29,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void A_member_joins_a_cluster_of_one()
+    public void A_member_joins_a_single_member_cluster()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember joiner = cluster.AddMachine("b");
@@ -47,7 +47,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void The_last_voter_stays_though_nobody_checks_the_quorum_before()
+    public void The_last_voter_cannot_be_removed_even_without_the_strict_reconfig_check()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster[0].Adjust = options => options with { StrictReconfigCheck = false };
@@ -92,7 +92,7 @@ public sealed class MembershipChangeTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_removed_member_ends_and_the_others_go_on(bool removesLeader)
+    public void A_removed_member_stops_and_the_others_keep_serving(bool removesLeader)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);
@@ -111,7 +111,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void Changes_that_could_cost_the_quorum_are_refused()
+    public void Membership_changes_that_could_break_the_quorum_are_rejected()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         Expect(EtcdErrors.UnhealthyCluster, () => cluster.Wait(
@@ -132,7 +132,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void The_last_voter_is_never_removed_and_a_second_one_that_did_not_start_may_be()
+    public void The_last_voter_cannot_be_removed_but_a_learner_that_never_started_can()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         Expect(EtcdErrors.NotEnoughStartedMembers, () => cluster.Wait(
@@ -144,7 +144,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void Whoever_is_to_go_the_others_are_looked_at_first()
+    public void Removal_checks_the_quorum_before_it_checks_that_the_member_exists()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         Expect(EtcdErrors.MemberNotFound, () => cluster.Wait(cluster[0].Running.RemoveMemberAsync(99, CancellationToken.None)));
@@ -154,7 +154,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void New_peer_urls_are_taken_without_a_check_of_their_form()
+    public void A_member_update_does_not_validate_the_syntax_of_peer_urls()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         ulong id = cluster[2].Running.Id;
@@ -169,7 +169,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void Several_changes_at_once_are_made_one_after_the_other()
+    public void Concurrent_member_updates_are_all_applied()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         Task[] changes = [.. cluster.Machines.Select(machine => cluster[0].Running.UpdateMemberAsync(
@@ -179,7 +179,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void A_downgrade_lowers_the_version_and_ends_when_all_members_are_there()
+    public void A_downgrade_lowers_the_cluster_version_and_ends_when_all_members_run_the_target_version()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.Wait(cluster[0].Running.ProposeAsync(

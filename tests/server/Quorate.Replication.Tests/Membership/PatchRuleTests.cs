@@ -19,24 +19,24 @@ public sealed class PatchRuleTests
     [InlineData("3.6.0-rc.1", "3.6.14")]
     [InlineData("3.8.0", null)]
     [InlineData("unknown", null)]
-    public void Versions_below_the_last_changes_are_known(string version, string? needed) =>
+    public void An_outdated_etcd_patch_release_maps_to_the_minimum_safe_release(string version, string? needed) =>
         Assert.Equal(needed, PatchRule.DifferencesOf(version)?.Needed);
 
     [Fact]
-    public void It_is_told_what_differs() =>
+    public void The_differences_of_an_outdated_patch_release_are_listed() =>
         Assert.Equal("space that nested transactions need; learners whose URLs are updated",
             PatchRule.DifferencesOf("3.5.30")!.Value.Differences);
 
     [Fact]
-    public void Quorate_members_are_of_patches_that_agree() =>
+    public void The_versions_that_Quorate_advertises_do_not_count_as_outdated() =>
         Assert.All(Enumerable.Range(4, 4), minor =>
             Assert.Null(PatchRule.DifferencesOf(EtcdVersion.FullFor(new Version(3, minor)))));
 
     [Fact]
-    public void A_member_warns_of_an_old_one_at_once_and_every_day()
+    public void A_member_warns_once_a_day_about_a_peer_with_an_outdated_patch_release()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
-        cluster[1].ToldVersion = "3.5.16";
+        cluster[1].ReportedVersion = "3.5.16";
         cluster.RunFor(TimeSpan.FromMinutes(2));
         string[] Warnings() =>
             [.. cluster[0].Lines.Where(line => line.Contains("needed-version=3.5.33", StringComparison.Ordinal))];
@@ -46,7 +46,7 @@ public sealed class PatchRuleTests
         cluster.Time.Advance(TimeSpan.FromDays(1));
         cluster.RunFor(TimeSpan.FromMinutes(2));
         Assert.Equal(2, Warnings().Length);
-        cluster[1].ToldVersion = null;
+        cluster[1].ReportedVersion = null;
         cluster.RunFor(TimeSpan.FromMinutes(2));
         Assert.Empty(cluster[0].Running.Warnings);
     }

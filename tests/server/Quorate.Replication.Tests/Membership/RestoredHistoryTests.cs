@@ -11,13 +11,15 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.Replication.Tests.Membership;
 
-/// <summary>Restored members have the same history if, and only if, they have the same state and options.</summary>
+/// <summary>
+/// Members restored from snapshots get the same history id if, and only if, their state and restore options are the same.
+/// </summary>
 public sealed class RestoredHistoryTests
 {
     private const string Snapshots = "/data/member/snap";
 
     [Fact]
-    public void Files_of_one_state_agree()
+    public void Different_snapshot_files_of_the_same_state_get_the_same_history_id()
     {
         History history = Restore(WithOldRevisions);
         Assert.Equal(HistoryOrigin.Restored, history.Origin);
@@ -31,7 +33,7 @@ public sealed class RestoredHistoryTests
     }
 
     [Fact]
-    public void Other_states_and_options_differ()
+    public void Different_states_or_restore_options_get_different_history_ids()
     {
         Action<Backend>[] changes =
         [
@@ -61,7 +63,7 @@ public sealed class RestoredHistoryTests
     }
 
     [Fact]
-    public void The_limit_of_memory_does_not_change_the_digest()
+    public void The_state_digest_does_not_depend_on_the_number_of_keys_per_pass()
     {
         using Backend backend = Backend.Open(Mount(), $"{Snapshots}/db");
         for (int revision = 2; revision < 200; revision++)

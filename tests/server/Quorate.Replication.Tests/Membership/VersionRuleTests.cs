@@ -2,7 +2,7 @@ using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Tests.Membership;
 
-/// <summary>Which form entries on members and the version have (spec 04 §7.5).</summary>
+/// <summary>Tests whether member attributes and the cluster version are proposed as v2 or v3 requests (spec 04 §7.5).</summary>
 public sealed class VersionRuleTests
 {
     [Theory]
@@ -17,7 +17,8 @@ public sealed class VersionRuleTests
     [InlineData(null, "3.7", "? 3.7", null)]
     [InlineData("3.0", "3.6", "? 3.7", null)]
     [InlineData(null, "3.7", "", false)]
-    public void The_second_api_is_for_members_of_3_4(string? cluster, string own, string others, bool? expected) =>
+    public void V2_requests_are_used_only_if_the_cluster_may_have_a_3_4_member(string? cluster, string own, string others,
+        bool? expected) =>
         Assert.Equal(expected, VersionRule.NeedsV2Requests(cluster is null ? null : Version.Parse(cluster), Version.Parse(own),
             [.. others.Split(' ', StringSplitOptions.RemoveEmptyEntries)
                 .Select(text => text == "?" ? null : Version.Parse(text))]));

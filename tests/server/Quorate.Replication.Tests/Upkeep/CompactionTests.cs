@@ -5,7 +5,7 @@ using Quorate.Server.Operations.Compaction;
 
 namespace Quorate.Replication.Tests.Upkeep;
 
-/// <summary>Compaction on its own, by a clock that the tests turn (spec 03 §5.1).</summary>
+/// <summary>Tests automatic compaction with a fake clock (spec 03 §5.1).</summary>
 public sealed class CompactionTests
 {
     [Theory]
@@ -15,16 +15,16 @@ public sealed class CompactionTests
     [InlineData("periodic", "1h30m", 5400, 0)]
     [InlineData("revision", "1000", 0, 1000)]
     [InlineData("revision", "1s", 0, 1_000_000_000)]
-    public void Retention_is_hours_revisions_or_a_duration(string mode, string text, int seconds, long revisions) =>
+    public void Retention_is_parsed_as_hours_revisions_or_a_duration(string mode, string text, int seconds, long revisions) =>
         Assert.Equal(new CompactionRetention(TimeSpan.FromSeconds(seconds), revisions), CompactionRetention.Parse(mode, text));
 
     [Fact]
-    public void Anything_else_is_refused() =>
+    public void A_malformed_retention_is_rejected() =>
         Assert.StartsWith("error parsing CompactionRetention: ",
             Assert.Throws<FormatException>(() => CompactionRetention.Parse("periodic", "soon")).Message);
 
     [Fact]
-    public async Task Five_seconds_are_kept_of_a_history_of_one_revision_a_half_second()
+    public async Task Periodic_compaction_keeps_the_revisions_of_the_last_five_seconds()
     {
         var target = new Target();
         var time = new FakeTimeProvider();
@@ -33,7 +33,7 @@ public sealed class CompactionTests
     }
 
     [Fact]
-    public async Task A_day_is_kept_by_compacting_each_hour_from_the_second_day_on()
+    public async Task A_retention_of_one_day_compacts_hourly_after_the_first_day()
     {
         var target = new Target();
         var time = new FakeTimeProvider();
@@ -45,7 +45,7 @@ public sealed class CompactionTests
     }
 
     [Fact]
-    public async Task Who_does_not_lead_samples_and_waits()
+    public async Task A_follower_samples_revisions_but_compacts_only_after_it_becomes_leader()
     {
         var target = new Target { IsPaused = true };
         var time = new FakeTimeProvider();
@@ -58,7 +58,7 @@ public sealed class CompactionTests
     }
 
     [Fact]
-    public async Task A_failure_is_tried_again_after_an_interval_and_one_that_was_compacted_is_none()
+    public async Task A_failed_compaction_is_retried_unless_the_revision_was_already_compacted()
     {
         var target = new Target { Failure = EtcdErrors.TimedOut };
         var time = new FakeTimeProvider();
@@ -73,7 +73,7 @@ public sealed class CompactionTests
     }
 
     [Fact]
-    public async Task A_number_of_revisions_is_kept_every_five_minutes()
+    public async Task Revision_compaction_keeps_the_given_number_of_revisions_and_runs_every_five_minutes()
     {
         var target = new Target { Revision = 100 };
         var time = new FakeTimeProvider();
@@ -89,7 +89,7 @@ public sealed class CompactionTests
         Assert.Equal(TimeSpan.FromMinutes(5), RevisionCompaction.Interval);
     }
 
-    /// <summary>Turns the clock an interval at a time, with one more revision in each.</summary>
+    /// <summary>Advances the clock one interval at a time, and adds one revision in each interval.</summary>
     private static async Task TickAsync(PeriodicCompaction compaction, FakeTimeProvider time, Target target, double seconds)
     {
         if (!target.HasBegun)

@@ -6,13 +6,13 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Upkeep;
 
-/// <summary>Members whose data differs are found and named (spec 03 §5.3), on clusters under virtual time.</summary>
+/// <summary>The corruption checks identify members whose data differs from the others' (spec 03 §5.3).</summary>
 public sealed class CorruptionTests
 {
     [Fact]
-    public void Equal_members_raise_no_alarm()
+    public void Members_with_identical_data_raise_no_alarm()
     {
-        VirtualCluster cluster = Written();
+        VirtualCluster cluster = StartWithKeys();
         Check(cluster, checks => checks.CheckPeriodicallyAsync(CancellationToken.None));
         Compact(cluster, 4);
         Check(cluster, checks => checks.CheckCompactionsAsync(raisesAlarm: true, CancellationToken.None));
@@ -24,9 +24,9 @@ public sealed class CorruptionTests
     }
 
     [Fact]
-    public void The_periodic_check_names_the_follower_that_differs()
+    public void The_periodic_check_raises_an_alarm_for_the_follower_whose_data_differs()
     {
-        VirtualCluster cluster = Written(differs: machine => !machine.Running.IsLeader);
+        VirtualCluster cluster = StartWithKeys(differs: machine => !machine.Running.IsLeader);
         ulong different = cluster.Machines.First(machine => !machine.Running.IsLeader).Running.Id;
         Check(cluster, checks => checks.CheckPeriodicallyAsync(CancellationToken.None));
         AlarmMember alarm = Assert.Single(cluster.Leader.Running.Alarms);
@@ -34,9 +34,9 @@ public sealed class CorruptionTests
     }
 
     [Fact]
-    public void The_check_of_compactions_goes_by_the_majority_even_against_the_leader()
+    public void The_compaction_hash_check_raises_an_alarm_for_a_leader_that_differs_from_the_majority()
     {
-        VirtualCluster cluster = Written(differs: machine => machine.Running.IsLeader);
+        VirtualCluster cluster = StartWithKeys(differs: machine => machine.Running.IsLeader);
         Compact(cluster, 4);
         Check(cluster, checks => checks.CheckCompactionsAsync(raisesAlarm: true, CancellationToken.None));
         AlarmMember alarm = Assert.Single(cluster.Leader.Running.Alarms);
@@ -44,9 +44,9 @@ public sealed class CorruptionTests
     }
 
     [Fact]
-    public void Without_the_alarm_a_difference_is_told()
+    public void With_the_alarm_disabled_a_compaction_hash_mismatch_is_only_logged()
     {
-        VirtualCluster cluster = Written(differs: machine => !machine.Running.IsLeader);
+        VirtualCluster cluster = StartWithKeys(differs: machine => !machine.Running.IsLeader);
         Compact(cluster, 4);
         cluster.Until(() => cluster.Leader.Running.Cluster.Version is not null);
         Check(cluster, checks => checks.CheckCompactionsAsync(raisesAlarm: false, CancellationToken.None));
@@ -55,11 +55,11 @@ public sealed class CorruptionTests
             StringComparison.Ordinal));
     }
 
-    /// <summary>A member of etcd before 3.5.5 would compute a hash each time.</summary>
+    /// <summary>etcd before 3.5.5 does not store compaction hashes, and would compute one for every request.</summary>
     [Fact]
-    public void Without_the_alarm_older_versions_are_not_asked()
+    public void With_the_alarm_disabled_the_compaction_hash_check_is_skipped_in_a_3_5_cluster()
     {
-        VirtualCluster cluster = Written(differs: machine => !machine.Running.IsLeader, version: new Version(3, 5));
+        VirtualCluster cluster = StartWithKeys(differs: machine => !machine.Running.IsLeader, version: new Version(3, 5));
         Compact(cluster, 4);
         cluster.Until(() => cluster.Leader.Running.Cluster.Version is not null);
         Check(cluster, checks => checks.CheckCompactionsAsync(raisesAlarm: false, CancellationToken.None));
@@ -68,17 +68,17 @@ public sealed class CorruptionTests
     }
 
     [Fact]
-    public void Older_versions_name_nobody()
+    public void A_corruption_alarm_in_a_3_5_cluster_has_member_id_zero()
     {
-        VirtualCluster cluster = Written(differs: machine => !machine.Running.IsLeader, version: new Version(3, 5));
+        VirtualCluster cluster = StartWithKeys(differs: machine => !machine.Running.IsLeader, version: new Version(3, 5));
         Check(cluster, checks => checks.CheckPeriodicallyAsync(CancellationToken.None));
         Assert.Equal(0UL, Assert.Single(cluster.Leader.Running.Alarms).MemberID);
     }
 
     [Fact]
-    public void Before_it_serves_a_member_with_other_data_is_stopped()
+    public void The_initial_check_fails_on_a_member_whose_data_differs()
     {
-        VirtualCluster cluster = Written(differs: machine => !machine.Running.IsLeader);
+        VirtualCluster cluster = StartWithKeys(differs: machine => !machine.Running.IsLeader);
         VirtualMember different = cluster.Machines.First(machine => !machine.Running.IsLeader);
         var checks = new CorruptionChecks(different.Running, different);
         BootstrapException error = Assert.Throws<BootstrapException>(() =>
@@ -86,8 +86,10 @@ public sealed class CorruptionTests
         Assert.Equal($"{different.Running.Id:x} found data inconsistency with peers", error.Message);
     }
 
-    /// <summary>A cluster with some keys, and one member with a value of its own under one of them.</summary>
-    private static VirtualCluster Written(Func<VirtualMember, bool>? differs = null, Version? version = null)
+    /// <summary>
+    /// Starts a cluster with some keys. The first member that matches the predicate gets a different value for one key.
+    /// </summary>
+    private static VirtualCluster StartWithKeys(Func<VirtualMember, bool>? differs = null, Version? version = null)
     {
         var cluster = new VirtualCluster("one", "two", "three");
         foreach (VirtualMember machine in cluster.Machines)
