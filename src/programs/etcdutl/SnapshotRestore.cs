@@ -107,7 +107,7 @@ internal static class SnapshotRestore
     public static IReadOnlyList<ClusterMember> Members(FlagSet flags, string name)
     {
         string[] advertised = [.. flags.Text("initial-advertise-peer-urls").Split(',').Select(EtcdUrl.Normalize).Distinct()];
-        if (advertised.Select(EtcdUrl.Fault).FirstOrDefault(fault => fault is not null) is { } first)
+        if (advertised.Select(EtcdUrl.GetValidationError).FirstOrDefault(fault => fault is not null) is { } first)
         {
             throw new CommandException(ExitCodes.Error, first);
         }

@@ -209,7 +209,8 @@ public sealed class EtcdLog : IDisposable
     {
         string text = time.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff", CultureInfo.InvariantCulture);
         return text + (time.Offset == TimeSpan.Zero
-            ? "Z" : time.ToString("zzz", CultureInfo.InvariantCulture).Replace(":", "", StringComparison.Ordinal));
+            ? "Z"
+            : time.ToString("zzz", CultureInfo.InvariantCulture).Replace(":", "", StringComparison.Ordinal));
     }
 
     /// <summary>Returns the name of the logger, if the first field contains it.</summary>

@@ -31,7 +31,8 @@ internal sealed class QueuedOutput : ILogOutput
     }
 
     public TimeSpan LineDuration => Volatile.Read(ref _lineBegan) is var began && began != 0
-        ? TimeSpan.FromMilliseconds(Environment.TickCount64 - began) : TimeSpan.Zero;
+        ? TimeSpan.FromMilliseconds(Environment.TickCount64 - began)
+        : TimeSpan.Zero;
 
     public void Write(LogLevel level, byte[] line)
     {

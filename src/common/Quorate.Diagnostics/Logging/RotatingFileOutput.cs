@@ -109,7 +109,8 @@ internal sealed class RotatingFileOutput : ILogOutput
             return name.Length == _stem.Length + TimeFormat.Replace("'", "", StringComparison.Ordinal).Length + _extension.Length
                 && DateTime.TryParseExact(name[_stem.Length..^_extension.Length], TimeFormat, CultureInfo.InvariantCulture,
                     DateTimeStyles.None, out DateTime time)
-                ? time : DateTime.MaxValue;
+                ? time
+                : DateTime.MaxValue;
         }
 
         DateTime now = (_rotation.LocalTime ? _time.GetLocalNow() : _time.GetUtcNow()).DateTime;

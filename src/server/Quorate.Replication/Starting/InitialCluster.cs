@@ -20,7 +20,7 @@ public sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<st
     {
         (string Name, string Url)[] pairs = [.. text.Split(',').Where(pair => pair.Length > 0).Select(pair => pair.Split('=', 2))
             .Select(parts => (parts[0], parts.Length == 1 ? "" : EtcdUrl.Normalize(parts[1])))];
-        string? fault = pairs.Select(pair => EtcdUrl.Fault(pair.Url)).FirstOrDefault(each => each is not null);
+        string? fault = pairs.Select(pair => EtcdUrl.GetValidationError(pair.Url)).FirstOrDefault(each => each is not null);
         return fault is not null ? throw new OptionsException(fault) : [.. pairs.GroupBy(pair => pair.Name, pair => pair.Url)
             .Select(member => (member.Key, (IReadOnlyList<string>)[.. member.Order(StringComparer.Ordinal)]))];
     }
