@@ -166,6 +166,31 @@ public sealed class KeyServiceTests : IAsyncLifetime
         Assert.Equal(1, Get("a").Header.Revision);
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(1_000_000)]
+    public void A_delete_returns_a_previous_value_of_any_size_and_a_complete_header(int size)
+    {
+        Put("a", new string('x', size));
+        DeleteRangeResponse response = _server.Keys.DeleteRange(new DeleteRangeRequest { Key = Bytes("a"), PrevKv = true });
+        Assert.Equal(size, Assert.Single(response.PrevKvs).Value.Length);
+        Assert.Equal((_server.Member.ClusterId, _server.Member.Id, _server.Member.Term, 3L),
+            (response.Header.ClusterId, response.Header.MemberId, response.Header.RaftTerm, response.Header.Revision));
+    }
+
+    [Fact]
+    public async Task A_put_that_is_too_large_is_counted_as_failed_over_both_gRPC_and_JSON()
+    {
+        const string Failed = """etcd_server_request_duration_seconds_count{success="false",type="Put"}""";
+        var request = new PutRequest { Key = Bytes("a"), Value = ByteString.CopyFrom(new byte[1_572_864]) };
+        Failure(() => _server.Keys.Put(request));
+        Assert.Contains($"{Failed} 1\n", _server.Metrics.ToString());
+
+        using var json = new StringContent(JsonFormatter.Default.Format(request));
+        using HttpResponseMessage response = await _server.Http.PostAsync("/v3/kv/put", json);
+        Assert.Contains($"{Failed} 2\n", _server.Metrics.ToString());
+    }
+
     [Fact]
     public void Exceeding_the_request_limit_and_the_gRPC_message_limit_gives_different_errors()
     {

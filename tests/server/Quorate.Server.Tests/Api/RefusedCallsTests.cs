@@ -80,18 +80,10 @@ public sealed class RefusedCallsTests : IAsyncLifetime
         await locks.LockAsync(new LockRequest { Name = Bytes("l") });
         using var ended = new CancellationTokenSource();
         Task waiting = locks.LockAsync(new LockRequest { Name = Bytes("l") }, cancellationToken: ended.Token).ResponseAsync;
-        while (_server.Member.Keyspace.KeyCount < 2)
-        {
-            await Task.Yield();
-        }
-
+        Assert.True(SpinWait.SpinUntil(() => _server.Member.Keyspace.KeyCount >= 2, TimeSpan.FromSeconds(60)));
         await ended.CancelAsync();
         await Assert.ThrowsAsync<RpcException>(() => waiting);
-        while (_server.Member.Leases.Count > 1)
-        {
-            await Task.Yield();
-        }
-
+        Assert.True(SpinWait.SpinUntil(() => _server.Member.Leases.Count <= 1, TimeSpan.FromSeconds(60)));
         Assert.Equal(1, _server.Member.Keyspace.KeyCount);
     }
 

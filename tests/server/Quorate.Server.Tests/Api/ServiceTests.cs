@@ -243,11 +243,8 @@ public sealed class ServiceTests : IAsyncLifetime
         Assert.Equal("lk3/ff", locks.Lock(new LockRequest { Name = Bytes("lk3"), Lease = 255 }).Key.ToStringUtf8());
         Assert.Equal("lk3/ff", locks.Lock(new LockRequest { Name = Bytes("lk3"), Lease = 255 }).Key.ToStringUtf8());
         AsyncUnaryCall<LockResponse> second = locks.LockAsync(new LockRequest { Name = Bytes("lk3"), Lease = 4096 });
-        while (_server.Keys.Range(new RangeRequest { Key = Bytes("lk3/1000") }).Count == 0)
-        {
-            await Task.Yield();
-        }
-
+        var waiter = new RangeRequest { Key = Bytes("lk3/1000") };
+        Assert.True(SpinWait.SpinUntil(() => _server.Keys.Range(waiter).Count > 0, TimeSpan.FromSeconds(60)));
         Assert.False(second.ResponseAsync.IsCompleted);
         locks.Unlock(new UnlockRequest { Key = Bytes("lk3/ff") });
         Assert.Equal("lk3/1000", (await second.ResponseAsync.WaitAsync(TimeSpan.FromSeconds(60))).Key.ToStringUtf8());

@@ -22,7 +22,7 @@ public sealed class StallTests
 
         files.Hang();
         Task<PutResponse> put = server.Keys.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }).ResponseAsync;
-        (int status, string body) = await UntilAsync(server, "/readyz/disk", 503);
+        (int status, string body) = await WaitForStatusAsync(server, "/readyz/disk", 503);
 
         Assert.Equal(503, status);
         Assert.StartsWith("[-]disk failed: log-writer has made no progress for ", body, StringComparison.Ordinal);
@@ -34,7 +34,7 @@ public sealed class StallTests
 
         files.Recover();
         await put;
-        Assert.Equal(200, (await UntilAsync(server, "/readyz", 200)).Status);
+        Assert.Equal(200, (await WaitForStatusAsync(server, "/readyz", 200)).Status);
     }
 
     [Fact]
@@ -49,7 +49,7 @@ public sealed class StallTests
         ((Server.Replication.Member)server.Member).Applier.Call(released.Wait);
         try
         {
-            (int status, string body) = await UntilAsync(server, "/livez", 503);
+            (int status, string body) = await WaitForStatusAsync(server, "/livez", 503);
             Assert.Equal(503, status);
             Assert.Contains("[-]progress failed: applier has made no progress for ", body, StringComparison.Ordinal);
         }
@@ -73,7 +73,7 @@ public sealed class StallTests
         using var put = server.Keys.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") });
         try
         {
-            Assert.Equal(503, (await UntilAsync(server, "/readyz/progress", 503)).Status);
+            Assert.Equal(503, (await WaitForStatusAsync(server, "/readyz/progress", 503)).Status);
             Assert.Equal(200, (await GetAsync(server, "/livez")).Status);
         }
         finally
@@ -128,7 +128,7 @@ public sealed class StallTests
         return server.Metrics.ToString().Split('\n').Single(line => line.StartsWith(row, StringComparison.Ordinal))[row.Length..];
     }
 
-    private static async Task<(int Status, string Body)> UntilAsync(TestServer server, string path, int status)
+    private static async Task<(int Status, string Body)> WaitForStatusAsync(TestServer server, string path, int status)
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         (int Status, string Body) answer;

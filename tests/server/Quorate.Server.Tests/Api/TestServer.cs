@@ -91,12 +91,7 @@ public sealed class TestServer : IAsyncDisposable
         RunningMember member = await RunningMember.StartAsync(options,
             new PeerTransport(new SocketsHttpHandler(), TimeProvider.System), CancellationToken.None);
         await member.Ready.WaitAsync(TimeSpan.FromSeconds(60));
-        while (member.Cluster.Version is null)
-        {
-            await member.ReadBarrierAsync(CancellationToken.None);
-            await Task.Yield();
-        }
-
+        Assert.True(SpinWait.SpinUntil(() => member.Cluster.Version is not null, TimeSpan.FromSeconds(60)));
         options.Metrics.Attach(member);
         var services = new EtcdApi(new ServiceContext(member, api ?? new ApiOptions()), options.Metrics);
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();

@@ -252,7 +252,7 @@ public sealed class ErrorTableTests
         using var free = new ManualResetEventSlim();
         server.Member.Keyspace.Changed += (_, _) => free.Wait();
 
-        // The server limits the open requests of one connection, so spread them over several.
+        // The server would not read this many pending requests from one connection, so spread them over several.
         const int Part = 400;
         KV.KVClient[] clients = [.. Enumerable.Range(0, 20).Select(_ => new KV.KVClient(server.OpenChannel()))];
         try
