@@ -1,5 +1,6 @@
+using Quorate.Backup;
 using Quorate.CommandLine;
-using Quorate.Etcdutl.Backup;
+using Quorate.Etcdutl.Commands;
 using Quorate.Storage;
 
 namespace Quorate.Etcdutl;
@@ -11,52 +12,59 @@ internal static class UtlProgram
 
     private static readonly IReadOnlyList<CommandSection> s_sections =
     [
-        new("Commands", ("backup", "Keeps a backup from which every revision can be restored"),
-            ("check", "Tells whether a version of etcd starts on a data directory"),
+        new("Commands",
+            ("backup", "Backs up a cluster continuously, and restores any revision from the backup"),
+            ("check", "Checks whether a version of etcd can start on a data directory"),
             ("completion", "Generates a completion script for a shell"),
-            ("defrag", "Defragments the storage of the etcd"),
-            ("hashkv", "Prints the KV history hash of a given file"), ("help", "Help about any command"),
-            ("migrate", "Migrates schema of etcd data dir files to make them compatible with different etcd version"),
-            ("recover", "Leads back from a lost quorum"), ("snapshot", "Manages etcd node snapshots"),
-                ("version", "Prints the version of etcdutl")),
+            ("defrag", "Defragments the database of a stopped member"),
+            ("hashkv", "Prints the hash of the key-value history in a database file"),
+            ("help", "Prints the help for a command"),
+            ("migrate", "Changes the storage version of a data directory, for another version of etcd"),
+            ("recover", "Recovers a cluster that has lost its quorum"),
+            ("snapshot", "Inspects and restores snapshot files"),
+            ("version", "Prints the version of etcdutl")),
     ];
 
     /// <summary>All commands, with their help.</summary>
-    public static CommandTable<UtlCommand> Table { get; } = new("etcdutl", "An administrative command line tool for etcd3.",
-        s_sections,
+    public static CommandTable<UtlCommand> Table { get; } = new("etcdutl",
+        "Works on etcd's data directories, snapshots and backups.", s_sections,
     [
-        new("backup list", "<folder>", "Lists what a backup can restore", "etcdutl backup list /backup/etcd", _ => { },
-            ListCommand.Run),
-        new("backup restore", "<folder>", "Makes the data directory of a new cluster with the keys of any moment of a backup",
-            "etcdutl backup restore /backup/etcd --time 2026-12-23T10:00Z --data-dir m1.etcd", RestoreCommand.Flags,
-            RestoreCommand.Run),
-        new("backup run", "", "Takes a snapshot of a cluster and saves all later changes, until it is stopped",
-            "etcdutl backup run --endpoints 127.0.0.1:2379 --to /backup/etcd --keep 7d", RunCommand.Flags, RunCommand.Run),
-        new("backup verify", "<folder>", "Checks every checksum and every revision of a backup, and finds gaps",
-            "etcdutl backup verify /backup/etcd", _ => { }, VerifyCommand.Run),
-        new("check", "<data-dir>", "Tells whether a version of etcd starts on a data directory, and sees the same members",
-            "etcdutl check m1.etcd --target-version 3.6", DirectoryCheck.Flags, DirectoryCheck.Run),
+        new("backup list", "<folder>", "Lists the revisions and times that a backup can restore",
+            "etcdutl backup list /backup/etcd", _ => { }, BackupListCommand.Run),
+        new("backup restore", "<folder>", "Creates the data directory of a new cluster from any revision or time in a backup",
+            "etcdutl backup restore /backup/etcd --time 2026-12-23T10:00Z --data-dir m1.etcd",
+            BackupRestoreCommand.Flags, BackupRestoreCommand.Run),
+        new("backup run", "", "Takes a snapshot of a cluster and saves all later changes, until the command is stopped",
+            "etcdutl backup run --endpoints 127.0.0.1:2379 --to /backup/etcd --keep 7d",
+            BackupRunCommand.Flags, BackupRunCommand.Run),
+        new("backup verify", "<folder>", "Verifies all checksums of a backup, and reports missing revisions",
+            "etcdutl backup verify /backup/etcd", _ => { }, BackupVerifyCommand.Run),
+        new("check", "<data-dir>", "Checks whether a version of etcd can start on a data directory and sees the same members",
+            "etcdutl check m1.etcd --target-version 3.6", CheckCommand.Flags, CheckCommand.Run),
         new("completion", "bash|zsh|fish|powershell", "Generates a completion script for a shell",
             "source <(etcdutl completion bash)", _ => { }, context => Print(CompletionScript.For(Table!, context.Arguments))),
-        new("defrag", "", "Defragments the storage of the etcd", "etcdutl defrag --data-dir m1.etcd", Offline.DataDirectory,
-            Offline.Defragment),
-        new("hashkv", "<filename>", "Prints the KV history hash of a given file", "etcdutl hashkv backup.db",
-            flags => flags.Add("rev", FlagSet.Kind.Integer, "0", "maximum revision to hash (0 indicates latest)"), HashKv.Run),
-        new("help", "[command]", "Help about any command", "etcdutl help snapshot restore", HelpText.Flags, context =>
-            Print(HelpText.For(Table!, context.Flags, context.Arguments))),
-        new("migrate", "", "Migrates schema of etcd data dir files to make them compatible with different etcd version",
-            "etcdutl migrate --data-dir m1.etcd --target-version 3.6", Offline.MigrateFlags, Offline.Migrate),
+        new("defrag", "", "Defragments the database of a stopped member", "etcdutl defrag --data-dir m1.etcd",
+            DataDirectoryCommands.DefragmentFlags, DataDirectoryCommands.Defragment),
+        new("hashkv", "<filename>", "Prints the hash of the key-value history in a database file", "etcdutl hashkv backup.db",
+            HashKvCommand.Flags, HashKvCommand.Run),
+        new("help", "[command]", "Prints the help for a command", "etcdutl help snapshot restore", HelpText.Flags,
+            context => Print(HelpText.For(Table!, context.Flags, context.Arguments))),
+        new("migrate", "", "Changes the storage version of a data directory, for another version of etcd",
+            "etcdutl migrate --data-dir m1.etcd --target-version 3.6",
+            DataDirectoryCommands.MigrateFlags, DataDirectoryCommands.Migrate),
         new("recover", "<data-dir>...",
-            "Reads the data directories that are left of a cluster, and leads back from a lost quorum",
-            "etcdutl recover m1.etcd m2.etcd", Recovery.Flags, Recovery.Run),
-        new("snapshot restore", "<filename> [options]", "Restores an etcd member snapshot to an etcd directory",
+            "Reads the remaining data directories of a cluster that has lost its quorum, and prints the steps to recover it",
+            "etcdutl recover m1.etcd m2.etcd", RecoverCommand.Flags, RecoverCommand.Run),
+        new("snapshot restore", "<filename> [options]",
+            "Creates the data directory for a member of a new cluster from a snapshot file",
             "etcdutl snapshot restore backup.db --name m1 --initial-cluster m1=http://127.0.0.1:2380 "
-            + "--initial-advertise-peer-urls http://127.0.0.1:2380 --data-dir m1.etcd", SnapshotRestore.Flags,
-            SnapshotRestore.Run),
-        new("snapshot status", "<filename>", "Gets backend snapshot status of a given file",
-            "etcdutl --write-out=table snapshot status backup.db", _ => { }, SnapshotStatus.Run),
-        new("version", "", "Prints the version of etcdutl", "etcdutl version", _ => { }, _ =>
-            Print($"etcdutl version: {Version}\nAPI version: 3.7\n")),
+            + "--initial-advertise-peer-urls http://127.0.0.1:2380 --data-dir m1.etcd",
+            SnapshotRestoreCommand.Flags, SnapshotRestoreCommand.Run),
+        new("snapshot status", "<filename>",
+            "Checks a snapshot file, and prints its hash, revision, number of keys, size and storage version",
+            "etcdutl --write-out=table snapshot status backup.db", _ => { }, SnapshotStatusCommand.Run),
+        new("version", "", "Prints the version of etcdutl", "etcdutl version", _ => { },
+            _ => Print($"etcdutl version: {Version}\nAPI version: 3.7\n")),
     ], GlobalFlags);
 
     public static int Run(string[] arguments)
@@ -69,6 +77,11 @@ internal static class UtlProgram
         {
             Console.Error.WriteLine($"Error: {error.Message}");
             return error.ExitCode;
+        }
+        catch (BackupException error)
+        {
+            Console.Error.WriteLine($"Error: {error.Message}");
+            return error.IsInvalidArgument ? ExitCodes.BadArguments : ExitCodes.Error;
         }
         catch (Exception error) when (error is StorageException or IOException or UnauthorizedAccessException or EtcdException
             or FormatException)
@@ -88,7 +101,7 @@ internal static class UtlProgram
             positional = flags.Parse(rest, out _);
             if (command is not null && !flags.Boolean("help"))
             {
-                Offline.RequireFlags(command.Path, flags);
+                RequireFlags(command.Path, flags);
             }
         }
         catch (CommandException error)
@@ -103,7 +116,26 @@ internal static class UtlProgram
             : command.Run(new UtlContext(flags, positional));
     }
 
-    /// <summary>An unknown command is told twice too.</summary>
+    /// <summary>Refuses a command that lacks a flag without which it cannot work.</summary>
+    private static void RequireFlags(string command, FlagSet flags)
+    {
+        string[] required = command switch
+        {
+            "defrag" => ["data-dir"],
+            "migrate" => ["data-dir", "target-version"],
+            "backup run" => ["to"],
+            "backup restore" => ["data-dir"],
+            _ => [],
+        };
+        string[] missing = [.. required.Where(name => !flags.IsSet(name))];
+        if (missing.Length > 0)
+        {
+            throw new CommandException(ExitCodes.Error,
+                $"required flag(s) {string.Join(", ", missing.Select(GoText.Quote))} not set");
+        }
+    }
+
+    /// <summary>The error for an unknown command is printed twice, like that for an unknown flag.</summary>
     private static (UtlCommand? Command, IReadOnlyList<string> Group, IReadOnlyList<string> Others) Find(string[] arguments)
     {
         try
@@ -124,7 +156,8 @@ internal static class UtlProgram
     }
 
     private static FlagSet GlobalFlags() => new FlagSet()
-        .Add("write-out", FlagSet.Kind.Text, "simple", "set the output format (fields, json, protobuf, simple, table)", 'w')
-        .Add("timeout", FlagSet.Kind.Duration, "10s", "time to wait to obtain the file lock on db, 0 to block indefinitely")
-        .Add("help", FlagSet.Kind.Boolean, "false", "help for the command", 'h');
+        .Add("write-out", FlagSet.Kind.Text, "simple", "Output format: simple, json, fields or table", 'w')
+        .Add("timeout", FlagSet.Kind.Duration, "10s",
+            "How long to wait for a database that a running member uses; 0 means no limit")
+        .Add("help", FlagSet.Kind.Boolean, "false", "Print the help for the command", 'h');
 }

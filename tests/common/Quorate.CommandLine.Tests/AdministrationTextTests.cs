@@ -1,6 +1,6 @@
 using Google.Protobuf;
-using Quorate.Etcdutl.Backup;
-using Quorate.Etcdutl.Backup.Records;
+using Quorate.Backup.Archive;
+using Quorate.Backup.Archive.Records;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 

@@ -1,8 +1,10 @@
 using Google.Protobuf;
-using Quorate.Etcdutl.Backup;
-using Quorate.Etcdutl.Backup.Records;
+using Quorate.Backup.Archive;
+using Quorate.Backup.Archive.Records;
+using Quorate.Backup.Capture;
+using Quorate.Backup.Restore;
 using Quorate.Protocol.KeyValues;
-using Record = Quorate.Etcdutl.Backup.Records.Record;
+using Record = Quorate.Backup.Archive.Records.Record;
 
 namespace Quorate.CommandLine.Tests;
 
@@ -102,7 +104,7 @@ public sealed class BackupHistoryTests : IDisposable
         CommandException late = Assert.Throws<CommandException>(() => At(31));
         Assert.Contains("followed until 2026-12-23T10:30:00Z, revision 6", late.Message, StringComparison.Ordinal);
 
-        Moment At(int minutes) => Moment.Find([Load()], s_start.AddMinutes(minutes));
+        RestorePoint At(int minutes) => RestorePoint.Find([Load()], s_start.AddMinutes(minutes));
     }
 
     [Fact]

@@ -1,4 +1,0 @@
-namespace Quorate.Etcdutl.Backup;
-
-/// <summary>What a backup has cannot be continued: another one begins.</summary>
-internal sealed class HistoryLostException(string reason) : Exception(reason);

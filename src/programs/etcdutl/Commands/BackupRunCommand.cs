@@ -1,0 +1,75 @@
+using System.Runtime.InteropServices;
+using Quorate.Backup.Archive;
+using Quorate.Backup.Capture;
+using Quorate.CommandLine;
+using Quorate.Protocol;
+
+namespace Quorate.Etcdutl.Commands;
+
+/// <summary>backup run: follows a cluster until a signal ends it.</summary>
+internal static class BackupRunCommand
+{
+    private static readonly TimeSpan s_shortestInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan s_sameSignal = TimeSpan.FromSeconds(1);
+
+    public static void Flags(FlagSet flags)
+    {
+        flags.Add("to", FlagSet.Kind.Text, "", "Folder of the backup, which is created if it does not exist (required)")
+            .Add("keep", FlagSet.Kind.Text, "", "How long to keep history, such as 7d or 36h; by default, nothing is deleted")
+            .Add("save-interval", FlagSet.Kind.Duration, "10s", "How often received changes are saved to disk")
+            .Add("base-interval", FlagSet.Kind.Text, "1d", "How often a new base snapshot is taken")
+            .Add("metrics-addr", FlagSet.Kind.Text, "", "Address and port at which to serve /metrics, such as 127.0.0.1:9379");
+        SourceFlags.Add(flags);
+    }
+
+    public static int Run(UtlContext context) => RunAsync(context).GetAwaiter().GetResult();
+
+    /// <summary>A duration as Go writes it, and also in days: 7d, 1d12h.</summary>
+    /// <exception cref="CommandException">It is none, or not more than 0.</exception>
+    internal static TimeSpan ParseDays(string name, string text)
+    {
+        int letter = text.IndexOf('d', StringComparison.Ordinal);
+        string days = letter < 0 ? "0" : text[..letter], rest = letter < 0 ? text : text[(letter + 1)..];
+        TimeSpan time = default;
+        return ushort.TryParse(days, out ushort count) && (rest.Length == 0 || Durations.TryParse(rest, out time))
+            && time >= TimeSpan.Zero && time.Add(TimeSpan.FromDays(count)) is var all && all > TimeSpan.Zero ? all
+            : throw CommandException.BadArguments($"--{name} must be a time such as 7d or 36h, not {GoText.Quote(text)}");
+    }
+
+    private static async Task<int> RunAsync(UtlContext context)
+    {
+        FlagSet flags = context.Flags;
+        if (context.Arguments.Count > 0)
+        {
+            throw CommandException.BadArguments("backup run takes no arguments: the folder is named by --to");
+        }
+
+        SourceFlags.ReadEnvironment(flags);
+        TimeSpan interval = flags.Duration("save-interval");
+        var options = new RunOptions(SourceFlags.Read(flags), interval > s_shortestInterval ? interval : s_shortestInterval,
+            ParseDays("base-interval", flags.Text("base-interval")),
+            flags.Text("keep") is { Length: > 0 } keep ? ParseDays("keep", keep) : null);
+        using var ended = new CancellationTokenSource();
+        long endedAt = 0;
+        using PosixSignalRegistration interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, End),
+            terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, End);
+        using var folder = BackupFolder.Claim(flags.Text("to"));
+        var report = new ConsoleRunReport();
+        report.Prepare();
+        await using IAsyncDisposable? server = flags.Text("metrics-addr") is { Length: > 0 } address
+            ? await MetricsServer.StartAsync(address, report.Metrics).ConfigureAwait(false) : null;
+        await using var runner = new BackupRunner(folder, options, report);
+        Retention.Apply(options.Keep, folder.Path, report);
+        await runner.RunAsync(ended.Token).ConfigureAwait(false);
+        report.Info("ended", ("saved-revision", (long)report.Revision.Value));
+        return ExitCodes.Success;
+
+        // A second signal ends the process at once; but some programs, such as timeout(1), send the first one twice.
+        void End(PosixSignalContext signal)
+        {
+            signal.Cancel = !ended.IsCancellationRequested || Environment.TickCount64 - endedAt < s_sameSignal.TotalMilliseconds;
+            endedAt = ended.IsCancellationRequested ? endedAt : Environment.TickCount64;
+            ended.Cancel();
+        }
+    }
+}

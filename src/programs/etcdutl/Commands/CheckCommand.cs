@@ -1,0 +1,61 @@
+using Quorate.Backup.Offline;
+using Quorate.CommandLine;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Etcdutl.Commands;
+
+/// <summary>check: whether a version of etcd, or Quorate, starts on a directory and sees the same members (spec 05 §6).</summary>
+internal static class CheckCommand
+{
+    private static readonly Version s_newest = new(3, 7);
+
+    public static void Flags(FlagSet flags) => flags
+        .Add("wal-dir", FlagSet.Kind.Text, "", "Directory of the write-ahead log, if it is not in the data directory")
+        .Add("target-version", FlagSet.Kind.Text, "",
+            "etcd version to check for, such as 3.6; by default, the one after the cluster's version");
+
+    public static int Run(UtlContext context)
+    {
+        if (context.Arguments.Count != 1)
+        {
+            throw CommandException.BadArguments("check requires exactly one argument, the data directory of a member");
+        }
+
+        DirectoryReport report = DirectoryReader.Read(context.Arguments[0], context.Flags.Text("wal-dir"), context.Timeout);
+        Version current = report.Cluster.Version ?? report.StorageVersion ?? new Version(3, 5);
+        string asked = context.Flags.Text("target-version");
+        Version next = current < s_newest ? new Version(3, current.Minor + 1) : s_newest;
+        Version? target = asked.Length > 0 ? EtcdVersion.ParseMinor(asked) : next;
+        if (target is null || target < new Version(3, 4) || target > s_newest)
+        {
+            throw CommandException.BadArguments($"target version {GoText.Quote(asked)} must be one of 3.4, 3.5, 3.6, 3.7");
+        }
+
+        Console.Out.WriteLine(RecoveryFindings.Describe(report));
+        Console.Out.WriteLine($"Its cluster has version {current.ToString(2)} and {report.Cluster.Members.Count} members:");
+        foreach (ClusterMember member in report.Cluster.Sorted)
+        {
+            string name = member.IsStarted ? member.Name : "(not started)";
+            string role = member.IsLearner ? " learner" : "";
+            Console.Out.WriteLine($"  {member.HexId} {name} {string.Join(',', member.PeerUrls)}{role}");
+        }
+
+        string[] obstacles = [.. VersionCheck.FindObstacles(report, current, target)];
+        string compatible = (current > s_newest ? s_newest : current).ToString(2);
+        Console.Out.WriteLine($"Quorate starts on it, with --compat-version {compatible} or later, and sees these members.");
+        if (obstacles.Length == 0)
+        {
+            Console.Out.WriteLine($"etcd {target.ToString(2)} starts on it, and sees these members.");
+            return ExitCodes.Success;
+        }
+
+        Console.Out.WriteLine($"etcd {target.ToString(2)} must not be started on it:");
+        foreach (string obstacle in obstacles)
+        {
+            Console.Out.WriteLine($"  - {obstacle}");
+        }
+
+        return ExitCodes.Error;
+    }
+}

@@ -1,0 +1,59 @@
+using System.Globalization;
+using Quorate.Backup.Offline;
+using Quorate.CommandLine;
+
+namespace Quorate.Etcdutl.Commands;
+
+/// <summary>The commands "defrag" and "migrate" (spec 07 §12.4, §12.5).</summary>
+internal static class DataDirectoryCommands
+{
+    public static void DefragmentFlags(FlagSet flags) =>
+        flags.Add("data-dir", FlagSet.Kind.Text, "", "Data directory to defragment; its member must be stopped (required)");
+
+    public static void MigrateFlags(FlagSet flags) => flags
+        .Add("data-dir", FlagSet.Kind.Text, "", "Data directory to migrate; its member must be stopped (required)")
+        .Add("target-version", FlagSet.Kind.Text, "", "etcd version to migrate to: 3.5, 3.6 or 3.7 (required)")
+        .Add("force", FlagSet.Kind.Boolean, "false",
+            "Set the storage version even if the target version may be unable to read the log (not recommended)");
+
+    public static int Defragment(UtlContext context)
+    {
+        DirectoryOf(context).Defragment();
+        return ExitCodes.Success;
+    }
+
+    public static int Migrate(UtlContext context)
+    {
+        DirectoryOf(context).Migrate(ParseVersion(context.Flags.Text("target-version")), context.Flags.Boolean("force"));
+        return ExitCodes.Success;
+    }
+
+    private static DataDirectory DirectoryOf(UtlContext context) =>
+        new(context.Flags.Text("data-dir"), context.Timeout, UtlContext.Log);
+
+    private static Version ParseVersion(string text)
+    {
+        string[] parts = text.Split('.');
+        if (parts.Length != 2)
+        {
+            throw CommandException.BadArguments($"wrong target version format, expected \"X.Y\", got {GoText.Quote(text)}");
+        }
+
+        foreach (string part in parts)
+        {
+            if (!GoText.TryInt64(part, out _, out string fault))
+            {
+                throw CommandException.BadArguments($"failed to parse target version: {fault}");
+            }
+        }
+
+        var target = new Version(int.Parse(parts[0], CultureInfo.InvariantCulture),
+            int.Parse(parts[1], CultureInfo.InvariantCulture));
+        if (target < new Version(3, 5))
+        {
+            throw CommandException.BadArguments($"target version {GoText.Quote(text)} not supported. Minimal \"3.5\"");
+        }
+
+        return target;
+    }
+}

@@ -1,0 +1,37 @@
+using Quorate.Backup.Offline;
+using Quorate.CommandLine;
+using Quorate.Mvcc;
+
+namespace Quorate.Etcdutl.Commands;
+
+/// <summary>hashkv: the hash of a file's history. The file stays as it is (spec 07 §12.2).</summary>
+internal static class HashKvCommand
+{
+    public static void Flags(FlagSet flags) =>
+        flags.Add("rev", FlagSet.Kind.Integer, "0", "Last revision to include in the hash; 0 means the latest one");
+
+    public static int Run(UtlContext context)
+    {
+        if (context.Arguments.Count != 1)
+        {
+            throw new CommandException(ExitCodes.Error, $"accepts 1 arg(s), received {context.Arguments.Count}");
+        }
+
+        context.CheckFormat();
+        try
+        {
+            KeyHash hash = new DatabaseFile(context.Arguments[0], context.Timeout).HashKv(context.Flags.Integer("rev"));
+            context.Print(
+            [
+                ("hash", "Hash", "hash", hash.Hash, $"{hash.Hash}"),
+                ("hash revision", "Hash revision", "hashRevision", hash.HashRevision, $"{hash.HashRevision}"),
+                ("compact revision", "Compact revision", "compactRevision", hash.CompactRevision, $"{hash.CompactRevision}"),
+            ]);
+            return ExitCodes.Success;
+        }
+        catch (EtcdException error)
+        {
+            throw new CommandException(ExitCodes.Error, error.Message.Replace("etcdserver: ", "", StringComparison.Ordinal));
+        }
+    }
+}

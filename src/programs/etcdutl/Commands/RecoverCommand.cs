@@ -1,0 +1,154 @@
+using Quorate.Backup;
+using Quorate.Backup.Offline;
+using Quorate.Backup.Recovery;
+using Quorate.Backup.Restore;
+using Quorate.CommandLine;
+using Quorate.Server.Replication;
+
+namespace Quorate.Etcdutl.Commands;
+
+/// <summary>
+/// recover: the way back from a lost quorum. It reads the directories that are left, says what can be done, and does it when
+/// asked to.
+/// </summary>
+internal static class RecoverCommand
+{
+    public static void Flags(FlagSet flags) => flags
+        .Add("wal-dir", FlagSet.Kind.List, "",
+            "Directories of the write-ahead logs, if they are not in the data directories: one for each, in the same order")
+        .Add("apply", FlagSet.Kind.Boolean, "false",
+            "Create a new one-member cluster in --data-dir; without this flag, the command only prints what to do")
+        .Add("new-peer-urls", FlagSet.Kind.Text, "",
+            "New peer URLs of members that have moved, as NAME=URL,...; this needs a new cluster even if there is a quorum")
+        .Add("skip-peer-check", FlagSet.Kind.Boolean, "false", "Do not check whether members still listen at their peer URLs")
+        .Add("data-dir", FlagSet.Kind.Text, "",
+            "Data directory that --apply creates; by default, the name of the most complete directory followed by -recovered");
+
+    public static int Run(UtlContext context)
+    {
+        if (context.Arguments.Count == 0)
+        {
+            throw CommandException.BadArguments("recover requires the data directories of the members that are left");
+        }
+
+        IReadOnlyList<string> logs = context.Flags.List("wal-dir");
+        if (logs.Count > 0 && logs.Count != context.Arguments.Count)
+        {
+            throw CommandException.BadArguments("--wal-dir must name one directory for each data directory");
+        }
+
+        var survivors = new Survivors(ReadAll(context, logs));
+        var addresses = new NewAddresses(context.Flags.Text("new-peer-urls"), survivors);
+        string output = context.Flags.Text("data-dir") is { Length: > 0 } given ? given
+            : RecoverySteps.Unused($"{survivors.Best.Path.TrimEnd('/')}-recovered");
+        bool restarts = survivors.HasQuorum && addresses.IsEmpty;
+        IReadOnlyList<string> answering = restarts || context.Flags.Boolean("skip-peer-check") ? []
+            : PeerCheck.FindAnswering(survivors.AllMembers);
+        Print(RecoveryFindings.Describe(survivors, answering, makesNewCluster: !restarts));
+        var steps = new RecoverySteps(survivors, addresses, output);
+        if (restarts)
+        {
+            if (context.Flags.Boolean("apply"))
+            {
+                throw new CommandException(ExitCodes.Error,
+                    "there is a quorum, and a new cluster would lose what it keeps: start the members instead");
+            }
+
+            Print(steps.Restart(report => LogOf(report, context.Arguments, logs)));
+            return ExitCodes.Success;
+        }
+
+        IReadOnlyList<string> peerUrls = addresses.Move(survivors.Best.LastKnown).PeerUrls;
+        if (peerUrls.Count == 0)
+        {
+            throw new CommandException(ExitCodes.Error, $"{survivors.Best.Path} does not tell the peer URL of its member: add "
+                + $"--new-peer-urls={survivors.NameOf(survivors.Best.MemberId)}=URL");
+        }
+
+        if (!context.Flags.Boolean("apply"))
+        {
+            Advise(context, survivors, answering, output);
+            return ExitCodes.Success;
+        }
+
+        QuorumRecovery.CheckStopped(survivors, answering);
+        if (context.Arguments.Concat(logs).FirstOrDefault(path => path.Length > 0 && RealPath.IsWithin(output, path)) is { } held)
+        {
+            throw new CommandException(ExitCodes.Error,
+                $"--data-dir {output} is inside {held}, which must stay unchanged: choose another place");
+        }
+
+        string? log = LogOf(survivors.Best, context.Arguments, logs);
+        QuorumRecovery.Apply(survivors.Best, log ?? $"{survivors.Best.Path}/member/wal", output, peerUrls);
+        Print(steps.Grow(hadSeparateLog: log is not null));
+        return ExitCodes.Success;
+    }
+
+    private static void Print(IEnumerable<string> lines) => Console.Out.WriteLine(string.Join('\n', lines));
+
+    /// <summary>Reads all directories. None may be skipped: it could be the only one with an acknowledged write.</summary>
+    private static List<DirectoryReport> ReadAll(UtlContext context, IReadOnlyList<string> logs)
+    {
+        var reports = new List<DirectoryReport>();
+        var faults = new List<string>();
+        foreach ((int index, string path) in context.Arguments.Index())
+        {
+            try
+            {
+                reports.Add(DirectoryReader.Read(path, logs.Count > 0 ? logs[index] : "", context.Timeout, salvages: true));
+            }
+            catch (BackupException error)
+            {
+                faults.Add(error.Message);
+            }
+        }
+
+        if (faults.Count == 0)
+        {
+            return reports;
+        }
+
+        if (reports.Count > 0)
+        {
+            faults.Add("Correct that, or leave the directory out. Acknowledged writes that only it has are lost then");
+        }
+        else if (context.Arguments.FirstOrDefault(path => HasDatabase(path, context.Timeout)) is { } path)
+        {
+            faults.Add("No log can be used. If that cannot be corrected, restore the database, which lacks only the last writes; "
+                + "add the flags with the member's name and URL:");
+            faults.Add("  " + RecoverySteps.Command("etcdutl", "snapshot", "restore", $"{path}/member/snap/db",
+                "--skip-hash-check", "--data-dir", RecoverySteps.Unused($"{path.TrimEnd('/')}-recovered")));
+        }
+        else
+        {
+            faults.Add("No directory can be used. If that cannot be corrected, restore a snapshot with "
+                + "`etcdutl snapshot restore`");
+        }
+
+        throw new CommandException(ExitCodes.Error, string.Join('\n', faults));
+    }
+
+    private static bool HasDatabase(string path, TimeSpan timeout) =>
+        new DatabaseFile($"{path}/member/snap/db", timeout).HasData();
+
+    /// <summary>The separate WAL directory of a member; null if it has none.</summary>
+    private static string? LogOf(DirectoryReport report, IReadOnlyList<string> directories, IReadOnlyList<string> logs) =>
+        directories.Zip(logs).FirstOrDefault(pair => pair.First == report.Path && pair.Second.Length > 0).Second;
+
+    /// <summary>Prints the command that makes the new cluster.</summary>
+    private static void Advise(UtlContext context, Survivors survivors, IReadOnlyList<string> answering, string output)
+    {
+        IEnumerable<string> flags = ((string[])["wal-dir", "new-peer-urls", "skip-peer-check"]).Where(context.Flags.IsSet)
+            .Select(name => $"--{name}={context.Flags.Text(name)}");
+        Console.Out.WriteLine(answering.Count == 0 ? "\nNext:"
+            : "\nAsk the running members with `etcdctl endpoint health`. Only if they have no quorum, stop them, "
+                + "and add their directories to:");
+        string[] words = ["etcdutl", "recover", .. context.Arguments, .. flags, "--apply", "--data-dir", output];
+        Console.Out.WriteLine($"  {RecoverySteps.Command(words)}");
+        if (!survivors.HasQuorum)
+        {
+            Console.Out.WriteLine("if the missing members will not come back. If one of them will, wait for it: "
+                + "then nothing is lost.");
+        }
+    }
+}

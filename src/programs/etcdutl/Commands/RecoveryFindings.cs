@@ -1,0 +1,96 @@
+using Quorate.Backup.Recovery;
+using Quorate.Server.Replication;
+
+namespace Quorate.Etcdutl.Commands;
+
+/// <summary>Says what "recover" has found in the directories: whether there is a quorum, and what may be lost.</summary>
+internal static class RecoveryFindings
+{
+    /// <param name="answering">The result of <see cref="PeerCheck"/>.</param>
+    /// <param name="makesNewCluster">Whether the next step is a new cluster, and not a restart of the members.</param>
+    public static IEnumerable<string> Describe(Survivors survivors, IReadOnlyList<string> answering, bool makesNewCluster)
+    {
+        foreach (DirectoryReport report in survivors.Reports)
+        {
+            yield return Describe(report);
+            if (report.Damage is { } damage)
+            {
+                yield return $"    Its log is damaged, so the member cannot start ({damage}). Its database and the entries up to "
+                    + $"{report.LastIndex} are whole, and can make a new cluster.";
+            }
+            else if (survivors.WasWiped(report))
+            {
+                yield return "    It was made anew after this member had lost its data, so the member cannot start, "
+                    + "and counts as lost.";
+            }
+            else if (report.Cluster.Removed.Contains(report.MemberId))
+            {
+                yield return "    Its log removes this member from the cluster. If the other members went on, "
+                    + "they have later writes.";
+            }
+        }
+
+        yield return "";
+        yield return $"{Count(survivors)}: {Verdict(survivors, answering)}.";
+        if (survivors.Reports.Count > 1)
+        {
+            yield return $"{survivors.NameOf(survivors.Best.MemberId)} has the most complete data.";
+        }
+
+        if (makesNewCluster)
+        {
+            yield return Loss(survivors);
+        }
+    }
+
+    /// <summary>Returns one line about the member, the log and the database in a directory.</summary>
+    public static string Describe(DirectoryReport report)
+    {
+        string name = report.LastKnown.IsStarted ? report.LastKnown.Name : "without a name";
+        string lag = report.DatabaseIndex < report.LastIndex
+            ? $" and {report.LastIndex - report.DatabaseIndex} entries behind"
+            : "";
+        return $"{report.Path}: member {name} ({report.MemberId:x}), log up to entry {report.LastIndex} of term "
+            + $"{report.LastTerm}, database at revision {report.Revision}{lag}";
+    }
+
+    private static string Count(Survivors survivors)
+    {
+        string Numbers(IReadOnlyList<ulong> voters)
+        {
+            int present = survivors.CountPresent(voters);
+            return $"{voters.Count} voting members, and needs {Survivors.QuorumOf(voters)} of them. "
+                + $"{present} {(present == 1 ? "is" : "are")} here";
+        }
+
+        return "The cluster has " + string.Join(".\nIf a change in the logs was committed, which they do not tell, it has ",
+            survivors.Memberships.Select(Survivors.VotersOf).Select(Numbers).Distinct());
+    }
+
+    private static string Verdict(Survivors survivors, IReadOnlyList<string> answering)
+    {
+        if (answering.Count > 0)
+        {
+            return $"the cluster may still be running, since {string.Join(", ", answering)}";
+        }
+
+        if (survivors.HasQuorum)
+        {
+            return "there is a quorum";
+        }
+
+        return survivors.IsChanging ? "the quorum is lost, since the members cannot count on either" : "the quorum is lost";
+    }
+
+    private static string Loss(Survivors survivors)
+    {
+        if (!survivors.MayHaveLost)
+        {
+            return "No acknowledged write is lost: each of them is on one of the members that are left.";
+        }
+
+        string absent = string.Join(", ", survivors.AbsentVoters.Select(survivors.NameOf).DefaultIfEmpty("other members"));
+        return $"Writes that were acknowledged after entry {survivors.Best.LastIndex} (revision {survivors.Best.Revision} or a "
+            + $"little later) could be lost: {absent} may have agreed on them without the members whose logs are here and whole.";
+    }
+}

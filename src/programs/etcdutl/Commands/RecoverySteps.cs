@@ -1,0 +1,156 @@
+using System.Net;
+using Quorate.Backup.Recovery;
+using Quorate.Server.Hosting;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Etcdutl.Commands;
+
+/// <summary>
+/// The commands that lead from the directories to a whole cluster. They work in their order, without pauses between them: each
+/// change of the membership waits until the cluster is ready for it, and a new member gets its vote only when it has the data.
+/// </summary>
+/// <param name="output">The directory of a new cluster; the directories of further members are named after it.</param>
+internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses, string output)
+{
+    private const string EndpointsVariable = "ETCDCTL_ENDPOINTS";
+    private const string Wait = "--wait=1h";
+
+    private const string Hosts = "Run each `etcd` on the host of its member, with its other flags as before, such as "
+        + "certificates and listen URLs. Only a member that keeps its data directory may keep its --wal-dir: leave it out for "
+        + "the others.";
+
+    /// <summary>Formats a command for a POSIX shell.</summary>
+    public static string Command(params IEnumerable<string> words) => string.Join(' ', words.Select(word =>
+        word.Length > 0 && word.All(letter => char.IsAsciiLetterOrDigit(letter) || "-_./:=,@%+".Contains(letter))
+            ? word
+            : $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'"));
+
+    /// <summary>Returns a path at which nothing exists here, with a number at its end if necessary.</summary>
+    public static string Unused(string path) =>
+        Enumerable.Range(2, 1000).Select(number => $"{path}-{number}").Prepend(path).First(each => !Path.Exists(each));
+
+    /// <summary>The steps for members that have a quorum: start them, and replace the others.</summary>
+    /// <param name="logOf">Returns the separate WAL directory of a member; null if it has none.</param>
+    public List<string> Restart(Func<DirectoryReport, string?> logOf)
+    {
+        List<string> lines = ["", $"{Hosts} Next:"];
+        foreach (DirectoryReport report in survivors.Whole)
+        {
+            lines.Add(survivors.AllMembers.Any(member => member.Id == report.MemberId)
+                ? Start(report.LastKnown, report.Path, logOf(report) is { } log ? ["--wal-dir", log] : [])
+                : $"  # never start {report.Path} again: its member was removed. Add it anew, with an empty directory");
+        }
+
+        if (survivors.IsChanging)
+        {
+            lines.Add("Their leader decides about the change. Then see `etcdctl member list`, and replace the lost members.");
+            return lines;
+        }
+
+        ILookup<bool, ClusterMember> members = survivors.Candidate.Cluster.Sorted.ToLookup(each => survivors.IsPresent(each.Id));
+        if (members[false].Any())
+        {
+            lines.Add("If the other members will not come back, replace them:");
+            lines.AddRange(UnsetEndpoints());
+            lines.AddRange(members[false].Select(lost => Etcdctl(members[true], "remove", lost.HexId)));
+            lines.AddRange(Add([.. members[true]], members[false]));
+        }
+
+        return lines;
+    }
+
+    /// <summary>The steps after a new cluster of one member was made: start it, and add the others.</summary>
+    public List<string> Grow(bool hadSeparateLog)
+    {
+        ClusterMember first = addresses.Move(survivors.Best.LastKnown) with { IsLearner = false };
+        List<string> lines = ["", $"{output} is a cluster of one member now; the originals are as they were."];
+        if (hadSeparateLog)
+        {
+            lines.Add($"Start it without --wal-dir: the new log is in {output}/member/wal.");
+        }
+
+        lines.AddRange([$"{Hosts} Next:", Start(first, output, []), .. UnsetEndpoints()]);
+        lines.AddRange(Add([first], survivors.Best.Cluster.Sorted.Where(member => member.Id != first.Id).Select(addresses.Move)));
+        lines.Add("Never start a member on its old directory again: it is of the old cluster.");
+        if (survivors.MayHaveLost)
+        {
+            lines.Add("Clients that keep what they have read, such as Kubernetes' API servers, must be restarted: revisions "
+                + "may be given out again.");
+        }
+
+        return lines;
+    }
+
+    /// <summary>etcdctl refuses a flag whose variable is set as well.</summary>
+    private static string[] UnsetEndpoints() =>
+        Environment.GetEnvironmentVariable(EndpointsVariable) is null ? [] : [$"  unset {EndpointsVariable}"];
+
+    private static string Etcdctl(IEnumerable<ClusterMember> running, params string[] words)
+    {
+        string endpoints = string.Join(',', running.Where(member => !member.IsLearner).SelectMany(member => member.ClientUrls));
+        string[] target = endpoints.Length > 0 ? [$"--endpoints={endpoints}"] : [];
+        return "  " + Command(["etcdctl", "member", .. words, Wait, .. target]);
+    }
+
+    /// <summary>A member can listen only on addresses. For a host name, it listens on all addresses of its host.</summary>
+    private static string ListenUrls(IReadOnlyList<string> advertised)
+    {
+        EtcdUrl[] urls = [.. advertised.Select(EtcdUrl.Parse).Select(url => url.Host == "localhost" && !url.IsUnix
+            ? url with { Host = "127.0.0.1" } : url)];
+        int[] named = [.. urls.Where(url => !url.IsUnix && !IPAddress.TryParse(url.Host, out _)).Select(url => url.Port)];
+        return string.Join(',', urls.Select(url => url switch
+        {
+            { IsUnix: true } => url.Text,
+            _ when named.Contains(url.Port) => $"{url.Scheme}://0.0.0.0:{url.Port}",
+            _ => $"{url.Scheme}://{url.Address}",
+        }).Distinct());
+    }
+
+    /// <summary>Adds members one by one. Former learners come last, because a cluster allows only one by default.</summary>
+    private IEnumerable<string> Add(List<ClusterMember> running, IEnumerable<ClusterMember> members)
+    {
+        ClusterMember[] first = [.. running];
+        bool allowsLearner = !running.Any(member => member.IsLearner);
+        foreach (ClusterMember member in members.OrderBy(member => member.IsLearner)
+            .ThenBy(member => member.Name, StringComparer.Ordinal))
+        {
+            string name = survivors.NameOf(member.Id), urls = string.Join(',', member.PeerUrls);
+            if (!member.IsStarted)
+            {
+                yield return $"  # member {member.HexId} at {urls} never started, and is not added again";
+                continue;
+            }
+
+            running.Add(member);
+            string cluster = string.Join(',', running.SelectMany(each =>
+                each.PeerUrls.Select(url => $"{survivors.NameOf(each.Id)}={url}")));
+            string[] role = allowsLearner || member.IsLearner ? ["--learner"] : [];
+            yield return Etcdctl(first, ["add", name, $"--peer-urls={urls}", .. role]);
+            yield return Start(member, Unused($"{output.TrimEnd('/')}-{name}"),
+                ["--initial-cluster", cluster, "--initial-cluster-state", "existing"]);
+            if (allowsLearner && !member.IsLearner)
+            {
+                yield return Etcdctl(first, "promote", $"--name={name}");
+            }
+        }
+    }
+
+    private string Start(ClusterMember member, string directory, string[] more)
+    {
+        List<string> words = ["etcd", "--name", survivors.NameOf(member.Id), "--data-dir", directory, .. more];
+        if (member.ClientUrls.Count > 0)
+        {
+            words.AddRange(["--listen-client-urls", ListenUrls(member.ClientUrls)]);
+            words.AddRange(["--advertise-client-urls", string.Join(',', member.ClientUrls)]);
+        }
+
+        if (member.PeerUrls.Count > 0)
+        {
+            words.AddRange(["--listen-peer-urls", ListenUrls(member.PeerUrls)]);
+            words.AddRange(["--initial-advertise-peer-urls", string.Join(',', member.PeerUrls)]);
+        }
+
+        return "  " + Command(words);
+    }
+}

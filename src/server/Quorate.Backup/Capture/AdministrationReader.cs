@@ -1,0 +1,79 @@
+using Grpc.Core;
+using Quorate.Backup.Archive;
+using Quorate.Backup.Archive.Records;
+using Quorate.Protocol;
+
+namespace Quorate.Backup.Capture;
+
+/// <summary>Asks a member for users, roles and members.</summary>
+internal static class AdministrationReader
+{
+    /// <param name="known">What was read last; the users are not read again if they are as they were.</param>
+    /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
+    public static async Task<Administration> ReadAsync(SourceMember source, Administration? known, CancellationToken cancellation)
+    {
+        MemberListResponse members = await source.CallAsync((calls, options) =>
+            new Cluster.ClusterClient(calls).MemberListAsync(new MemberListRequest(), options), cancellation)
+            .ConfigureAwait(false);
+        (bool? isEnabled, ulong revision) = await ReadStatusAsync(source, cancellation).ConfigureAwait(false);
+        var read = new Administration { AuthRevision = revision };
+        read.Lines.AddRange(members.Members.OrderBy(member => member.ID).Select(AdministrationText.Describe));
+        if (known is not null && revision > 0 && known.AuthRevision == revision)
+        {
+            read.Lines.AddRange(known.Lines.Where(line => !AdministrationText.IsMember(line)));
+            return read;
+        }
+
+        if (isEnabled is { } truth)
+        {
+            read.Lines.Add(AdministrationText.Describe(truth));
+        }
+
+        await ReadUsersAsync(source, read, cancellation).ConfigureAwait(false);
+        await ReadRolesAsync(source, read, cancellation).ConfigureAwait(false);
+        return read;
+    }
+
+    private static async Task ReadUsersAsync(SourceMember source, Administration read, CancellationToken cancellation)
+    {
+        AuthUserListResponse users = await CallAsync(source, (auth, options) =>
+            auth.UserListAsync(new AuthUserListRequest(), options), cancellation).ConfigureAwait(false);
+        foreach (string name in users.Users.Order(StringComparer.Ordinal))
+        {
+            AuthUserGetResponse user = await CallAsync(source, (auth, options) =>
+                auth.UserGetAsync(new AuthUserGetRequest { Name = name }, options), cancellation).ConfigureAwait(false);
+            read.Lines.Add(AdministrationText.DescribeUser(name, user.Roles));
+        }
+    }
+
+    private static async Task ReadRolesAsync(SourceMember source, Administration read, CancellationToken cancellation)
+    {
+        AuthRoleListResponse roles = await CallAsync(source, (auth, options) =>
+            auth.RoleListAsync(new AuthRoleListRequest(), options), cancellation).ConfigureAwait(false);
+        foreach (string name in roles.Roles.Order(StringComparer.Ordinal))
+        {
+            AuthRoleGetResponse role = await CallAsync(source, (auth, options) =>
+                auth.RoleGetAsync(new AuthRoleGetRequest { Role = name }, options), cancellation).ConfigureAwait(false);
+            read.Lines.Add(AdministrationText.DescribeRole(name, role.Perm));
+        }
+    }
+
+    /// <summary>Version 3.4 tells neither.</summary>
+    private static async Task<(bool? IsEnabled, ulong Revision)> ReadStatusAsync(SourceMember source, CancellationToken cancellation)
+    {
+        try
+        {
+            AuthStatusResponse status = await CallAsync(source, (auth, options) =>
+                auth.AuthStatusAsync(new AuthStatusRequest(), options), cancellation).ConfigureAwait(false);
+            return (status.Enabled, status.AuthRevision);
+        }
+        catch (EtcdException error) when (error.Code == StatusCode.Unimplemented)
+        {
+            return (null, 0);
+        }
+    }
+
+    private static Task<T> CallAsync<T>(SourceMember source, Func<Protocol.Auth.AuthClient, CallOptions, AsyncUnaryCall<T>> call,
+        CancellationToken cancellation) =>
+        source.CallAsync((calls, options) => call(new Protocol.Auth.AuthClient(calls), options), cancellation);
+}

@@ -1,0 +1,117 @@
+using System.Text;
+using Quorate.Mvcc.Backing;
+using Quorate.Server.Logging;
+using Quorate.Storage.Bolt;
+using Quorate.Storage.Files;
+using Quorate.Storage.Schema;
+
+namespace Quorate.Backup.Offline;
+
+/// <summary>Changes the database in the data directory of a stopped member (spec 07 §12.4, §12.5).</summary>
+/// <param name="timeout">How long to wait while another process uses the database; 0 for no limit.</param>
+internal sealed class DataDirectory(string directory, TimeSpan timeout, EtcdLog log)
+{
+    private readonly string _path = $"{directory}/member/snap/db";
+
+    /// <exception cref="BackupException">The database is missing or in use.</exception>
+    public void Defragment()
+    {
+        if (!File.Exists(_path))
+        {
+            throw new BackupException($"Failed to defragment etcd data[{directory}] (stat {_path}: no such file or directory)");
+        }
+
+        using Backend backend = Open();
+        log.Info("defragmenting", ("path", _path), ("current-db-size-bytes", backend.Size));
+        backend.Defragment();
+        log.Info("finished defragmenting directory", ("path", _path), ("current-db-size-bytes", backend.Size));
+    }
+
+    /// <summary>Changes the storage version, one minor version at a time.</summary>
+    /// <param name="force">Whether to write the version even if the log has entries that this version cannot read.</param>
+    /// <exception cref="BackupException">The database is missing or in use, or cannot have that version.</exception>
+    public void Migrate(Version target, bool force)
+    {
+        if (!File.Exists(_path))
+        {
+            throw new BackupException($"stat {_path}: no such file or directory");
+        }
+
+        if (target > new Version(3, 7))
+        {
+            throw new BackupException($"cannot create migration plan: version \"{target}.0\" is not supported");
+        }
+
+        using Backend backend = Open();
+        string stored = Encoding.ASCII.GetString(backend.ReadMeta(MetaKeys.StorageVersion));
+        if (stored.Length == 0 && MetaKeys.Decode(backend.ReadMeta(MetaKeys.Term)) == 0)
+        {
+            throw new BackupException("missing term information");
+        }
+
+        Version current = stored.Length == 0 ? new Version(3, 5) : Version.Parse(stored[..stored.LastIndexOf('.')]);
+        if (current == target)
+        {
+            log.Info("storage version up-to-date", ("storage-version", target));
+            return;
+        }
+
+        if (target < current && DowngradeCheck.FindObstacle(directory, target) is { } obstacle)
+        {
+            if (!force)
+            {
+                throw new BackupException(obstacle);
+            }
+
+            log.Info("normal migrate failed, trying with force", ("error", obstacle));
+            WriteVersion(backend, target);
+            log.Info(IsStored(target) ? "forcefully set storage version" : "forcefully cleared storage version",
+                ("storage-version", target));
+            return;
+        }
+
+        while (current != target)
+        {
+            current = new Version(3, current.Minor + (current < target ? 1 : -1));
+            WriteVersion(backend, current);
+            log.Info("updated storage version", ("new-storage-version", $"{current}.0"));
+        }
+    }
+
+    /// <summary>A database of etcd 3.5 has no storage version.</summary>
+    private static bool IsStored(Version version) => version >= new Version(3, 6);
+
+    private static void WriteVersion(Backend backend, Version version)
+    {
+        if (IsStored(version))
+        {
+            backend.Put(Buckets.Meta, MetaKeys.StorageVersion, Encoding.ASCII.GetBytes($"{version}.0"));
+        }
+        else
+        {
+            backend.Delete(Buckets.Meta, MetaKeys.StorageVersion);
+        }
+
+        backend.Commit();
+    }
+
+    private Backend Open()
+    {
+        DateTime deadline = DateTime.UtcNow + timeout;
+        return Backend.Open(LocalFileSystem.Instance, _path, new BoltOptions
+        {
+            InitialMapSize = 1 << 30,
+            WaitForLock = () =>
+            {
+                if (timeout > TimeSpan.Zero && DateTime.UtcNow >= deadline)
+                {
+                    throw new BackupException(
+                        $"failed to open database: timeout: {_path} is in use by another process");
+                }
+
+                // The lock is given up by another process: there is nothing to be told by, only to look again.
+                Thread.Sleep(50);
+            },
+        });
+    }
+}

@@ -1,0 +1,125 @@
+using System.Text;
+using Google.Protobuf;
+using Quorate.Mvcc;
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Leasing;
+using Quorate.Protocol.KeyValues;
+using Quorate.Storage;
+using Quorate.Storage.Bolt;
+using Quorate.Storage.Files;
+using Quorate.Storage.Schema;
+
+namespace Quorate.Backup.Offline;
+
+/// <summary>Reads a snapshot or a database file without changing it, even if a running member uses it.</summary>
+/// <param name="timeout">How long to try to read a file that a running member changes; 0 for no limit.</param>
+internal sealed class DatabaseFile(string path, TimeSpan timeout)
+{
+    /// <summary>Checks every page, and returns what the file holds (spec 05 §13.2).</summary>
+    /// <exception cref="BackupException">The file is missing or damaged.</exception>
+    public Status ReadStatus()
+    {
+        using BoltDatabase database = Open();
+        using BoltReadTransaction transaction = database.BeginRead();
+        IReadOnlyList<string> faults = BoltCheck.Run(transaction);
+        if (faults.Count > 0)
+        {
+            throw new BackupException(
+                $"snapshot file integrity check failed. {faults.Count} errors found.\n{string.Join('\n', faults)}");
+        }
+
+        uint hash = 0;
+        long revision = 0;
+        var live = new HashSet<ByteString>();
+        string version = "";
+        foreach (byte[] name in transaction.BucketNames())
+        {
+            hash = Crc32C.Update(hash, name);
+            bool isKey = name.AsSpan().SequenceEqual(Buckets.Key);
+            BoltCursor cursor = transaction.Bucket(name)!.Cursor();
+            for (bool more = cursor.First(); more; more = cursor.Next())
+            {
+                hash = Crc32C.Update(Crc32C.Update(hash, cursor.Key), cursor.Value);
+                if (isKey)
+                {
+                    (revision, _, bool isTombstone) = RevisionKey.Decode(cursor.Key);
+                    ByteString key = KeyValue.Parser.ParseFrom(cursor.Value).Key;
+                    if (isTombstone)
+                    {
+                        live.Remove(key);
+                    }
+                    else if (!key.IsEmpty)
+                    {
+                        live.Add(key);
+                    }
+                }
+                else if (name.AsSpan().SequenceEqual(Buckets.Meta) && cursor.Key.SequenceEqual(MetaKeys.StorageVersion))
+                {
+                    version = Encoding.ASCII.GetString(cursor.Value);
+                }
+            }
+        }
+
+        return new Status(hash, revision, live.Count, transaction.Size, version);
+    }
+
+    /// <summary>Returns the hash of the history up to a revision; 0 means the latest one (spec 07 §12.2).</summary>
+    /// <exception cref="BackupException">The file is missing or damaged.</exception>
+    /// <exception cref="EtcdException">The revision is compacted, or in the future.</exception>
+    public KeyHash HashKv(long revision)
+    {
+        // Opened for writing, an empty file would become a new database.
+        Open().Dispose();
+        using Backend backend = Explain(OpenBackend);
+        return new Keyspace(backend, new Lessor(backend, TimeProvider.System, 1)).HashKv(revision);
+    }
+
+    /// <summary>Whether the file is a database that is whole and not empty.</summary>
+    public bool HasData()
+    {
+        try
+        {
+            using Backend backend = OpenBackend();
+            return backend.ConsistentIndex > 0;
+        }
+        catch (Exception error) when (error is StorageException or IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+
+    private Backend OpenBackend() =>
+        Backend.Open(new PrivateFiles(timeout), path, new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
+
+    private BoltDatabase Open()
+    {
+        if (!File.Exists(path))
+        {
+            throw new BackupException(
+                Directory.Exists(path) ? $"open {path}: is a directory" : $"stat {path}: no such file or directory");
+        }
+
+        return Explain(() => BoltDatabase.Open(new PrivateFiles(timeout), path, new BoltOptions { ReadOnly = true }));
+    }
+
+    /// <summary>Opens a database; what is none is reported in bbolt's words, and with what exactly is wrong.</summary>
+    private static T Explain<T>(Func<T> open)
+    {
+        try
+        {
+            return open();
+        }
+        catch (BoltException error)
+        {
+            string known = ((string[])["version mismatch", "checksum error"])
+                .FirstOrDefault(text => error.Message.Contains(text, StringComparison.Ordinal))
+                ?? "invalid database";
+            throw new BackupException($"{known} ({error.Message}); the file may be truncated or damaged");
+        }
+    }
+
+    /// <param name="Keys">The number of keys that exist at the last revision.</param>
+    /// <param name="Size">In bytes.</param>
+    /// <param name="StorageVersion">Empty before etcd 3.6.</param>
+    public sealed record Status(uint Hash, long Revision, int Keys, long Size, string StorageVersion);
+}

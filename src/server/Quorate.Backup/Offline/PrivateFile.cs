@@ -1,0 +1,220 @@
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+using Quorate.Storage.Files;
+
+namespace Quorate.Backup.Offline;
+
+/// <summary>
+/// The content of a database file in memory of this process alone: what is written to it never reaches the disk, and no copy is
+/// made there. A file that a running member uses is read as a whole, in the time between two of its commits.
+/// </summary>
+internal sealed unsafe partial class PrivateFile : IFile
+{
+    private const int ReadOnly = 0;
+    private const int CloseOnExecute = 0x80000;
+    private const int SharedLock = 1;
+    private const int WithoutWaiting = 4;
+    private const int ReadAndWrite = 3;
+    private const int Private = 2;
+    private const int Fixed = 0x10;
+    private const int WithoutReserve = 0x4000;
+    private const int Chunk = 16 << 20;
+    private const int PageOfMemory = 1 << 16;
+
+    /// <summary>Address space for what is written behind the file's end.</summary>
+    private const long Headroom = 1L << 30;
+
+    private readonly SafeFileHandle _file;
+    private readonly byte* _start;
+    private readonly long _room;
+
+    private PrivateFile(string path, SafeFileHandle file)
+    {
+        Path = path;
+        _file = file;
+        Length = RandomAccess.GetLength(file);
+        _room = (4 * Length) + Headroom;
+        _start = (byte*)Map(0, (nuint)_room, ReadAndWrite, Private | Anonymous | WithoutReserve, -1, 0);
+        if ((nint)_start == -1)
+        {
+            throw new IOException($"mmap {path}: {Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError())}");
+        }
+    }
+
+    public string Path { get; }
+
+    public long Length { get; private set; }
+
+    private static int Anonymous => OperatingSystem.IsMacOS() ? 0x1000 : 0x20;
+
+    /// <summary>
+    /// Opens a file that is there. <see cref="BackupException"/> if a member changes it faster than it can be read.
+    /// </summary>
+    /// <param name="patience">How long to try that.</param>
+    public static PrivateFile Open(string path, TimeSpan patience)
+    {
+        // The runtime would ask for a lock that a running member does not share.
+        var handle = new SafeFileHandle(OpenFile(path, ReadOnly | CloseOnExecute), ownsHandle: true);
+        if (handle.IsInvalid)
+        {
+            string reason = Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError());
+            throw new IOException($"open {path}: {reason.ToLowerInvariant()}");
+        }
+
+        var file = new PrivateFile(path, handle);
+        try
+        {
+            if (Lock(handle, SharedLock | WithoutWaiting) == 0)
+            {
+                file.MapContent();
+            }
+            else
+            {
+                file.ReadBetweenCommits(patience);
+            }
+
+            return file;
+        }
+        catch
+        {
+            file.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Whether a member has the database open.</summary>
+    public static bool IsInUse(string path)
+    {
+        using var handle = new SafeFileHandle(OpenFile(path, ReadOnly | CloseOnExecute), ownsHandle: true);
+        return !handle.IsInvalid && Lock(handle, SharedLock | WithoutWaiting) != 0;
+    }
+
+    public int Read(long offset, Span<byte> buffer)
+    {
+        int count = (int)Math.Clamp(Length - offset, 0, buffer.Length);
+        new ReadOnlySpan<byte>(_start + offset, count).CopyTo(buffer);
+        return count;
+    }
+
+    public void Write(long offset, ReadOnlySpan<byte> data)
+    {
+        SetLength(Math.Max(Length, offset + data.Length));
+        data.CopyTo(new Span<byte>(_start + offset, data.Length));
+    }
+
+    public void SetLength(long length) => Length = length <= _room
+        ? length
+        : throw new IOException($"{Path}: the database grows too large to be worked on in memory");
+
+    public void Preallocate(long length) => SetLength(Math.Max(length, Length));
+
+    public void Sync()
+    {
+        // Nothing of it is to last.
+    }
+
+    public bool TryLock(LockKind kind) => true;
+
+    public IFileMapping Map(long length) => length <= _room ? new View(_start, length)
+        : throw new IOException($"{Path}: the database grows too large to be worked on in memory");
+
+    public void Dispose()
+    {
+        if (!_file.IsClosed)
+        {
+            _ = Unmap((nint)_start, (nuint)_room);
+            _file.Dispose();
+        }
+    }
+
+    /// <summary>Nobody changes the file: its pages are read when they are needed.</summary>
+    private void MapContent()
+    {
+        if (Length > 0 && Map((nint)_start, (nuint)Length, ReadAndWrite, Private | Fixed | WithoutReserve,
+            (int)_file.DangerousGetHandle(), 0) == -1)
+        {
+            throw new IOException($"mmap {Path}: {Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError())}");
+        }
+    }
+
+    /// <summary>
+    /// A commit uses pages anew that the commit before it gave up. So the pages of a state are whole as long as no later one has
+    /// been committed, which the two meta pages tell.
+    /// </summary>
+    private void ReadBetweenCommits(TimeSpan patience)
+    {
+        DateTime deadline = DateTime.UtcNow + patience;
+        byte[] before = Metas();
+        do
+        {
+            // The longest time without a commit begins behind one.
+            for (int wait = 0; wait < 60 && Metas().AsSpan().SequenceEqual(before); wait++)
+            {
+                Thread.Sleep(2);
+            }
+
+            before = Metas();
+            Length = RandomAccess.GetLength(_file);
+            SetLength(Length);
+            Parallel.For(0, (Length + Chunk - 1) / Chunk, chunk =>
+            {
+                long offset = chunk * Chunk;
+                var target = new Span<byte>(_start + offset, (int)Math.Min(Chunk, Length - offset));
+                while (target.Length > 0 && RandomAccess.Read(_file, target, offset) is > 0 and int count)
+                {
+                    target = target[count..];
+                    offset += count;
+                }
+            });
+            if (Metas().AsSpan().SequenceEqual(before))
+            {
+                return;
+            }
+        }
+        while (patience == TimeSpan.Zero || DateTime.UtcNow < deadline);
+
+        throw new BackupException(
+            $"{Path} is used by a running member, which changes it faster than it can be read: "
+            + "take a snapshot with `etcdctl snapshot save`, and look at that");
+    }
+
+    /// <summary>
+    /// The beginnings of all pages that may be the second meta page, whatever size pages have; and of the first.
+    /// </summary>
+    private byte[] Metas()
+    {
+        const int Size = 80;
+        var all = new byte[Size * 8];
+        RandomAccess.Read(_file, all.AsSpan(0, Size), 0);
+        for (int part = 1, page = 1024; page <= PageOfMemory; part++, page *= 2)
+        {
+            RandomAccess.Read(_file, all.AsSpan(part * Size, Size), page);
+        }
+
+        return all;
+    }
+
+    [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
+    private static partial int OpenFile(string path, int flags);
+
+    [LibraryImport("libc", EntryPoint = "flock", SetLastError = true)]
+    private static partial int Lock(SafeFileHandle file, int operation);
+
+    [LibraryImport("libc", EntryPoint = "mmap", SetLastError = true)]
+    private static partial nint Map(nint address, nuint length, int protection, int flags, int file, long offset);
+
+    [LibraryImport("libc", EntryPoint = "munmap")]
+    private static partial int Unmap(nint address, nuint length);
+
+    private sealed class View(byte* start, long length) : IFileMapping
+    {
+        public byte* Pointer => start;
+
+        public long Length => length;
+
+        public void Dispose()
+        {
+            // The memory is the file's.
+        }
+    }
+}

@@ -1,0 +1,57 @@
+using Quorate.Backup.Offline;
+using Quorate.Backup.Restore;
+using Quorate.Server.Replication;
+using Quorate.Storage.Files;
+
+namespace Quorate.Backup.Recovery;
+
+/// <summary>Makes a new cluster of one member from the most complete directory of a cluster that has lost its quorum.</summary>
+internal static class QuorumRecovery
+{
+    /// <param name="answering">The result of <see cref="PeerCheck"/>.</param>
+    /// <exception cref="BackupException">A member of the old cluster may still run.</exception>
+    public static void CheckStopped(Survivors survivors, IReadOnlyList<string> answering)
+    {
+        if (survivors.Reports.FirstOrDefault(report => PrivateFile.IsInUse($"{report.Path}/member/snap/db")) is { } running)
+        {
+            throw new BackupException(
+                $"a member runs on {running.Path}: stop it first, or there would be two clusters");
+        }
+
+        if (answering.Count > 0)
+        {
+            throw new BackupException($"{string.Join(", ", answering)}: stop all members first, or there "
+                + "would be two clusters. If what answers is no member, or this is a drill with copies, add --skip-peer-check");
+        }
+    }
+
+    /// <summary>Copies a member's files to a new data directory, and makes it the only member. The originals stay.</summary>
+    /// <param name="log">The member's WAL directory.</param>
+    public static void Apply(DirectoryReport best, string log, string output, IReadOnlyList<string> peerUrls)
+    {
+        using var target = RestoreTarget.Claim(output, wal: null);
+        Copy([best.DatabasePath], target.SnapshotDirectory, _ => "db");
+        if (!best.NeedsNewLog)
+        {
+            Copy(Directory.GetFiles($"{best.Path}/member/snap", "*.snap"), target.SnapshotDirectory, Path.GetFileName);
+            Copy(Directory.GetFiles(log, "*.wal"), target.WalDirectory, Path.GetFileName);
+        }
+
+        RecoveredMember.Write(LocalFileSystem.Instance, target.WalDirectory, best, peerUrls);
+        target.Complete();
+    }
+
+    private static void Copy(string[] paths, string to, Func<string, string?> nameOf)
+    {
+        LocalFileSystem files = LocalFileSystem.Instance;
+        files.CreateDurableDirectory(to);
+        foreach (string path in paths)
+        {
+            File.Copy(path, $"{to}/{nameOf(path)}");
+            using IFile copy = files.Open($"{to}/{nameOf(path)}", OpenMode.ReadWrite);
+            copy.Sync();
+        }
+
+        files.SyncDirectory(to);
+    }
+}

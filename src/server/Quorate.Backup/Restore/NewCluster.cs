@@ -1,0 +1,36 @@
+using Quorate.Server.Hosting;
+using Quorate.Server.Logging;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Backup.Restore;
+
+/// <summary>The cluster that a restore founds.</summary>
+/// <param name="MemberId">The member whose data directory is made.</param>
+internal sealed record NewCluster(ulong MemberId, IReadOnlyList<ClusterMember> Members)
+{
+    /// <summary>Takes the values of --name, --initial-advertise-peer-urls, --initial-cluster and its token.</summary>
+    /// <exception cref="BackupException">A value is malformed, or contradicts another one.</exception>
+    public static NewCluster Parse(string name, string peerUrls, string initialCluster, string token, EtcdLog log)
+    {
+        string[] advertised = [.. peerUrls.Split(',').Select(EtcdUrl.Normalize).Distinct()];
+        if (advertised.Select(EtcdUrl.GetValidationError).FirstOrDefault(fault => fault is not null) is { } first)
+        {
+            throw new BackupException(first);
+        }
+
+        try
+        {
+            var cluster = new InitialCluster(InitialCluster.Parse(initialCluster));
+            cluster.CheckAdvertisedAsync(name, advertised, new HostNames(log).ResolveAsync, CancellationToken.None)
+                .GetAwaiter().GetResult();
+            cluster.CheckDuplicates();
+            IReadOnlyList<ClusterMember> members = cluster.ToMembers(token);
+            return new NewCluster(members.First(member => member.Name == name).Id, members);
+        }
+        catch (Exception error) when (error is OptionsException or BootstrapException)
+        {
+            throw new BackupException(error.Message);
+        }
+    }
+}
