@@ -18,6 +18,7 @@ public sealed partial class EtcdClient
     /// </param>
     /// <param name="ttl">
     /// How long the other candidates wait before they replace a leader that has crashed; 60 seconds if it is null.
+    /// A new Raft leader or a restart of the cluster starts this time again.
     /// </param>
     /// <exception cref="EtcdException">
     /// The cluster refused the request, or the function failed with an error that is not transient.

@@ -45,7 +45,7 @@ public sealed partial class EtcdClient
     public async Task<RangeResult> RangeAsync(KeyRange range, RangeOptions? options = null,
         CancellationToken cancellation = default)
     {
-        RangeRequest request = ToRequest(range, options ?? new RangeOptions());
+        RangeRequest request = (options ?? new RangeOptions()).ToRequest(range);
         RangeResponse response = await ReadAsync(request, StartRange, RevisionOf, cancellation).ConfigureAwait(false);
         return new RangeResult(response.Header.Revision, Pairs(response.Kvs), response.Count, response.More);
     }
@@ -108,23 +108,6 @@ public sealed partial class EtcdClient
     {
         var request = new CompactionRequest { Revision = revision, Physical = isPhysical };
         return CallAsync((calls, options) => new KV.KVClient(calls).CompactAsync(request, options), false, cancellation);
-    }
-
-    internal static RangeRequest ToRequest(KeyRange range, RangeOptions options)
-    {
-        bool isSorted = options.Descending || options.SortBy != SortField.Key;
-        return new RangeRequest
-        {
-            Key = range.Key,
-            RangeEnd = range.End,
-            Limit = options.Limit,
-            Revision = options.Revision,
-            Serializable = options.IsSerializable,
-            KeysOnly = options.KeysOnly,
-            SortTarget = (RangeRequest.Types.SortTarget)options.SortBy,
-            SortOrder = options.Descending ? RangeRequest.Types.SortOrder.Descend
-                : isSorted ? RangeRequest.Types.SortOrder.Ascend : RangeRequest.Types.SortOrder.None,
-        };
     }
 
     /// <param name="mayRepeat">Committing the transaction twice has the same effect as committing it once.</param>

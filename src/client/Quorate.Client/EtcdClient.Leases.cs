@@ -8,7 +8,8 @@ namespace Quorate.Client;
 public sealed partial class EtcdClient
 {
     /// <summary>
-    /// Creates a lease. If it is not renewed in time, the cluster deletes it with all keys that are attached to it.
+    /// Creates a lease. If it is not renewed in time, the cluster deletes it with all keys that are attached to it. It may
+    /// outlive its time: a new leader, or a restart of the cluster, starts the time of every lease again.
     /// </summary>
     /// <param name="ttl">The time to live. It is rounded up to seconds, and the cluster may raise it to its minimum.</param>
     /// <param name="id">The id of the lease; 0 to let the cluster choose one.</param>
@@ -56,6 +57,7 @@ public sealed partial class EtcdClient
     /// </summary>
     /// <param name="ttl">
     /// How long the lease lives after this process has crashed or lost its connection; 60 seconds if it is null.
+    /// A new leader or a restart of the cluster starts this time again.
     /// </param>
     public async Task<EtcdSession> OpenSessionAsync(TimeSpan? ttl = null, CancellationToken cancellation = default)
     {
@@ -70,6 +72,7 @@ public sealed partial class EtcdClient
     /// <summary>Waits for the lock with this name. The lock has its own session, which ends with it.</summary>
     /// <param name="ttl">
     /// How long the lock stays held after this process has crashed or lost its connection; 60 seconds if it is null.
+    /// A new leader or a restart of the cluster starts this time again.
     /// </param>
     /// <exception cref="EtcdException">No member can be reached, or the session was lost while waiting.</exception>
     public async Task<EtcdLock> LockAsync(string name, TimeSpan? ttl = null, CancellationToken cancellation = default) =>
@@ -79,6 +82,7 @@ public sealed partial class EtcdClient
     /// <summary>Acquires a lock if it is free. Returns null if somebody holds it. The lock has its own session.</summary>
     /// <param name="ttl">
     /// How long the lock stays held after this process has crashed or lost its connection; 60 seconds if it is null.
+    /// A new leader or a restart of the cluster starts this time again.
     /// </param>
     /// <exception cref="EtcdException">No member can be reached.</exception>
     public async Task<EtcdLock?> TryLockAsync(string name, TimeSpan? ttl = null, CancellationToken cancellation = default) =>
@@ -90,6 +94,7 @@ public sealed partial class EtcdClient
     /// </summary>
     /// <param name="ttl">
     /// How long the key remains after this process has crashed or lost its connection; 60 seconds if it is null.
+    /// A new leader or a restart of the cluster starts this time again.
     /// </param>
     /// <exception cref="EtcdException">The key could not be put the first time.</exception>
     public Task<EtcdRegistration> RegisterAsync(EtcdBytes key, EtcdBytes value, TimeSpan? ttl = null,

@@ -19,7 +19,7 @@ public sealed partial class EtcdClient
 
     /// <summary>Adds a voting member to the cluster. Start its process afterwards.</summary>
     /// <exception cref="EtcdException">
-    /// The message is "etcdserver: unhealthy cluster" if a member is down or has been connected for less than 5 seconds.
+    /// The kind is <see cref="EtcdErrorKind.UnhealthyCluster"/> if a member is down or has been connected for under 5 seconds.
     /// </exception>
     public Task<MemberAddition> AddMemberAsync(params IEnumerable<string> peerUrls) => AddMemberAsync(peerUrls, isLearner: false);
 

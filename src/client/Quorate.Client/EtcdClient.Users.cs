@@ -65,8 +65,12 @@ public sealed partial class EtcdClient
 
         var permission = new Permission
         {
-            PermType = !mayWrite ? Permission.Types.Type.Read : mayRead ? Permission.Types.Type.Readwrite
-                : Permission.Types.Type.Write,
+            PermType = (mayRead, mayWrite) switch
+            {
+                (true, true) => Permission.Types.Type.Readwrite,
+                (true, false) => Permission.Types.Type.Read,
+                _ => Permission.Types.Type.Write,
+            },
             Key = range.Key,
             RangeEnd = range.End,
         };

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
-using Quorate.Client.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 

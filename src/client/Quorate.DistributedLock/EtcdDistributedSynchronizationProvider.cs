@@ -48,7 +48,7 @@ public sealed class EtcdDistributedSynchronizationProvider(EtcdClient client, Ti
     IDistributedSemaphore IDistributedSemaphoreProvider.CreateSemaphore(string name, int maxCount) =>
         CreateSemaphore(name, maxCount);
 
-    /// <summary>Escapes slashes. Otherwise the lock "a" would also wait for the holders of "a/b", whose keys begin with "a/".</summary>
+    /// <summary>Escapes slashes. Otherwise the lock "a", whose keys begin with "a/", would also wait for "a/b".</summary>
     private static string Escape(string name)
     {
         ArgumentNullException.ThrowIfNull(name);

@@ -15,8 +15,15 @@ internal static class CallFailure
     /// Errors with which a member refuses a request before it does anything. Other errors with the same code do not tell whether
     /// the request was done.
     /// </summary>
-    private static readonly string[] s_refusals =
-        [EtcdErrors.NoLeader.Message, EtcdErrors.LeaderChanged.Message, EtcdErrors.UnhealthyCluster.Message];
+    private static readonly EtcdErrorKind[] s_refusals =
+        [EtcdErrorKind.NoLeader, EtcdErrorKind.LeaderChanged, EtcdErrorKind.UnhealthyCluster];
+
+    /// <summary>
+    /// Returns the kind of the error at the end of a text. The reason for which a watch was cancelled has a prefix, as in
+    /// "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token".
+    /// </summary>
+    public static EtcdErrorKind KindOf(string text) =>
+        EtcdErrors.KindOf(text[Math.Max(text.LastIndexOf("etcdserver: ", StringComparison.Ordinal), 0)..]);
 
     /// <summary>The call found no connection, so no member can have received it.</summary>
     public static bool FoundNoConnection(RpcException error) => FoundNoConnection(error.Status.DebugException);
@@ -71,8 +78,7 @@ internal static class CallFailure
                 Advice = AdviceOf(error),
                 MayHaveHappened = mayHaveHappened,
                 IsTransient = error.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded
-                    || EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NotCapable
-                    || EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.TooManyRequests,
+                    || EtcdErrors.KindOf(error.Status.Detail) is EtcdErrorKind.NotCapable or EtcdErrorKind.TooManyRequests,
             };
 
     /// <summary>
@@ -87,25 +93,33 @@ internal static class CallFailure
             cause = inner;
         }
 
+        if (cause is RpcException call)
+        {
+            return call.Status.Detail;
+        }
+
         // A message that begins with "tls: " already names the cause.
         bool isUnexplained = !cause.Message.Contains("tls: ", StringComparison.Ordinal) && Causes(first).Any(EndedAtOnce);
-        return cause is RpcException call ? call.Status.Detail : !isUnexplained ? cause.Message
-            : "the member ended the connection without an answer (does it expect https://, or another client certificate?)";
+        return isUnexplained
+            ? "the member ended the connection without an answer (does it expect https://, or another client certificate?)"
+            : cause.Message;
     }
 
     /// <summary>
     /// Recognizes the errors of a connection that ended before the first HTTP/2 frame arrived. This happens if the member expects
     /// TLS, or if it refuses the client's certificate.
     /// </summary>
-    private static bool EndedAtOnce(Exception cause) =>
-        cause is ObjectDisposedException { ObjectName: var name } ? name.Contains("Ssl", StringComparison.Ordinal)
-            : cause is HttpRequestException or IOException && cause.Message.Contains("HTTP/2 handshake",
-            StringComparison.Ordinal);
+    private static bool EndedAtOnce(Exception cause) => cause switch
+    {
+        ObjectDisposedException disposed => disposed.ObjectName.Contains("Ssl", StringComparison.Ordinal),
+        HttpRequestException or IOException => cause.Message.Contains("HTTP/2 handshake", StringComparison.Ordinal),
+        _ => false,
+    };
 
     private static bool LeavesOpen(Status status) => status.StatusCode switch
     {
         StatusCode.DeadlineExceeded or StatusCode.Cancelled or StatusCode.Internal => true,
-        StatusCode.Unavailable => !s_refusals.Contains(status.Detail),
+        StatusCode.Unavailable => !s_refusals.Contains(EtcdErrors.KindOf(status.Detail)),
         StatusCode.Unknown => !status.Detail.StartsWith("etcdserver: ", StringComparison.Ordinal),
         _ => false,
     };

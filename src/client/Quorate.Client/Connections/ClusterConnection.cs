@@ -104,10 +104,19 @@ internal class ClusterConnection : IAsyncDisposable
     /// <summary>Replaces the token. Tests use it to simulate a token that has expired.</summary>
     internal void ReplaceToken(string token) => Volatile.Write(ref _token, token);
 
-    public static bool IsStale(string error) =>
-        error.EndsWith("etcdserver: invalid auth token", StringComparison.Ordinal)
-        || error.EndsWith("etcdserver: user name is empty", StringComparison.Ordinal)
-        || error.EndsWith("etcdserver: revision of auth store is old", StringComparison.Ordinal);
+    /// <summary>Whether a member has refused a request because the token is missing, expired or outdated.</summary>
+    /// <param name="error">The text of an error, or the reason for which a watch was cancelled.</param>
+    public static bool IsStale(string error) => CallFailure.KindOf(error)
+        is EtcdErrorKind.InvalidAuthToken or EtcdErrorKind.UserNameEmpty or EtcdErrorKind.AuthOldRevision;
+
+    /// <summary>The exception names the client, because that is what the user has disposed.</summary>
+    public static void ThrowIfDisposed(bool isDisposed)
+    {
+        if (isDisposed)
+        {
+            throw new ObjectDisposedException("Quorate.Client.EtcdClient");
+        }
+    }
 
     /// <summary>Requests a token if the client has a user and no token yet.</summary>
     public async Task AuthenticateAsync(DateTime? deadline, CancellationToken cancellation)

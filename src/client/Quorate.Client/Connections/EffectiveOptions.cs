@@ -31,10 +31,13 @@ internal static class EffectiveOptions
         {
             // A call timeout of zero is valid: every call then fails at once, as with etcdctl --command-timeout=0.
             CallTimeout = IsUnlimited(options.CallTimeout) ? null : options.CallTimeout,
-            ConnectTimeout = IsUnlimited(options.ConnectTimeout) ? s_longest
-                : options.ConnectTimeout > TimeSpan.Zero ? options.ConnectTimeout
-                : throw new ArgumentException($"the connect timeout is {options.ConnectTimeout}; it must be longer than zero"),
+            ConnectTimeout = IsUnlimited(options.ConnectTimeout) ? s_longest : options.ConnectTimeout,
         };
+        if (options.ConnectTimeout <= TimeSpan.Zero)
+        {
+            throw new ArgumentException($"the connect timeout is {options.ConnectTimeout}; it must be longer than zero");
+        }
+
         if (options.Tls is null
             && (options.AuthorityFile ?? options.CertificateFile ?? options.KeyFile ?? options.ServerName) is not null)
         {
@@ -62,8 +65,8 @@ internal static class EffectiveOptions
         }
 
         string[] parts = users[0].Split(':', 2);
-        (string user, string? password) = (Uri.UnescapeDataString(parts[0]), parts.Length > 1 ? Uri.UnescapeDataString(parts[1])
-            : null);
+        string user = Uri.UnescapeDataString(parts[0]);
+        string? password = parts.Length > 1 ? Uri.UnescapeDataString(parts[1]) : null;
         if (options.User is not null && options.User != user)
         {
             throw new ArgumentException($"the endpoints name the user {user}, and the options {options.User}");

@@ -191,8 +191,8 @@ internal sealed class Endpoint : IDisposable
 
     private async Task<Stream> ConnectAsync(EndPoint place, CancellationToken cancellation)
     {
-        Socket socket = place is UnixDomainSocketEndPoint ? new Socket(AddressFamily.Unix, SocketType.Stream,
-            ProtocolType.Unspecified)
+        Socket socket = place is UnixDomainSocketEndPoint
+            ? new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified)
             : new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {

@@ -37,7 +37,7 @@ internal sealed class EndpointPool(EtcdClientOptions options, ClientLog log, End
     /// <exception cref="RpcException">No host name could be resolved.</exception>
     public async ValueTask<Endpoint> NextAsync(CancellationToken cancellation)
     {
-        ObjectDisposedException.ThrowIf(_isDisposed, typeof(EtcdClient));
+        ClusterConnection.ThrowIfDisposed(_isDisposed);
         if (_endpoints.Length == 0)
         {
             await ResolveAsync(isFirst: true, cancellation).ConfigureAwait(false);
@@ -185,9 +185,8 @@ internal sealed class EndpointPool(EtcdClientOptions options, ClientLog log, End
     private void Use(IReadOnlyList<EndpointAddress> addresses)
     {
         Endpoint[] before = _endpoints;
-        Endpoint[] now = [.. addresses.Distinct()
-            .Select(address => before.FirstOrDefault(each => each.Address == address)
-            ?? new Endpoint(address, options, ReportFound))];
+        Endpoint[] now = [.. addresses.Distinct().Select(address =>
+            before.FirstOrDefault(each => each.Address == address) ?? new Endpoint(address, options, ReportFound))];
         if (_isLost != 0)
         {
             // The cluster was lost because its names could not be resolved. The first answer of an endpoint reports it as found.

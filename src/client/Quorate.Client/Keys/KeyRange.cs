@@ -52,6 +52,10 @@ public readonly record struct KeyRange
     public static KeyRange Between(EtcdBytes start, EtcdBytes end) => new(start.Wire, end.Wire);
 
     /// <summary>Returns text such as "k", "[a, b)" or "[a, ...".</summary>
-    public override string ToString() => End.IsEmpty ? $"{First}"
-        : End == s_zero ? $"[{First}, ..." : $"[{First}, {EtcdBytes.Of(End)})";
+    public override string ToString() => End.Span switch
+    {
+        [] => $"{First}",
+        [0] => $"[{First}, ...",
+        _ => $"[{First}, {EtcdBytes.Of(End)})",
+    };
 }

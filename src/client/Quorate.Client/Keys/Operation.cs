@@ -22,7 +22,7 @@ public sealed class Operation
 
     /// <summary>Reads a key or a range.</summary>
     public static Operation Get(KeyRange range, RangeOptions? options = null) =>
-        new(new RequestOp { RequestRange = EtcdClient.ToRequest(range, options ?? new RangeOptions()) });
+        new(new RequestOp { RequestRange = (options ?? new RangeOptions()).ToRequest(range) });
 
     /// <summary>Deletes a key or a range.</summary>
     /// <param name="withPrevious">Whether the result includes the deleted pairs.</param>

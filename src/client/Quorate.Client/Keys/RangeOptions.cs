@@ -1,3 +1,5 @@
+using Quorate.Protocol;
+
 namespace Quorate.Client;
 
 /// <summary>Options for reading a range.</summary>
@@ -22,4 +24,21 @@ public sealed record RangeOptions
 
     /// <summary>Whether to sort in descending order.</summary>
     public bool Descending { get; init; }
+
+    internal RangeRequest ToRequest(KeyRange range) => new()
+    {
+        Key = range.Key,
+        RangeEnd = range.End,
+        Limit = Limit,
+        Revision = Revision,
+        Serializable = IsSerializable,
+        KeysOnly = KeysOnly,
+        SortTarget = (RangeRequest.Types.SortTarget)SortBy,
+        SortOrder = (Descending, SortBy) switch
+        {
+            (true, _) => RangeRequest.Types.SortOrder.Descend,
+            (false, SortField.Key) => RangeRequest.Types.SortOrder.None,
+            _ => RangeRequest.Types.SortOrder.Ascend,
+        },
+    };
 }

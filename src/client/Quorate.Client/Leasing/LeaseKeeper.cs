@@ -34,7 +34,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     {
         lock (_lock)
         {
-            ObjectDisposedException.ThrowIf(_closing.IsCancellationRequested, typeof(EtcdClient));
+            ClusterConnection.ThrowIfDisposed(_closing.IsCancellationRequested);
             if (!_leases.TryGetValue(id, out KeptLease? lease))
             {
                 _leases[id] = lease = new KeptLease(id, ttl, _time, expired => Lose(expired));
@@ -56,9 +56,8 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
         {
             lock (_lock)
             {
-                return _leases.Count == 0 ? TimeSpan.MaxValue
-                    : _leases.Values.Min(lease => lease.AskedAt is not null ? TimeSpan.Zero
-                    : lease.Ttl / 3 - _time.GetElapsedTime(lease.RenewedAt));
+                return _leases.Count == 0 ? TimeSpan.MaxValue : _leases.Values.Min(lease =>
+                    lease.AskedAt is not null ? TimeSpan.Zero : lease.Ttl / 3 - _time.GetElapsedTime(lease.RenewedAt));
             }
         }
     }

@@ -181,5 +181,5 @@ internal sealed class KeyNamespace(ByteString prefix)
         key.Span.StartsWith(prefix.Span) ? UnsafeByteOperations.UnsafeWrap(key.Memory[prefix.Length..]) : key;
 
     /// <summary>Converts the end of a range. A range without an end stops at the end of the namespace.</summary>
-    private ByteString End(ByteString end) => end.IsEmpty ? end : end.Span.SequenceEqual(s_zero.Span) ? _end : WithPrefix(end);
+    private ByteString End(ByteString end) => end.Span is [0] ? _end : WithPrefix(end);
 }

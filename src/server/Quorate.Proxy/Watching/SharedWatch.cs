@@ -1,5 +1,4 @@
 using Quorate.Client;
-using Quorate.Client.Watching;
 using Quorate.Protocol;
 using Quorate.Proxy.Metrics;
 using Metadata = Grpc.Core.Metadata;

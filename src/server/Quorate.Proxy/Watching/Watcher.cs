@@ -1,4 +1,4 @@
-using Quorate.Client.Watching;
+using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 

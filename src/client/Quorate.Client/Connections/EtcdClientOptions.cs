@@ -106,8 +106,8 @@ public sealed record EtcdClientOptions
     public string? KeyFile { get; init; }
 
     /// <summary>
-    /// The name that the certificates of members must contain; null for the host of the endpoint. It is ignored if <see
-    /// cref="Tls"/> is set.
+    /// The name that the certificates of members must contain; null for the host of the endpoint. It is ignored if
+    /// <see cref="Tls"/> is set.
     /// </summary>
     public string? ServerName { get; init; }
 
@@ -140,6 +140,7 @@ public sealed record EtcdClientOptions
     public static EtcdClientOptions Parse(string connectionString) => ConnectionString.Parse(connectionString).ToOptions();
 
     /// <summary>Returns the endpoints and the user, but not the password, so that the text can be logged.</summary>
-    public override string ToString() => $"{nameof(EtcdClientOptions)} {{ Endpoints = {string.Join(',', Endpoints.Select(
-        EffectiveOptions.WithoutUser))}, DiscoveryDomain = {DiscoveryDomain}, User = {User} }}";
+    public override string ToString() =>
+        $"{nameof(EtcdClientOptions)} {{ Endpoints = {string.Join(',', Endpoints.Select(EffectiveOptions.WithoutUser))}, "
+        + $"DiscoveryDomain = {DiscoveryDomain}, User = {User} }}";
 }

@@ -1,5 +1,3 @@
-using Quorate.Client.Leasing;
-
 namespace Quorate.Client;
 
 /// <summary>

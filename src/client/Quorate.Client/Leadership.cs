@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Quorate.Client.Leasing;
 
 namespace Quorate.Client;
 

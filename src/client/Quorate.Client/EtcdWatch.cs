@@ -1,5 +1,3 @@
-using Quorate.Client.Watching;
-
 namespace Quorate.Client;
 
 /// <summary>

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
-using Quorate.Client.Watching;
 
 namespace Quorate.Client;
 

@@ -2,8 +2,8 @@ namespace Quorate.Client;
 
 /// <summary>
 /// The settings that configuration files and connection strings can contain. All properties have simple types, so every
-/// configuration binder can set them, including the source generator. A null value stands for the default of <see
-/// cref="EtcdClientOptions"/>.
+/// configuration binder can set them, including the source generator. A null value stands for the default of
+/// <see cref="EtcdClientOptions"/>.
 /// </summary>
 public sealed class EtcdClientSettings
 {

@@ -3,7 +3,7 @@ using Quorate.Client.Connections;
 using Quorate.Protocol;
 using Metadata = Grpc.Core.Metadata;
 
-namespace Quorate.Client.Watching;
+namespace Quorate.Client;
 
 /// <summary>
 /// Reads one watch over any number of connections. It remembers the last revision that it has received. If a stream ends or the

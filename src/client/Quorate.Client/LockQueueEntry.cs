@@ -1,10 +1,11 @@
 using System.Globalization;
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Client.Leasing;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Client.Leasing;
+namespace Quorate.Client;
 
 /// <summary>
 /// An entry in the queue of sessions that wait for a lock or a leadership. Each session puts one key under the name. The session
@@ -177,13 +178,8 @@ internal sealed class LockQueueEntry
     /// <summary>Finds the entry directly in front of this one. Returns null if this one is the first.</summary>
     private async Task<(EtcdBytes Key, long Revision)?> FindPreviousAsync(CancellationToken cancellation)
     {
-        RangeRequest request = EtcdClient.ToRequest(_all, new RangeOptions
-        {
-            SortBy = SortField.CreateRevision,
-            Descending = true,
-            Limit = 1,
-            KeysOnly = true,
-        });
+        var newest = new RangeOptions { SortBy = SortField.CreateRevision, Descending = true, Limit = 1, KeysOnly = true };
+        RangeRequest request = newest.ToRequest(_all);
         request.MaxCreateRevision = Revision - 1;
         RangeResponse response = await _session.Client.CallAsync(request, EtcdClient.StartRange, isRead: true, cancellation)
             .ConfigureAwait(false);
