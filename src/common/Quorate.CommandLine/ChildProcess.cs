@@ -23,8 +23,7 @@ public static partial class ChildProcess
     [
         "", "hangup", "interrupt", "quit", "illegal instruction", "trace/breakpoint trap", "aborted", "bus error",
         "floating point exception", "killed", "user defined signal 1", "segmentation fault", "user defined signal 2",
-        "broken pipe",
-        "alarm clock", "terminated",
+        "broken pipe", "alarm clock", "terminated",
     ];
 
     /// <summary>Runs a command until it ends. The command writes to this process's standard output and error.</summary>
@@ -60,9 +59,13 @@ public static partial class ChildProcess
         }
 
         int signal = status & 0x7f, code = (status >> 8) & 0xff;
-        return signal != 0
-            ? (255, $"signal: {(signal < s_signals.Length ? s_signals[signal] : $"signal {signal}")}{((status & 0x80) != 0 ? " (core dumped)" : "")}")
-            : (code, code == 0 ? null : $"exit status {code}");
+        if (signal == 0)
+        {
+            return (code, code == 0 ? null : $"exit status {code}");
+        }
+
+        string cause = signal < s_signals.Length ? s_signals[signal] : $"signal {signal}";
+        return (255, $"signal: {cause}{((status & 0x80) != 0 ? " (core dumped)" : "")}");
     }
 
     private static unsafe int Start(IReadOnlyList<string> words, string[] environment, bool hasInput, out int process)

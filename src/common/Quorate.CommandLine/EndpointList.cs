@@ -16,6 +16,9 @@ public static class EndpointList
     private static readonly char[] s_separators = [',', ';', ' ', '\t', '\r', '\n'];
     private static readonly char[] s_quotes = ['"', '\'', '`', '“', '”', '\ufeff'];
 
+    private static readonly (string Begin, string End)[] s_placeholders =
+        [("${", "}"), ("$(", ")"), ("{{", "}}"), ("<", ">"), ("%", "%"), ("$", "")];
+
     /// <summary>Returns the endpoints in a text, each in the form in which it was typed if that is unambiguous.</summary>
     /// <exception cref="CommandException">An endpoint is invalid. The message names it and the reason.</exception>
     public static IReadOnlyList<string> Parse(string text)
@@ -47,14 +50,19 @@ public static class EndpointList
     /// <summary>Returns a placeholder that a template or a shell has failed to replace; null if there is none.</summary>
     private static string? Placeholder(string text)
     {
-        foreach ((string begin, string end) in ((string, string)[])[("${", "}"), ("$(", ")"), ("{{", "}}"), ("<", ">"),
-            ("%", "%"), ("$", "")])
+        foreach ((string begin, string end) in s_placeholders)
         {
             int start = text.IndexOf(begin, StringComparison.Ordinal);
-            int stop = start < 0 ? -1 : end.Length > 0 ? text.IndexOf(end, start + begin.Length, StringComparison.Ordinal)
-                : start + begin.Length + text[(start + begin.Length)..]
-                .TakeWhile(each => char.IsAsciiLetterOrDigit(each) || each == '_').Count();
-            if (stop > start + begin.Length)
+            if (start < 0)
+            {
+                continue;
+            }
+
+            int name = start + begin.Length;
+            int stop = end.Length > 0
+                ? text.IndexOf(end, name, StringComparison.Ordinal)
+                : name + text[name..].TakeWhile(each => char.IsAsciiLetterOrDigit(each) || each == '_').Count();
+            if (stop > name)
             {
                 return text[start..(stop + end.Length)];
             }
@@ -75,16 +83,17 @@ public static class EndpointList
             }
             catch (ArgumentOutOfRangeException)
             {
-                throw Fault(endpoint, $"the path of the socket is {(file.Length == 0 ? "empty" : "too long for this system")}");
+                string cause = file.Length == 0 ? "empty" : "too long for this system";
+                throw InvalidEndpoint(endpoint, $"the path of the socket is {cause}");
             }
         }
 
         int colon = endpoint.IndexOf("://", StringComparison.Ordinal);
-        string scheme = colon < 0 ? "" : endpoint[..(colon + 3)].ToLowerInvariant(), rest = colon < 0 ? endpoint
-            : endpoint[(colon + 3)..];
+        string scheme = colon < 0 ? "" : endpoint[..(colon + 3)].ToLowerInvariant();
+        string rest = colon < 0 ? endpoint : endpoint[(colon + 3)..];
         if (scheme is not ("" or "http://" or "https://"))
         {
-            throw Fault(endpoint, "the scheme must be http, https, unix or unixs");
+            throw InvalidEndpoint(endpoint, "the scheme must be http, https, unix or unixs");
         }
 
         string authority = rest.Split('/', 2)[0], path = rest[authority.Length..];
@@ -96,18 +105,19 @@ public static class EndpointList
 
         if (host.Contains(':', StringComparison.Ordinal) && !IsAddress(host))
         {
-            throw Fault(endpoint, "it has more than one colon; it must be host:port, with an IPv6 address in brackets");
+            throw InvalidEndpoint(endpoint,
+                "it has more than one colon; it must be host:port, with an IPv6 address in brackets");
         }
 
         if (Uri.CheckHostName(host) == UriHostNameType.Unknown)
         {
-            throw Fault(endpoint, $"{GoText.Quote(host)} is neither a host name nor an address");
+            throw InvalidEndpoint(endpoint, $"{GoText.Quote(host)} is neither a host name nor an address");
         }
 
         if (port is not null && !(ushort.TryParse(port, NumberStyles.None, CultureInfo.InvariantCulture, out ushort number)
             && number > 0))
         {
-            throw Fault(endpoint, $"{GoText.Quote(port)} is no port: it must be a number from 1 to 65535");
+            throw InvalidEndpoint(endpoint, $"{GoText.Quote(port)} is no port: it must be a number from 1 to 65535");
         }
 
         // A URL without a port uses the default port of its scheme, for example behind a load balancer.
@@ -141,6 +151,6 @@ public static class EndpointList
     private static bool IsAddress(string text) => !text.StartsWith('[') && text.Contains(':', StringComparison.Ordinal)
         && IPAddress.TryParse(text, out IPAddress? address) && address.AddressFamily == AddressFamily.InterNetworkV6;
 
-    private static CommandException Fault(string endpoint, string cause) =>
+    private static CommandException InvalidEndpoint(string endpoint, string cause) =>
         CommandException.BadArguments($"{GoText.Quote(endpoint)} is no endpoint: {cause}");
 }

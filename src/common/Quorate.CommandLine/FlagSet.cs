@@ -107,17 +107,19 @@ public sealed class FlagSet
     }
 
     /// <summary>Whether a value is valid for a flag. Used for values from environment variables.</summary>
-    public bool Accepts(string name, string value) => Fault(_flags[name], value) is null;
+    public bool Accepts(string name, string value) => GetValidationError(_flags[name], value) is null;
 
     private void ParseLong(string argument, IReadOnlyList<string> arguments, ref int index)
     {
         string[] parts = argument[2..].Split('=', 2);
         Flag flag = _flags.GetValueOrDefault(parts[0])
             ?? throw new CommandException(ExitCodes.Error, $"unknown flag: --{parts[0]}");
-        string value = parts.Length > 1 ? parts[1]
-            : flag.Kind == Kind.Boolean ? "true"
-            : ++index < arguments.Count ? arguments[index]
-            : throw new CommandException(ExitCodes.Error, $"flag needs an argument: --{flag.Name}");
+        string value = parts switch
+        {
+            [_, var given] => given,
+            _ when flag.Kind == Kind.Boolean => "true",
+            _ => TakeNext(arguments, ref index, $"--{flag.Name}"),
+        };
         SetValue(flag, value, flag.ShortName == '\0' ? $"--{flag.Name}" : $"-{flag.ShortName}, --{flag.Name}");
     }
 
@@ -134,19 +136,24 @@ public sealed class FlagSet
                 continue;
             }
 
-            string rest = argument[(place + 1)..];
-            string value = rest.StartsWith('=') ? rest[1..]
-                : rest.Length > 0 ? rest
-                : ++index < arguments.Count ? arguments[index]
-                : throw new CommandException(ExitCodes.Error, $"flag needs an argument: '{flag.ShortName}' in {argument}");
+            string value = argument[(place + 1)..] switch
+            {
+                "" => TakeNext(arguments, ref index, $"'{flag.ShortName}' in {argument}"),
+                ['=', .. var given] => given,
+                var given => given,
+            };
             SetValue(flag, value, name);
             return;
         }
     }
 
+    private static string TakeNext(IReadOnlyList<string> arguments, ref int index, string shown) => ++index < arguments.Count
+        ? arguments[index]
+        : throw new CommandException(ExitCodes.Error, $"flag needs an argument: {shown}");
+
     private void SetValue(Flag flag, string value, string shown)
     {
-        if (Fault(flag, value) is { } fault)
+        if (GetValidationError(flag, value) is { } fault)
         {
             throw new CommandException(ExitCodes.Error, $"invalid argument {GoText.Quote(value)} for \"{shown}\" flag: {fault}");
         }
@@ -156,21 +163,26 @@ public sealed class FlagSet
             : value;
     }
 
-    private static string? Fault(Flag flag, string value) => flag.Kind switch
+    private static string? GetValidationError(Flag flag, string value) => flag.Kind switch
     {
         Kind.Boolean => GoValues.TryBoolean(value, out _) ? null
             : $"strconv.ParseBool: parsing {GoText.Quote(value)}: invalid syntax",
-        Kind.Integer => TryInteger(value, out _) ? null
-            : $"strconv.ParseInt: parsing {GoText.Quote(value)}: {(value.TrimStart('+', '-').All(char.IsAsciiDigit) && value.Length > 18 ? "value out of range" : "invalid syntax")}",
+        Kind.Integer => TryInteger(value, out _) ? null : DescribeInvalidInteger(value),
         Kind.Unsigned => TryInteger(value, out _) && value[0] is not ('-' or '+') ? null
             : $"strconv.ParseUint: parsing {GoText.Quote(value)}: invalid syntax",
-        Kind.Duration => Durations.TryParse(value, out _) ? null : DurationFault(value),
+        Kind.Duration => Durations.TryParse(value, out _) ? null : DescribeInvalidDuration(value),
         Kind.List => CommaSeparated.Parse(value, out string? fault) is null ? null : fault,
         _ => null,
     };
 
+    private static string DescribeInvalidInteger(string value)
+    {
+        bool isTooLarge = value.TrimStart('+', '-').All(char.IsAsciiDigit) && value.Length > 18;
+        return $"strconv.ParseInt: parsing {GoText.Quote(value)}: {(isTooLarge ? "value out of range" : "invalid syntax")}";
+    }
+
     /// <summary>Returns Go's error message for an invalid duration, which must consist of numbers with units.</summary>
-    private static string DurationFault(string value)
+    private static string DescribeInvalidDuration(string value)
     {
         string quoted = GoText.Quote(value), rest = value.TrimStart('-', '+');
         while (rest.Length > 0 && char.IsAsciiDigit(rest[0]))

@@ -117,8 +117,13 @@ public static class GoText
             return "0s";
         }
 
-        (double unit, string name) = nanoseconds < 1e3 ? (1, "ns") : nanoseconds < 1e6 ? (1e3, "µs") : nanoseconds < 1e9
-            ? (1e6, "ms") : (1e9, "s");
+        (double unit, string name) = nanoseconds switch
+        {
+            < 1e3 => (1, "ns"),
+            < 1e6 => (1e3, "µs"),
+            < 1e9 => (1e6, "ms"),
+            _ => (1e9, "s"),
+        };
         if (nanoseconds < 60e9)
         {
             return (nanoseconds / unit).ToString("0.#########", CultureInfo.InvariantCulture) + name;

@@ -8,7 +8,7 @@ public static class HelpText
 {
     /// <summary>The flags of the command "help".</summary>
     public static void Flags(FlagSet flags) =>
-        flags.Add("markdown", FlagSet.Kind.Boolean, "false", "print the manual of all commands, as a Markdown page");
+        flags.Add("markdown", FlagSet.Kind.Boolean, "false", "Print the manual of all commands as a Markdown page");
 
     /// <summary>Returns the output of the command "help".</summary>
     public static string For<T>(CommandTable<T> table, FlagSet flags, IReadOnlyList<string> words)
@@ -43,8 +43,8 @@ public static class HelpText
         string usage = command.Usage.Length == 0 ? "" : " " + command.Usage;
         HashSet<string> globals = [.. table.GlobalFlags().All.Select(flag => flag.Name)];
         FlagSet.Flag[] own = [.. table.FlagsOf(command).All.Where(flag => !globals.Contains(flag.Name) || flag.Name == "help")];
-        return $"{command.Description}\n\nUsage:\n  {table.Program} {command.Path}{usage} [flags]\n\nExample:\n  {command.Example}\n\n"
-            + $"Flags:\n{Lines(own)}\n{Ending(table)}";
+        return $"{command.Description}\n\nUsage:\n  {table.Program} {command.Path}{usage} [flags]\n\n"
+            + $"Example:\n  {command.Example}\n\nFlags:\n{Lines(own)}\n{Ending(table)}";
     }
 
     /// <summary>Returns the help for a group of commands. For an empty group, returns that of the program.</summary>
@@ -86,7 +86,8 @@ public static class HelpText
     private static string Manual<T>(CommandTable<T> table)
         where T : CommandEntry
     {
-        var text = new StringBuilder($"# {table.Program}\n\n{table.Description}\n\nThis page is what `{table.Program} help --markdown` prints.\n");
+        var text = new StringBuilder($"# {table.Program}\n\n{table.Description}\n\n"
+            + $"This page is what `{table.Program} help --markdown` prints.\n");
         foreach (CommandSection section in table.Sections)
         {
             text.Append(CultureInfo.InvariantCulture, $"\n## {section.Title}\n");
@@ -122,9 +123,14 @@ public static class HelpText
     private static string MarkdownRows(FlagSet flags)
     {
         FlagSet.Flag[] all = [.. flags.All.OrderBy(flag => flag.Name, StringComparer.Ordinal)];
-        return all.Length == 0 ? "" : "\n| flag | default | |\n|---|---|---|\n" + string.Concat(all.Select(flag =>
-            $"| {(flag.ShortName == '\0' ? "" : $"`-{flag.ShortName}`, ")}`--{flag.Name}` | {(flag.Default.Length == 0 ? "" : $"`{flag.Default}`")} "
-            + $"| {flag.Description.Replace("|", "\\|", StringComparison.Ordinal)} |\n"));
+        return all.Length == 0 ? "" : "\n| flag | default | |\n|---|---|---|\n" + string.Concat(all.Select(MarkdownRow));
+    }
+
+    private static string MarkdownRow(FlagSet.Flag flag)
+    {
+        string shortName = flag.ShortName == '\0' ? "" : $"`-{flag.ShortName}`, ";
+        string value = flag.Default.Length == 0 ? "" : $"`{flag.Default}`";
+        return $"| {shortName}`--{flag.Name}` | {value} | {flag.Description.Replace("|", "\\|", StringComparison.Ordinal)} |\n";
     }
 
     private static string TypeOf(FlagSet.Flag flag) => flag.Kind switch

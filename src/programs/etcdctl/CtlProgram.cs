@@ -15,35 +15,48 @@ internal static class CtlProgram
 
     private static readonly IReadOnlyList<CommandSection> s_sections =
     [
-        new("Key-value commands", ("compaction", "Compacts the event history in etcd"),
-            ("del", "Removes the specified key or range of keys [key, range_end)"), ("get", "Gets the key or a range of keys"),
-            ("lease", "Lease related commands"), ("put", "Puts the given key into the store"),
-            ("txn", "Txn processes all the requests in one transaction"), ("watch", "Watches events stream on keys or prefixes")),
-        new("Cluster maintenance commands", ("alarm", "Alarm related commands"),
-            ("defrag", "Defragments the storage of the etcd members with given endpoints"),
-            ("downgrade", "Downgrade related commands"),
-            ("endpoint", "Endpoint related commands"), ("member", "Membership related commands"),
-            ("move-leader", "Transfers leadership to another etcd cluster member"),
-            ("snapshot", "Manages etcd node snapshots")),
-        new("Concurrency commands", ("elect", "Observes and participates in leader election"), ("lock", "Acquires a named lock")),
-        new("Authentication commands", ("auth", "Enable or disable authentication"), ("role", "Role related commands"),
-            ("user", "User related commands")),
-        new("Utility commands", ("check", "Commands for checking properties of the etcd cluster"),
-            ("completion", "Generates a completion script for a shell"), ("help", "Help about any command"),
-            ("make-mirror", "Makes a mirror at the destination etcd cluster"), ("options", "Prints the global options"),
+        new("Key-value commands",
+            ("compaction", "Discards the history before a revision"),
+            ("del", "Deletes a key or the range of keys [key, range_end)"),
+            ("get", "Gets a key or the range of keys [key, range_end)"),
+            ("lease", "Grants, renews, inspects and revokes leases"),
+            ("put", "Sets the value of a key"),
+            ("txn", "Runs a transaction that is read from standard input"),
+            ("watch", "Prints the changes of a key or a range of keys as they happen")),
+        new("Cluster maintenance commands",
+            ("alarm", "Lists and clears alarms"),
+            ("defrag", "Defragments the database of the member at each endpoint"),
+            ("downgrade", "Prepares or cancels a downgrade of the cluster to an older version"),
+            ("endpoint", "Checks the health, status or data hash of each endpoint"),
+            ("member", "Lists, adds, updates, promotes and removes members"),
+            ("move-leader", "Transfers the leadership to another member"),
+            ("snapshot", "Saves a snapshot of a member's database")),
+        new("Concurrency commands",
+            ("elect", "Runs for leader in an election, or observes the election"),
+            ("lock", "Acquires a named lock")),
+        new("Authentication commands",
+            ("auth", "Enables or disables authentication"),
+            ("role", "Manages roles and their permissions"),
+            ("user", "Manages users and their roles")),
+        new("Utility commands",
+            ("check", "Measures the performance or memory use of a cluster under a test load"),
+            ("completion", "Generates a completion script for a shell"),
+            ("help", "Prints the help for a command"),
+            ("make-mirror", "Copies keys to another cluster, and then all changes to them"),
+            ("options", "Prints the global options"),
             ("version", "Prints the version of etcdctl")),
     ];
 
     /// <summary>All commands with their help texts.</summary>
-    public static CommandTable<CtlCommand> Table { get; } = new("etcdctl", "A simple command line client for etcd3.", s_sections,
+    public static CommandTable<CtlCommand> Table { get; } = new("etcdctl", "The command-line client for etcd.", s_sections,
     [
         .. KeyCommands.All, .. TxnCommand.All, .. WatchCommand.All, .. LeaseCommands.All, .. MemberCommands.All,
         .. EndpointCommands.All, .. MaintenanceCommands.All, .. SnapshotCommand.All, .. AuthCommands.All, .. LockCommands.All,
         .. MirrorCommand.All, .. CheckCommands.All,
         new("completion", "bash|zsh|fish|powershell", "Generates a completion script for a shell",
             "source <(etcdctl completion bash)", _ => { }, context => Print(CompletionScript.For(Table!, context.Arguments))),
-        new("help", "[command]", "Help about any command", "etcdctl help member add", HelpText.Flags, context =>
-            Print(HelpText.For(Table!, context.Flags, context.Arguments))),
+        new("help", "[command]", "Prints the help for a command", "etcdctl help member add", HelpText.Flags,
+            context => Print(HelpText.For(Table!, context.Flags, context.Arguments))),
         new("options", "", "Prints the global options", "etcdctl options", _ => { }, _ =>
             Print("The following options can be passed to any command:\n\n"
                 + HelpText.Lines(GlobalFlags().All.Where(flag => flag.Name != "help")))),
@@ -75,59 +88,40 @@ internal static class CtlProgram
         catch (Exception error)
         {
             // Print one line for any other error. With --debug, print the stack trace as well.
-            await Console.Error.WriteLineAsync($"Error: {(arguments.Contains("--debug") ? error.ToString() : TextOf(error))}")
-                .ConfigureAwait(false);
+            string text = arguments.Contains("--debug") ? error.ToString() : ErrorText.Of(error);
+            await Console.Error.WriteLineAsync($"Error: {text}").ConfigureAwait(false);
             return ExitCodes.Error;
         }
     }
 
-    /// <summary>Formats the error of a call like etcd's tools (spec 07 §4.2).</summary>
-    public static string TextOf(Exception error)
-    {
-        (StatusCode code, string text) = error switch
-        {
-            EtcdException etcd => (etcd.Code, etcd.Message),
-            RpcException rpc => (rpc.StatusCode, rpc.Status.Detail),
-            OperationCanceledException => (StatusCode.Cancelled, ""),
-            _ => (StatusCode.OK, error.Message),
-        };
-        return code switch
-        {
-            StatusCode.OK => text,
-            StatusCode.DeadlineExceeded => "context deadline exceeded",
-            StatusCode.Cancelled => "context canceled",
-            StatusCode.Unavailable when !text.StartsWith("etcdserver:", StringComparison.Ordinal) => "context deadline exceeded",
-            _ when text.StartsWith("etcdserver: ", StringComparison.Ordinal) => text,
-            _ => $"rpc error: code = {NameOf(code)} desc = {text}",
-        };
-    }
-
-    public static string NameOf(StatusCode code) => code == StatusCode.Cancelled ? "Canceled" : code.ToString();
-
     public static FlagSet GlobalFlags() => new FlagSet()
-        .Add("endpoints", FlagSet.Kind.Endpoints, "127.0.0.1:2379", "gRPC endpoints")
-        .Add("debug", FlagSet.Kind.Boolean, "false", "enable client-side debug logging")
-        .Add("write-out", FlagSet.Kind.Text, "simple", "set the output format (fields, json, protobuf, simple, table)", 'w')
-        .Add("hex", FlagSet.Kind.Boolean, "false", "print byte strings as hex encoded strings")
-        .Add("dial-timeout", FlagSet.Kind.Duration, "2s", "dial timeout for client connections")
-        .Add("command-timeout", FlagSet.Kind.Duration, "5s", "timeout for short running command (excluding dial timeout)")
-        .Add("keepalive-time", FlagSet.Kind.Duration, "2s", "keepalive time for client connections")
-        .Add("keepalive-timeout", FlagSet.Kind.Duration, "6s", "keepalive timeout for client connections")
-        .Add("max-request-bytes", FlagSet.Kind.Integer, "0", "client-side request send limit in bytes")
-        .Add("max-recv-bytes", FlagSet.Kind.Integer, "0", "client-side response receive limit in bytes")
-        .Add("insecure-transport", FlagSet.Kind.Boolean, "true", "disable transport security for client connections")
-        .Add("insecure-discovery", FlagSet.Kind.Boolean, "true", "accept insecure SRV records describing cluster endpoints")
-        .Add("insecure-skip-tls-verify", FlagSet.Kind.Boolean, "false", "skip server certificate verification")
-        .Add("cert", FlagSet.Kind.Text, "", "identify secure client using this TLS certificate file")
-        .Add("key", FlagSet.Kind.Text, "", "identify secure client using this TLS key file")
-        .Add("cacert", FlagSet.Kind.Text, "", "verify certificates of TLS-enabled secure servers using this CA bundle")
-        .Add("auth-jwt-token", FlagSet.Kind.Text, "", "JWT token used for authentication")
-        .Add("user", FlagSet.Kind.Text, "", "username[:password] for authentication (prompt if password is not supplied)")
-        .Add("password", FlagSet.Kind.Text, "",
-            "password for authentication (if this option is used, --user option shouldn't include password)")
-        .Add("discovery-srv", FlagSet.Kind.Text, "", "domain name to query for SRV records describing cluster endpoints", 'd')
-        .Add("discovery-srv-name", FlagSet.Kind.Text, "", "service name to query when using DNS discovery")
-        .Add("help", FlagSet.Kind.Boolean, "false", "help for the command", 'h');
+        .Add("endpoints", FlagSet.Kind.Endpoints, "127.0.0.1:2379", "Comma-separated client addresses of the members")
+        .Add("debug", FlagSet.Kind.Boolean, "false",
+            "Print the values of the global options, the web proxies in use, and stack traces of unexpected errors")
+        .Add("write-out", FlagSet.Kind.Text, "simple", "Output format: simple, json, fields, table or protobuf", 'w')
+        .Add("hex", FlagSet.Kind.Boolean, "false", "Print keys, values and IDs in hexadecimal")
+        .Add("dial-timeout", FlagSet.Kind.Duration, "2s", "Timeout for connecting and authenticating when --user is set")
+        .Add("command-timeout", FlagSet.Kind.Duration, "5s", "Timeout for each request of a short command, such as get or put")
+        .Add("keepalive-time", FlagSet.Kind.Duration, "2s",
+            "Idle time after which the connection is checked with a ping; less than 10s counts as 10s")
+        .Add("keepalive-timeout", FlagSet.Kind.Duration, "6s", "Close the connection if a ping is not answered within this time")
+        .Add("max-request-bytes", FlagSet.Kind.Integer, "0", "Largest request to send, in bytes; 0 means no limit in the client")
+        .Add("max-recv-bytes", FlagSet.Kind.Integer, "0", "Largest response to accept, in bytes; 0 means no limit")
+        .Add("insecure-transport", FlagSet.Kind.Boolean, "true",
+            "Connect without TLS, unless an https:// endpoint or another TLS flag is given")
+        .Add("insecure-discovery", FlagSet.Kind.Boolean, "true", "Also use endpoints without TLS that --discovery-srv finds")
+        .Add("insecure-skip-tls-verify", FlagSet.Kind.Boolean, "false", "Do not verify the servers' certificates (insecure)")
+        .Add("cert", FlagSet.Kind.Text, "", "File with the TLS client certificate")
+        .Add("key", FlagSet.Kind.Text, "", "File with the private key of the TLS client certificate")
+        .Add("cacert", FlagSet.Kind.Text, "", "File with the CA certificates that verify the servers' certificates")
+        .Add("auth-jwt-token", FlagSet.Kind.Text, "", "JWT to authenticate with, instead of a user and a password")
+        .Add("user", FlagSet.Kind.Text, "",
+            "User to authenticate as, in the form NAME or NAME:PASSWORD; without a password, etcdctl asks for it")
+        .Add("password", FlagSet.Kind.Text, "", "Password of the user; --user must then be only the name")
+        .Add("discovery-srv", FlagSet.Kind.Text, "", "Domain whose DNS SRV records list the endpoints", 'd')
+        .Add("discovery-srv-name", FlagSet.Kind.Text, "",
+            "Suffix of the SRV service name, for a domain that has several clusters")
+        .Add("help", FlagSet.Kind.Boolean, "false", "Print the help for the command", 'h');
 
     private static async Task<int> DispatchAsync(string[] arguments, IReadOnlyDictionary<string, string> environment)
     {
@@ -169,7 +163,7 @@ internal static class CtlProgram
         }
         catch (Exception error) when (error is CommandException or EtcdException or RpcException or OperationCanceledException)
         {
-            string text = await context.ExplainAsync(TextOf(error)).ConfigureAwait(false);
+            string text = await context.ExplainAsync(ErrorText.Of(error)).ConfigureAwait(false);
             string? advice = (error as EtcdException)?.Advice ?? await context.FindMissingVotersAsync().ConfigureAwait(false);
             throw new CommandException((error as CommandException)?.ExitCode ?? ExitCodes.Error,
                 advice is null ? text : $"{text}\n{advice}");
@@ -203,7 +197,8 @@ internal static class CtlProgram
             }
             else if (flags.IsSet(flag.Name))
             {
-                Warn("fatal", "conflicting environment variable is shadowed by corresponding command-line flag (either unset environment variable or disable flag))", variable);
+                Warn("fatal", "conflicting environment variable is shadowed by corresponding command-line flag "
+                    + "(either unset environment variable or disable flag))", variable);
                 return false;
             }
             else if (value.Length > 0 && flags.Accepts(flag.Name, value))
@@ -236,5 +231,6 @@ internal static class CtlProgram
     private static string Variable(string flag) => "ETCDCTL_" + flag.ToUpperInvariant().Replace('-', '_');
 
     private static void Warn(string level, string message, string variable) => Console.Error.WriteLine(
-        $"{{\"level\":\"{level}\",\"ts\":\"{DateTime.UtcNow:yyyy-MM-ddTHH:mm:ss.ffffff}Z\",\"caller\":\"etcdctl\",\"msg\":\"{message}\",\"environment-variable\":\"{variable.Replace("\"", "\\\"", StringComparison.Ordinal)}\"}}");
+        $"{{\"level\":\"{level}\",\"ts\":\"{DateTime.UtcNow:yyyy-MM-ddTHH:mm:ss.ffffff}Z\",\"caller\":\"etcdctl\","
+        + $"\"msg\":\"{message}\",\"environment-variable\":\"{variable.Replace("\"", "\\\"", StringComparison.Ordinal)}\"}}");
 }

@@ -1,8 +1,10 @@
 using Google.Protobuf;
+using Quorate.Backup;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Capture;
 using Quorate.Backup.Restore;
+using Quorate.Etcdutl.Commands;
 using Quorate.Protocol.KeyValues;
 using Record = Quorate.Backup.Archive.Records.Record;
 
@@ -101,7 +103,7 @@ public sealed class BackupHistoryTests : IDisposable
         Assert.Contains("The backup was interrupted from 2026-12-23T09:30:00Z to 2026-12-23T10:15:00Z", At(0).Note,
             StringComparison.Ordinal);
         Assert.Equal((5, null), (At(20).Revision, At(20).Note));
-        CommandException late = Assert.Throws<CommandException>(() => At(31));
+        BackupException late = Assert.Throws<BackupException>(() => At(31));
         Assert.Contains("followed until 2026-12-23T10:30:00Z, revision 6", late.Message, StringComparison.Ordinal);
 
         RestorePoint At(int minutes) => RestorePoint.Find([Load()], s_start.AddMinutes(minutes));
@@ -129,12 +131,12 @@ public sealed class BackupHistoryTests : IDisposable
             info.Complete();
         }
 
-        Retention.Apply(TimeSpan.FromDays(7), $"{_folder}/backup", new RunReport());
+        Retention.Apply(TimeSpan.FromDays(7), $"{_folder}/backup", new ConsoleRunReport());
         Assert.Equal([2, 3, 5], Load().Bases);
         Assert.Equal(["3 a", "4 a", "5 a"], Changes());
 
         // The newest snapshot stays, whatever the clock says.
-        Retention.Apply(TimeSpan.FromMilliseconds(1), $"{_folder}/backup", new RunReport());
+        Retention.Apply(TimeSpan.FromMilliseconds(1), $"{_folder}/backup", new ConsoleRunReport());
         Assert.Equal([5], Load().Bases);
         Assert.Equal(["5 a"], Changes());
     }

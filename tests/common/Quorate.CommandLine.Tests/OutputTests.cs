@@ -2,6 +2,7 @@ using System.Text;
 using Google.Protobuf;
 using Quorate.Etcdctl;
 using Quorate.Etcdctl.Output;
+using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 
 namespace Quorate.CommandLine.Tests;

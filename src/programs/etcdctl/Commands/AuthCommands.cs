@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
+using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 
@@ -14,67 +15,35 @@ internal static class AuthCommands
     [
         new("auth enable", "", "Enables authentication", "etcdctl auth enable", _ => { }, EnableAsync),
         new("auth disable", "", "Disables authentication", "etcdctl --user=root:secret auth disable", _ => { }, DisableAsync),
-        new("auth status", "", "Returns authentication status", "etcdctl auth status", _ => { }, StatusAsync),
-        new("user add", "<user name or user:password> [options]", "Adds a new user", "etcdctl user add alice:secret",
+        new("auth status", "", "Prints whether authentication is enabled", "etcdctl auth status", _ => { }, StatusAsync),
+        new("user add", "<user name or user:password> [options]", "Adds a user", "etcdctl user add alice:secret",
             UserAddFlags, UserAddAsync),
-        new("user delete", "<user name>", "Deletes a user", "etcdctl user delete alice", _ => { }, context =>
-            UserAsync(context, "user delete command requires user name as its argument", 1,
-            async name =>
-            {
-                AuthUserDeleteResponse response = await CallAsync(context, (auth, options) =>
-                    auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = name[0] }, options)).ConfigureAwait(false);
-                Print(context, response, response.Header, $"User {name[0]} deleted");
-            })),
-        new("user get", "<user name> [options]", "Gets detailed information of a user", "etcdctl user get alice --detail",
-            flags => flags.Add("detail", FlagSet.Kind.Boolean, "false", "Show permissions of roles granted to the user"),
-                UserGetAsync),
+        new("user delete", "<user name>", "Deletes a user", "etcdctl user delete alice", _ => { }, UserDeleteAsync),
+        new("user get", "<user name> [options]", "Prints the roles of a user", "etcdctl user get alice --detail",
+            flags => flags.Add("detail", FlagSet.Kind.Boolean, "false", "Also print the permissions of each role"),
+            UserGetAsync),
         new("user list", "", "Lists all users", "etcdctl user list", _ => { }, UserListAsync),
-        new("user passwd", "<user name> [options]", "Changes password of user", "etcdctl user passwd alice",
-            flags => flags.Add("interactive", FlagSet.Kind.Boolean, "true", "If true, read password from stdin and confirm"),
-                PasswordAsync),
+        new("user passwd", "<user name> [options]", "Changes the password of a user", "etcdctl user passwd alice",
+            flags => PasswordFlag(flags), PasswordAsync),
         new("user grant-role", "<user name> <role name>", "Grants a role to a user", "etcdctl user grant-role alice reader",
-            _ => { }, context => UserAsync(context,
-            "user grant command requires user name and role name as its argument", 2, async names =>
-            {
-                AuthUserGrantRoleResponse response = await CallAsync(context,
-                    (auth, options) => auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = names[0], Role = names[1] },
-                        options)).ConfigureAwait(false);
-                Print(context, response, response.Header, $"Role {names[1]} is granted to user {names[0]}");
-            })),
+            _ => { }, GrantRoleAsync),
         new("user revoke-role", "<user name> <role name>", "Revokes a role from a user", "etcdctl user revoke-role alice reader",
-            _ => { }, context => UserAsync(context,
-            "user revoke-role requires user name and role name as its argument", 2, async names =>
-            {
-                AuthUserRevokeRoleResponse response = await CallAsync(context,
-                    (auth, options) => auth.UserRevokeRoleAsync(new AuthUserRevokeRoleRequest { Name = names[0],
-                        Role = names[1] }, options)).ConfigureAwait(false);
-                Print(context, response, response.Header, $"Role {names[1]} is revoked from user {names[0]}");
-            })),
-        new("role add", "<role name>", "Adds a new role", "etcdctl role add reader", _ => { }, context => UserAsync(context,
-            "role add command requires role name as its argument", 1, async names =>
-            {
-                AuthRoleAddResponse response = await CallAsync(context, (auth, options) =>
-                    auth.RoleAddAsync(new AuthRoleAddRequest { Name = names[0] }, options)).ConfigureAwait(false);
-                Print(context, response, response.Header, $"Role {names[0]} created");
-            })),
-        new("role delete", "<role name>", "Deletes a role", "etcdctl role delete reader", _ => { }, context => UserAsync(context,
-            "role delete command requires role name as its argument", 1, async names =>
-            {
-                AuthRoleDeleteResponse response = await CallAsync(context, (auth, options) =>
-                    auth.RoleDeleteAsync(new AuthRoleDeleteRequest { Role = names[0] }, options)).ConfigureAwait(false);
-                Print(context, response, response.Header, $"Role {names[0]} deleted");
-            })),
-        new("role get", "<role name>", "Gets detailed information of a role", "etcdctl role get reader", _ => { }, RoleGetAsync),
+            _ => { }, RevokeRoleAsync),
+        new("role add", "<role name>", "Adds a role", "etcdctl role add reader", _ => { }, RoleAddAsync),
+        new("role delete", "<role name>", "Deletes a role", "etcdctl role delete reader", _ => { }, RoleDeleteAsync),
+        new("role get", "<role name>", "Prints the permissions of a role", "etcdctl role get reader", _ => { }, RoleGetAsync),
         new("role list", "", "Lists all roles", "etcdctl role list", _ => { }, RoleListAsync),
-        new("role grant-permission", "<role name> <permission type> <key> [endkey] [options]", "Grants a key to a role",
+        new("role grant-permission", "<role name> <permission type> <key> [endkey] [options]",
+            "Grants a role the permission read, write or readwrite on a key or a range of keys",
             "etcdctl role grant-permission reader read --prefix dir/", RangeFlags, GrantAsync),
-        new("role revoke-permission", "<role name> <key> [endkey] [options]", "Revokes a key from a role",
+        new("role revoke-permission", "<role name> <key> [endkey] [options]",
+            "Revokes a role's permission on a key or a range of keys",
             "etcdctl role revoke-permission reader --prefix dir/", RangeFlags, RevokeAsync),
     ];
 
     private static async Task<int> EnableAsync(CtlContext context)
     {
-        RequireNone(context, "auth enable command does not accept any arguments");
+        Require(context, 0, "auth enable command does not accept any arguments");
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         try
         {
@@ -98,7 +67,7 @@ internal static class AuthCommands
 
     private static async Task<int> DisableAsync(CtlContext context)
     {
-        RequireNone(context, "auth disable command does not accept any arguments");
+        Require(context, 0, "auth disable command does not accept any arguments");
         await CallAsync(context, (auth, options) => auth.AuthDisableAsync(new AuthDisableRequest(), options))
             .ConfigureAwait(false);
         context.Printer.Line("Authentication Disabled");
@@ -107,7 +76,7 @@ internal static class AuthCommands
 
     private static async Task<int> StatusAsync(CtlContext context)
     {
-        RequireNone(context, "auth status command does not accept any arguments");
+        Require(context, 0, "auth status command does not accept any arguments");
         AuthStatusResponse response = await CallAsync(context, (auth, options) =>
             auth.AuthStatusAsync(new AuthStatusRequest(), options)).ConfigureAwait(false);
         context.Printer.Print(response, () =>
@@ -124,14 +93,17 @@ internal static class AuthCommands
         return ExitCodes.Success;
     }
 
-    private static void UserAddFlags(FlagSet flags) => flags
-        .Add("interactive", FlagSet.Kind.Boolean, "true", "Read password from stdin instead of interactive terminal")
-        .Add("new-user-password", FlagSet.Kind.Text, "", "Supply password from the command line flag")
-        .Add("no-password", FlagSet.Kind.Boolean, "false", "Create a user without password (CN based auth only)");
+    private static FlagSet PasswordFlag(FlagSet flags) => flags.Add("interactive", FlagSet.Kind.Boolean, "true",
+        "Ask for the password twice; with --interactive=false, read it once from standard input");
 
-    private static Task<int> UserAddAsync(CtlContext context) =>
-        UserAsync(context, "user add command requires user name as its argument", 1, async names =>
+    private static void UserAddFlags(FlagSet flags) => PasswordFlag(flags)
+        .Add("new-user-password", FlagSet.Kind.Text, "", "Password of the new user")
+        .Add("no-password", FlagSet.Kind.Boolean, "false",
+            "Create a user without a password, who authenticates by the common name of a TLS client certificate");
+
+    private static async Task<int> UserAddAsync(CtlContext context)
     {
+        IReadOnlyList<string> names = Require(context, 1, "user add command requires user name as its argument");
         string name = names[0], password = "";
         var request = new AuthUserAddRequest { Options = new UserAddOptions() };
         if (context.Flags.Boolean("no-password"))
@@ -161,16 +133,70 @@ internal static class AuthCommands
         AuthUserAddResponse response = await CallAsync(context, (auth, options) => auth.UserAddAsync(request, options))
             .ConfigureAwait(false);
         Print(context, response, response.Header, $"User {name} created");
-    });
+        return ExitCodes.Success;
+    }
 
-    private static Task<int> PasswordAsync(CtlContext context) =>
-        UserAsync(context, "user passwd command requires user name as its argument", 1, async names =>
+    private static async Task<int> PasswordAsync(CtlContext context)
     {
+        IReadOnlyList<string> names = Require(context, 1, "user passwd command requires user name as its argument");
         var request = new AuthUserChangePasswordRequest { Name = names[0], Password = NewPassword(context, names[0]) };
         AuthUserChangePasswordResponse response = await CallAsync(context, (auth, options) =>
             auth.UserChangePasswordAsync(request, options)).ConfigureAwait(false);
         Print(context, response, response.Header, "Password updated");
-    });
+        return ExitCodes.Success;
+    }
+
+    private static async Task<int> UserDeleteAsync(CtlContext context)
+    {
+        IReadOnlyList<string> names = Require(context, 1, "user delete command requires user name as its argument");
+        var request = new AuthUserDeleteRequest { Name = names[0] };
+        AuthUserDeleteResponse response = await CallAsync(context, (auth, options) => auth.UserDeleteAsync(request, options))
+            .ConfigureAwait(false);
+        Print(context, response, response.Header, $"User {names[0]} deleted");
+        return ExitCodes.Success;
+    }
+
+    private static async Task<int> GrantRoleAsync(CtlContext context)
+    {
+        IReadOnlyList<string> names = Require(context, 2,
+            "user grant command requires user name and role name as its argument");
+        var request = new AuthUserGrantRoleRequest { User = names[0], Role = names[1] };
+        AuthUserGrantRoleResponse response = await CallAsync(context, (auth, options) =>
+            auth.UserGrantRoleAsync(request, options)).ConfigureAwait(false);
+        Print(context, response, response.Header, $"Role {names[1]} is granted to user {names[0]}");
+        return ExitCodes.Success;
+    }
+
+    private static async Task<int> RevokeRoleAsync(CtlContext context)
+    {
+        IReadOnlyList<string> names = Require(context, 2,
+            "user revoke-role requires user name and role name as its argument");
+        var request = new AuthUserRevokeRoleRequest { Name = names[0], Role = names[1] };
+        AuthUserRevokeRoleResponse response = await CallAsync(context, (auth, options) =>
+            auth.UserRevokeRoleAsync(request, options)).ConfigureAwait(false);
+        Print(context, response, response.Header, $"Role {names[1]} is revoked from user {names[0]}");
+        return ExitCodes.Success;
+    }
+
+    private static async Task<int> RoleAddAsync(CtlContext context)
+    {
+        IReadOnlyList<string> names = Require(context, 1, "role add command requires role name as its argument");
+        var request = new AuthRoleAddRequest { Name = names[0] };
+        AuthRoleAddResponse response = await CallAsync(context, (auth, options) => auth.RoleAddAsync(request, options))
+            .ConfigureAwait(false);
+        Print(context, response, response.Header, $"Role {names[0]} created");
+        return ExitCodes.Success;
+    }
+
+    private static async Task<int> RoleDeleteAsync(CtlContext context)
+    {
+        IReadOnlyList<string> names = Require(context, 1, "role delete command requires role name as its argument");
+        var request = new AuthRoleDeleteRequest { Role = names[0] };
+        AuthRoleDeleteResponse response = await CallAsync(context, (auth, options) => auth.RoleDeleteAsync(request, options))
+            .ConfigureAwait(false);
+        Print(context, response, response.Header, $"Role {names[0]} deleted");
+        return ExitCodes.Success;
+    }
 
     private static async Task<int> UserGetAsync(CtlContext context)
     {
@@ -215,7 +241,7 @@ internal static class AuthCommands
 
     private static async Task<int> UserListAsync(CtlContext context)
     {
-        RequireNone(context, "user list command requires no arguments");
+        Require(context, 0, "user list command requires no arguments");
         AuthUserListResponse response = await CallAsync(context, (auth, options) =>
             auth.UserListAsync(new AuthUserListRequest(), options)).ConfigureAwait(false);
         context.Printer.Print(response, () =>
@@ -235,7 +261,7 @@ internal static class AuthCommands
 
     private static async Task<int> RoleListAsync(CtlContext context)
     {
-        RequireNone(context, "role list command requires no arguments");
+        Require(context, 0, "role list command requires no arguments");
         AuthRoleListResponse response = await CallAsync(context, (auth, options) =>
             auth.RoleListAsync(new AuthRoleListRequest(), options)).ConfigureAwait(false);
         context.Printer.Print(response, () =>
@@ -258,19 +284,20 @@ internal static class AuthCommands
         return ExitCodes.Success;
     }
 
-    private static Task<int> RoleGetAsync(CtlContext context) =>
-        UserAsync(context, "role get command requires role name as its argument", 1, async names =>
+    private static async Task<int> RoleGetAsync(CtlContext context)
     {
+        IReadOnlyList<string> names = Require(context, 1, "role get command requires role name as its argument");
         AuthRoleGetResponse response = await CallAsync(context, (auth, options) =>
             auth.RoleGetAsync(new AuthRoleGetRequest { Role = names[0] }, options)).ConfigureAwait(false);
         Print(context.Printer, names[0], response);
-    });
+        return ExitCodes.Success;
+    }
 
     private static void Print(Printer printer, string role, AuthRoleGetResponse response) => printer.Print(response, () =>
     {
         printer.Line($"Role {role}");
-        foreach ((string title, Permission.Types.Type type) in ((string, Permission.Types.Type)[])[("Read",
-            Permission.Types.Type.Read), ("Write", Permission.Types.Type.Write)])
+        foreach ((string title, Permission.Types.Type type) in ((string, Permission.Types.Type)[])
+            [("Read", Permission.Types.Type.Read), ("Write", Permission.Types.Type.Write)])
         {
             printer.Line($"KV {title}:");
             foreach (Permission permission in response.Perm.Where(each =>
@@ -317,9 +344,8 @@ internal static class AuthCommands
     }
 
     private static void RangeFlags(FlagSet flags) => flags
-        .Add("prefix", FlagSet.Kind.Boolean, "false", "a prefix permission")
-        .Add("from-key", FlagSet.Kind.Boolean, "false",
-            "a permission of keys that are greater than or equal to the given key using byte compare");
+        .Add("prefix", FlagSet.Kind.Boolean, "false", "Apply to all keys that begin with the given key")
+        .Add("from-key", FlagSet.Kind.Boolean, "false", "Apply to the given key and all keys after it, in byte order");
 
     private static async Task<int> GrantAsync(CtlContext context)
     {
@@ -361,9 +387,13 @@ internal static class AuthCommands
         var request = new AuthRoleRevokePermissionRequest { Role = role, Key = key, RangeEnd = end };
         AuthRoleRevokePermissionResponse response = await CallAsync(context, (auth, options) =>
             auth.RoleRevokePermissionAsync(request, options)).ConfigureAwait(false);
-        Print(context, response, response.Header, end.IsEmpty ? $"Permission of key {typed} is revoked from role {role}"
-            : end.Span is [0] ? $"Permission of range [{typed}, <open ended> is revoked from role {role}"
-            : $"Permission of range [{typed}, {end.ToStringUtf8()}) is revoked from role {role}");
+        string keys = end.Span switch
+        {
+            [] => $"key {typed}",
+            [0] => $"range [{typed}, <open ended>",
+            _ => $"range [{typed}, {end.ToStringUtf8()})",
+        };
+        Print(context, response, response.Header, $"Permission of {keys} is revoked from role {role}");
         return ExitCodes.Success;
     }
 
@@ -382,9 +412,12 @@ internal static class AuthCommands
         }
 
         ByteString key = ByteString.CopyFrom(GoText.ToBytes(context.Arguments[place]));
-        ByteString rangeEnd = fromKey || (prefix && key.IsEmpty) ? ByteString.CopyFrom(0) : prefix
-            ? KeyCommands.EndOfPrefix(key.Span)
-            : end is null ? ByteString.Empty : ByteString.CopyFrom(GoText.ToBytes(end));
+        ByteString rangeEnd = ByteString.CopyFrom(GoText.ToBytes(end ?? ""));
+        if (fromKey || prefix)
+        {
+            rangeEnd = fromKey ? ByteString.CopyFrom(0) : KeyCommands.EndOfPrefix(key.Span);
+        }
+
         return (key.IsEmpty ? ByteString.CopyFrom(0) : key, rangeEnd);
     }
 
@@ -406,27 +439,12 @@ internal static class AuthCommands
             : throw CommandException.BadArguments("given passwords are different");
     }
 
-    private static async Task<int> UserAsync(CtlContext context, string missing, int count, Func<IReadOnlyList<string>, Task> run)
-    {
-        if (context.Arguments.Count != count)
-        {
-            throw CommandException.BadArguments(missing);
-        }
+    /// <summary>Returns the arguments. Throws the error unless there are exactly that many.</summary>
+    private static IReadOnlyList<string> Require(CtlContext context, int count, string error) =>
+        context.Arguments.Count == count ? context.Arguments : throw CommandException.BadArguments(error);
 
-        await run(context.Arguments).ConfigureAwait(false);
-        return ExitCodes.Success;
-    }
-
-    private static void RequireNone(CtlContext context, string text)
-    {
-        if (context.Arguments.Count > 0)
-        {
-            throw CommandException.BadArguments(text);
-        }
-    }
-
-    private static Task<T> CallAsync<T>(CtlContext context, Func<Auth.AuthClient, Grpc.Core.CallOptions,
-        Grpc.Core.AsyncUnaryCall<T>> call) =>
+    private static Task<T> CallAsync<T>(CtlContext context,
+        Func<Auth.AuthClient, Grpc.Core.CallOptions, Grpc.Core.AsyncUnaryCall<T>> call) =>
         context.CallAsync((calls, options) => call(new Auth.AuthClient(calls), options));
 
     private static void Print(CtlContext context, IMessage message, ResponseHeader header, string line) =>

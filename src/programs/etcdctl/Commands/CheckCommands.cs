@@ -5,6 +5,7 @@ using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
+using Quorate.Etcdctl.Terminal;
 using Quorate.Transport;
 using Quorate.Transport.Tls;
 
@@ -20,18 +21,17 @@ internal static class CheckCommands
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("check perf", "[options]", "Check the performance of the etcd cluster", "etcdctl check perf --load=m", flags =>
-            Flags(flags, "perf"), PerformanceAsync),
-        new("check datascale", "[options]",
-            "Check the memory usage of holding data for different workloads on a given server endpoint",
+        new("check perf", "[options]", "Writes keys at a fixed rate for 60 seconds, and checks the throughput and latency",
+            "etcdctl check perf --load=m", flags => Flags(flags, "perf"), PerformanceAsync),
+        new("check datascale", "[options]", "Writes many keys, and reports how much the memory use of the first endpoint grows",
             "etcdctl check datascale --load=s", flags => Flags(flags, "datascale"), DataScaleAsync),
     ];
 
     private static void Flags(FlagSet flags, string name) => flags
-        .Add("load", FlagSet.Kind.Text, "s", "The workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)")
-        .Add("prefix", FlagSet.Kind.Text, $"/etcdctl-check-{name}/", "The prefix for writing the keys of the check")
-        .Add("auto-compact", FlagSet.Kind.Boolean, "false", "Compact storage with last revision after test is finished")
-        .Add("auto-defrag", FlagSet.Kind.Boolean, "false", "Defragment storage after test is finished");
+        .Add("load", FlagSet.Kind.Text, "s", "Size of the load: s (small), m (medium), l (large) or xl (extra large)")
+        .Add("prefix", FlagSet.Kind.Text, $"/etcdctl-check-{name}/", "Prefix of the test keys, which are deleted afterwards")
+        .Add("auto-compact", FlagSet.Kind.Boolean, "false", "After the test, compact the history of all keys")
+        .Add("auto-defrag", FlagSet.Kind.Boolean, "false", "After the test, defragment the member at each endpoint");
 
     private static T Load<T>(CtlContext context, T small, T medium, T large, T largest) => context.Flags.Text("load") switch
     {
@@ -115,8 +115,8 @@ internal static class CheckCommands
             return ExitCodes.Error;
         }
 
-        context.Printer.Line(
-            $"Start data scale check for work load [{keys} key-value pairs, {PairSize} bytes per key-value, {clients} concurrent clients].");
+        context.Printer.Line($"Start data scale check for work load [{keys} key-value pairs, "
+            + $"{PairSize} bytes per key-value, {clients} concurrent clients].");
         long written = 0;
         using (new ProgressBar(() => (double)Interlocked.Read(ref written) / keys))
         {
@@ -250,7 +250,7 @@ internal static class CheckCommands
             }
             catch (EtcdException failure)
             {
-                error = CtlProgram.TextOf(failure);
+                error = ErrorText.Of(failure);
             }
 
             TimeSpan took = Stopwatch.GetElapsedTime(asked);

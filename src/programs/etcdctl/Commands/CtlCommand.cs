@@ -1,6 +1,6 @@
 using Quorate.CommandLine;
 
-namespace Quorate.Etcdctl;
+namespace Quorate.Etcdctl.Commands;
 
 /// <summary>A command of etcdctl with its implementation.</summary>
 internal sealed record CtlCommand(string Path, string Usage, string Description, string Example, Action<FlagSet> Flags,

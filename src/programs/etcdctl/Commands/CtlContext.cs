@@ -3,11 +3,13 @@ using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Etcdctl.Diagnosis;
 using Quorate.Etcdctl.Output;
+using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 using Quorate.Transport.Proxies;
 
-namespace Quorate.Etcdctl;
+namespace Quorate.Etcdctl.Commands;
 
 /// <summary>The context of a command: its flags and arguments, the connection, and the printer.</summary>
 internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyList<string> arguments, int dashes,
@@ -134,11 +136,6 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         return client;
     }
 
-    /// <summary>Makes one call and returns the response.</summary>
-    public async Task<T> CallAsync<T>(EtcdClient client, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
-        bool isRead = false) =>
-        await client.CallAsync(call, isRead).ConfigureAwait(false);
-
     /// <summary>Connects, makes one call, and returns the response.</summary>
     public async Task<T> CallAsync<T>(Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call, bool isRead = false)
     {
@@ -152,9 +149,8 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// </summary>
     /// <param name="limit">The maximum time to wait; null for no limit.</param>
     public static Task WaitForMemberAsync(EtcdClient client, CancellationToken cancellation, TimeSpan? limit = null) =>
-        client.CallAsync((calls, options) => new Protocol.Maintenance.MaintenanceClient(calls)
-            .StatusAsync(new StatusRequest(), options), isRead: true,
-            cancellation, limit);
+        client.CallAsync((calls, options) => new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options),
+            isRead: true, cancellation, limit);
 
     /// <summary>If a command failed because no member answered, adds the reason to the error message.</summary>
     /// <param name="endpoint">The endpoint that was called; null for all endpoints of the command.</param>
@@ -295,7 +291,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         {
             await client.DisposeAsync().ConfigureAwait(false);
             throw new CommandException(ExitCodes.BadConnection,
-                cancellation.IsCancellationRequested ? Unanswered : CtlProgram.TextOf(error));
+                cancellation.IsCancellationRequested ? Unanswered : ErrorText.Of(error));
         }
     }
 

@@ -14,18 +14,16 @@ internal static class EndpointCommands
 {
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("endpoint health", "", "Checks the healthiness of endpoints specified in `--endpoints` flag",
+        new("endpoint health", "", "Checks that each endpoint answers a linearizable read and reports no alarm",
             "etcdctl endpoint health --cluster", Cluster, HealthAsync),
-        new("endpoint status", "", "Prints out the status of endpoints specified in `--endpoints` flag",
+        new("endpoint status", "", "Prints the version, database size and Raft state of each endpoint",
             "etcdctl --write-out=table endpoint status", Cluster, StatusAsync),
-        new("endpoint hashkv", "", "Prints the KV history hash for each endpoint in --endpoints",
-            "etcdctl endpoint hashkv --cluster",
-            flags => Cluster(flags.Add("rev", FlagSet.Kind.Integer, "0", "maximum revision to hash (default: latest revision)")),
-                HashAsync),
+        new("endpoint hashkv", "", "Prints the hash of the key-value history at each endpoint",
+            "etcdctl endpoint hashkv --cluster", HashFlags, HashAsync),
     ];
 
     public static void Cluster(FlagSet flags) =>
-        flags.Add("cluster", FlagSet.Kind.Boolean, "false", "use all endpoints from the cluster member list");
+        flags.Add("cluster", FlagSet.Kind.Boolean, "false", "Use the client URLs of all members as the endpoints");
 
     /// <summary>Returns the endpoints to query: the given ones or, with --cluster, the client URLs of all members.</summary>
     public static async Task<IReadOnlyList<string>> EndpointsAsync(CtlContext context)
@@ -44,9 +42,12 @@ internal static class EndpointCommands
         catch (EtcdException error)
         {
             throw new CommandException(ExitCodes.Error,
-                $"failed to fetch endpoints from etcd cluster member list: {CtlProgram.TextOf(error)}");
+                $"failed to fetch endpoints from etcd cluster member list: {ErrorText.Of(error)}");
         }
     }
+
+    private static void HashFlags(FlagSet flags) =>
+        Cluster(flags.Add("rev", FlagSet.Kind.Integer, "0", "Last revision to include in the hash; 0 means the latest one"));
 
     private static async Task<int> HealthAsync(CtlContext context)
     {
@@ -122,7 +123,7 @@ internal static class EndpointCommands
             }
             catch (EtcdException failure) when (failure.Kind != EtcdErrorKind.PermissionDenied)
             {
-                error = await context.ExplainAsync(CtlProgram.TextOf(failure), endpoint).ConfigureAwait(false);
+                error = await context.ExplainAsync(ErrorText.Of(failure), endpoint).ConfigureAwait(false);
             }
             catch (EtcdException)
             {
@@ -176,9 +177,9 @@ internal static class EndpointCommands
             }
             catch (EtcdException error)
             {
-                await Console.Error.WriteLineAsync(
-                    $"Failed to get the status of endpoint {endpoint} ({await context.ExplainAsync(CtlProgram.TextOf(error), endpoint)
-                        .ConfigureAwait(false)})").ConfigureAwait(false);
+                string cause = await context.ExplainAsync(ErrorText.Of(error), endpoint).ConfigureAwait(false);
+                await Console.Error.WriteLineAsync($"Failed to get the status of endpoint {endpoint} ({cause})")
+                    .ConfigureAwait(false);
                 failed = true;
             }
         }
@@ -215,9 +216,8 @@ internal static class EndpointCommands
         () =>
         {
             var table = new Table("endpoint", "ID", "version", "storage version", "db size", "in use", "percentage not in use",
-                "quota", "is leader",
-                "is learner", "raft term", "raft index", "raft applied index", "errors", "downgrade target version",
-                    "downgrade enabled");
+                "quota", "is leader", "is learner", "raft term", "raft index", "raft applied index", "errors",
+                "downgrade target version", "downgrade enabled");
             foreach ((string endpoint, StatusResponse status) in results)
             {
                 table.Add(Cells(endpoint, status));
@@ -231,11 +231,11 @@ internal static class EndpointCommands
     private static string[] Cells(string endpoint, StatusResponse status) =>
     [
         endpoint, status.Header.MemberId.ToString("x"), status.Version, status.StorageVersion, GoText.Size(status.DbSize),
-            GoText.Size(status.DbSizeInUse),
+        GoText.Size(status.DbSizeInUse),
         $"{(status.DbSize == 0 ? 0 : 100 - (status.DbSizeInUse * 100 / status.DbSize))}%", GoText.Size(status.DbSizeQuota),
         Truth(status.Leader == status.Header.MemberId), Truth(status.IsLearner), $"{status.RaftTerm}", $"{status.RaftIndex}",
         $"{status.RaftAppliedIndex}", string.Join(", ", status.Errors), status.DowngradeInfo?.TargetVersion ?? "",
-            Truth(status.DowngradeInfo?.Enabled == true),
+        Truth(status.DowngradeInfo?.Enabled == true),
     ];
 
     private static void Json(JsonWriter json, StatusResponse status)
@@ -298,7 +298,7 @@ internal static class EndpointCommands
             }
             catch (EtcdException error)
             {
-                failure = await context.ExplainAsync(CtlProgram.TextOf(error), endpoint).ConfigureAwait(false);
+                failure = await context.ExplainAsync(ErrorText.Of(error), endpoint).ConfigureAwait(false);
                 await Console.Error.WriteLineAsync($"Failed to get the hash of endpoint {endpoint} ({failure})")
                     .ConfigureAwait(false);
             }

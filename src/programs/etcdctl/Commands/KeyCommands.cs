@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
+using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 
 namespace Quorate.Etcdctl.Commands;
@@ -9,48 +10,49 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The commands "get", "put", "del" and "compaction" (spec 07 §7.1 to §7.3, §7.5).</summary>
 internal static class KeyCommands
 {
+    public const string ConsistencyHelp = "Read consistency: l (linearizable) or s (serializable, which may be stale)";
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("get", "[options] <key> [range_end]", "Gets the key or a range of keys", "etcdctl get --prefix dir/", GetFlags,
-            GetAsync),
-        new("put", "[options] <key> <value>", "Puts the given key into the store", "etcdctl put greeting hello", PutFlags,
-            PutAsync),
-        new("del", "[options] <key> [range_end]", "Removes the specified key or range of keys [key, range_end)",
+        new("get", "[options] <key> [range_end]", "Gets a key or the range of keys [key, range_end)",
+            "etcdctl get --prefix dir/", GetFlags, GetAsync),
+        new("put", "[options] <key> <value>", "Sets the value of a key; without <value>, reads it from standard input",
+            "etcdctl put greeting hello", PutFlags, PutAsync),
+        new("del", "[options] <key> [range_end]", "Deletes a key or the range of keys [key, range_end)",
             "etcdctl del --prefix dir/", DeleteFlags, DeleteAsync),
-        new("compaction", "[options] <revision>", "Compacts the event history in etcd", "etcdctl compaction 100",
-            flags => flags.Add("physical", FlagSet.Kind.Boolean, "false",
-                "wait until the compacted rows are physically removed"), CompactAsync),
+        new("compaction", "[options] <revision>", "Discards the history before a revision", "etcdctl compaction 100",
+            flags => flags.Add("physical", FlagSet.Kind.Boolean, "false", "Wait until the history is removed from the database"),
+            CompactAsync),
     ];
 
     public static void GetFlags(FlagSet flags) => flags
-        .Add("consistency", FlagSet.Kind.Text, "l", "Linearizable(l) or Serializable(s)")
-        .Add("order", FlagSet.Kind.Text, "", "Order of results; ASCEND or DESCEND")
-        .Add("sort-by", FlagSet.Kind.Text, "", "Sort target; CREATE, KEY, MODIFY, VALUE, or VERSION")
-        .Add("limit", FlagSet.Kind.Integer, "0", "Maximum number of results")
-        .Add("prefix", FlagSet.Kind.Boolean, "false", "Get keys with matching prefix")
-        .Add("from-key", FlagSet.Kind.Boolean, "false", "Get keys that are greater than or equal to the given key")
-        .Add("rev", FlagSet.Kind.Integer, "0", "Specify the kv revision")
-        .Add("keys-only", FlagSet.Kind.Boolean, "false", "Get only the keys")
-        .Add("count-only", FlagSet.Kind.Boolean, "false", "Get only the count")
-        .Add("print-value-only", FlagSet.Kind.Boolean, "false", "Only write values when using the simple output format")
-        .Add("min-create-rev", FlagSet.Kind.Integer, "0", "Minimum create revision")
-        .Add("max-create-rev", FlagSet.Kind.Integer, "0", "Maximum create revision")
-        .Add("min-mod-rev", FlagSet.Kind.Integer, "0", "Minimum modification revision")
-        .Add("max-mod-rev", FlagSet.Kind.Integer, "0", "Maximum modification revision")
-        .Add("stream", FlagSet.Kind.Boolean, "false", "Fetch the result as a stream");
+        .Add("consistency", FlagSet.Kind.Text, "l", ConsistencyHelp)
+        .Add("order", FlagSet.Kind.Text, "", "Order of the results: ASCEND or DESCEND")
+        .Add("sort-by", FlagSet.Kind.Text, "", "Field to sort by: CREATE, KEY, MODIFY, VALUE or VERSION")
+        .Add("limit", FlagSet.Kind.Integer, "0", "Maximum number of keys to get; 0 means no limit")
+        .Add("prefix", FlagSet.Kind.Boolean, "false", "Get all keys that begin with the given key")
+        .Add("from-key", FlagSet.Kind.Boolean, "false", "Get the given key and all keys after it, in byte order")
+        .Add("rev", FlagSet.Kind.Integer, "0", "Revision to read; 0 means the latest one")
+        .Add("keys-only", FlagSet.Kind.Boolean, "false", "Get only the keys, without their values")
+        .Add("count-only", FlagSet.Kind.Boolean, "false", "Get only the number of keys; requires --write-out=fields")
+        .Add("print-value-only", FlagSet.Kind.Boolean, "false", "Print only the values; requires --write-out=simple")
+        .Add("min-create-rev", FlagSet.Kind.Integer, "0", "Get only keys that were created at or after this revision")
+        .Add("max-create-rev", FlagSet.Kind.Integer, "0", "Get only keys that were created at or before this revision")
+        .Add("min-mod-rev", FlagSet.Kind.Integer, "0", "Get only keys that were last modified at or after this revision")
+        .Add("max-mod-rev", FlagSet.Kind.Integer, "0", "Get only keys that were last modified at or before this revision")
+        .Add("stream", FlagSet.Kind.Boolean, "false", "Receive the result in several messages, by the RangeStream call");
 
     public static void PutFlags(FlagSet flags) => flags
-        .Add("lease", FlagSet.Kind.Text, "0", "lease ID (in hexadecimal) to attach to the key")
-        .Add("prev-kv", FlagSet.Kind.Boolean, "false", "return the previous key-value pair before modification")
-        .Add("ignore-value", FlagSet.Kind.Boolean, "false", "updates the key using its current value")
-        .Add("ignore-lease", FlagSet.Kind.Boolean, "false", "updates the key using its current lease");
+        .Add("lease", FlagSet.Kind.Text, "0", "ID of the lease to attach the key to, in hexadecimal")
+        .Add("prev-kv", FlagSet.Kind.Boolean, "false", "Also print the key with its previous value")
+        .Add("ignore-value", FlagSet.Kind.Boolean, "false", "Keep the key's current value")
+        .Add("ignore-lease", FlagSet.Kind.Boolean, "false", "Keep the key's current lease");
 
     public static void DeleteFlags(FlagSet flags) => flags
-        .Add("prefix", FlagSet.Kind.Boolean, "false", "delete keys with matching prefix")
-        .Add("from-key", FlagSet.Kind.Boolean, "false",
-            "delete keys that are greater than or equal to the given key using byte compare")
-        .Add("range", FlagSet.Kind.Boolean, "false", "delete range of keys without a delay")
-        .Add("prev-kv", FlagSet.Kind.Boolean, "false", "return deleted key-value pairs");
+        .Add("prefix", FlagSet.Kind.Boolean, "false", "Delete all keys that begin with the given key")
+        .Add("from-key", FlagSet.Kind.Boolean, "false", "Delete the given key and all keys after it, in byte order")
+        .Add("range", FlagSet.Kind.Boolean, "false", "Delete [key, range_end) at once, without a warning and a 2-second delay")
+        .Add("prev-kv", FlagSet.Kind.Boolean, "false", "Also print the deleted keys with their values");
 
     public static RangeRequest GetRequest(FlagSet flags, IReadOnlyList<string> arguments)
     {
@@ -167,8 +169,9 @@ internal static class KeyCommands
         if (arguments.Count == 2 && !flags.Boolean("range"))
         {
             Console.Error.WriteLine(
-                $"Warning: Keys between {GoText.Quote(arguments[0])} and {GoText.Quote(arguments[1])} will be deleted. Please interrupt the command "
-                + "within next 2 seconds to cancel. You can provide `--range` flag to avoid the delay.");
+                $"Warning: Keys between {GoText.Quote(arguments[0])} and {GoText.Quote(arguments[1])} will be deleted. "
+                + "Please interrupt the command within next 2 seconds to cancel. "
+                + "You can provide `--range` flag to avoid the delay.");
             Thread.Sleep(TimeSpan.FromSeconds(2));
         }
 

@@ -11,15 +11,18 @@ internal static class LeaseCommands
 {
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("lease grant", "<ttl>", "Creates leases", "etcdctl lease grant 60", _ => { }, GrantAsync),
-        new("lease revoke", "<leaseID>", "Revokes leases", "etcdctl lease revoke 32695410dcc0ca06", _ => { }, RevokeAsync),
-        new("lease timetolive", "<leaseID> [options]", "Get lease information",
+        new("lease grant", "<ttl>", "Creates a lease with a time to live (TTL) in seconds", "etcdctl lease grant 60",
+            _ => { }, GrantAsync),
+        new("lease revoke", "<leaseID>", "Revokes a lease, and deletes the keys that are attached to it",
+            "etcdctl lease revoke 32695410dcc0ca06", _ => { }, RevokeAsync),
+        new("lease timetolive", "<leaseID> [options]", "Prints the granted and the remaining TTL of a lease",
             "etcdctl lease timetolive 32695410dcc0ca06 --keys",
-            flags => flags.Add("keys", FlagSet.Kind.Boolean, "false", "Get keys attached to this lease"), TimeToLiveAsync),
-        new("lease list", "", "List all active leases", "etcdctl lease list", _ => { }, ListAsync),
-        new("lease keep-alive", "[options] <leaseID>", "Keeps leases alive (renew)", "etcdctl lease keep-alive 32695410dcc0ca06",
-            flags => flags.Add("once", FlagSet.Kind.Boolean, "false",
-                "Resets the keep-alive time to its original value and exits immediately"), KeepAliveAsync),
+            flags => flags.Add("keys", FlagSet.Kind.Boolean, "false", "Also print the keys that are attached to the lease"),
+            TimeToLiveAsync),
+        new("lease list", "", "Lists the IDs of all leases", "etcdctl lease list", _ => { }, ListAsync),
+        new("lease keep-alive", "[options] <leaseID>", "Renews a lease until the command is stopped",
+            "etcdctl lease keep-alive 32695410dcc0ca06",
+            flags => flags.Add("once", FlagSet.Kind.Boolean, "false", "Renew the lease once, and exit"), KeepAliveAsync),
     ];
 
     private static async Task<int> GrantAsync(CtlContext context)
@@ -43,13 +46,13 @@ internal static class LeaseCommands
         }
         catch (EtcdException error)
         {
-            throw new CommandException(ExitCodes.Error, $"failed to grant lease ({CtlProgram.TextOf(error)})");
+            throw new CommandException(ExitCodes.Error, $"failed to grant lease ({ErrorText.Of(error)})");
         }
 
         Printer printer = context.Printer;
-        printer.Print(response.Header,
-            () => printer.Line($"lease {GoText.LeaseId(response.ID)} granted with TTL({response.TTL}s)"), json =>
-            json.Object(() =>
+        printer.Print(response.Header, () =>
+            printer.Line($"lease {GoText.LeaseId(response.ID)} granted with TTL({response.TTL}s)"),
+        json => json.Object(() =>
         {
             json.HeaderFields(response.Header);
             json.Name("ID").Raw($"{response.ID}");
@@ -77,7 +80,7 @@ internal static class LeaseCommands
         }
         catch (EtcdException error)
         {
-            throw new CommandException(ExitCodes.Error, $"failed to revoke lease ({CtlProgram.TextOf(error)})");
+            throw new CommandException(ExitCodes.Error, $"failed to revoke lease ({ErrorText.Of(error)})");
         }
 
         Printer printer = context.Printer;
@@ -192,8 +195,7 @@ internal static class LeaseCommands
             }
 
             printer.Print(response.Header, () => printer.Line($"lease {GoText.LeaseId(id)} keepalived with TTL({response.TTL})"),
-                json =>
-                json.Object(() =>
+            json => json.Object(() =>
             {
                 json.HeaderFields(response.Header);
                 json.Name("ID").Raw($"{response.ID}");
@@ -232,7 +234,7 @@ internal static class LeaseCommands
             }
             catch (EtcdException error)
             {
-                throw new CommandException(ExitCodes.BadConnection, CtlProgram.TextOf(error));
+                throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(error));
             }
         }
     }
@@ -245,7 +247,7 @@ internal static class LeaseCommands
         }
         catch (EtcdException error)
         {
-            throw new CommandException(ExitCodes.BadConnection, CtlProgram.TextOf(error));
+            throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(error));
         }
     }
 

@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.Locks;
@@ -21,11 +22,14 @@ internal static class LockCommands
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("lock", "<lockname> [exec-command arg1 arg2 ...]", "Acquires a named lock", "etcdctl lock build -- make all",
-            flags => flags.Add("ttl", FlagSet.Kind.Integer, "10", "timeout for session"), LockAsync),
-        new("elect", "<election-name> [proposal]", "Observes and participates in leader election",
+        new("lock", "<lockname> [exec-command arg1 arg2 ...]",
+            "Acquires a named lock, and holds it while a command runs or until etcdctl is stopped",
+            "etcdctl lock build -- make all",
+            flags => flags.Add("ttl", FlagSet.Kind.Integer, "10", "TTL of the lease that holds the lock, in seconds"), LockAsync),
+        new("elect", "<election-name> [proposal]", "Runs for leader in an election, or observes the election",
             "etcdctl elect primary $(hostname)",
-            flags => flags.Add("listen", FlagSet.Kind.Boolean, "false", "observation mode", 'l'), ElectAsync),
+            flags => flags.Add("listen", FlagSet.Kind.Boolean, "false", "Only observe: print each new leader", 'l'),
+            ElectAsync),
     ];
 
     private static async Task<int> LockAsync(CtlContext context)

@@ -11,20 +11,21 @@ internal static class MaintenanceCommands
 {
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("alarm list", "", "Lists all alarms", "etcdctl alarm list", _ => { }, context =>
-            AlarmAsync(context, "list", new AlarmRequest())),
-        new("alarm disarm", "", "Disarms all alarms", "etcdctl alarm disarm", _ => { }, DisarmAsync),
-        new("defrag", "[--cluster]", "Defragments the storage of the etcd members with given endpoints",
+        new("alarm list", "", "Lists all active alarms", "etcdctl alarm list", _ => { },
+            context => AlarmAsync(context, "list", new AlarmRequest())),
+        new("alarm disarm", "", "Clears all active alarms", "etcdctl alarm disarm", _ => { }, DisarmAsync),
+        new("defrag", "[--cluster]", "Defragments the database of the member at each endpoint",
             "etcdctl defrag --cluster", EndpointCommands.Cluster, DefragAsync),
-        new("move-leader", "<transferee-member-id>", "Transfers leadership to another etcd cluster member",
+        new("move-leader", "<transferee-member-id>",
+            "Transfers the leadership to another member; the current leader must be among the endpoints",
             "etcdctl move-leader c89feb932daef420", _ => { }, MoveLeaderAsync),
-        new("downgrade validate", "<TARGET_VERSION>", "Validate downgrade capability before starting downgrade",
+        new("downgrade validate", "<TARGET_VERSION>", "Checks whether the cluster can be downgraded to a version",
             "etcdctl downgrade validate 3.6", _ => { },
             context => DowngradeAsync(context, DowngradeRequest.Types.DowngradeAction.Validate)),
-        new("downgrade enable", "<TARGET_VERSION>", "Start a downgrade action to cluster", "etcdctl downgrade enable 3.6", _ =>
-            { },
+        new("downgrade enable", "<TARGET_VERSION>", "Starts a downgrade, so that members can be restarted with the older version",
+            "etcdctl downgrade enable 3.6", _ => { },
             context => DowngradeAsync(context, DowngradeRequest.Types.DowngradeAction.Enable)),
-        new("downgrade cancel", "", "Cancel the ongoing downgrade action to cluster", "etcdctl downgrade cancel", _ => { },
+        new("downgrade cancel", "", "Cancels the downgrade that is in progress", "etcdctl downgrade cancel", _ => { },
             context => DowngradeAsync(context, DowngradeRequest.Types.DowngradeAction.Cancel)),
     ];
 
@@ -122,7 +123,7 @@ internal static class MaintenanceCommands
                 failed = true;
                 await Console.Error.WriteLineAsync(
                     $"Failed to defragment etcd member[{endpoint}]. took {GoText.Duration(watch.Elapsed)}. "
-                    + $"({await context.ExplainAsync(CtlProgram.TextOf(error), endpoint).ConfigureAwait(false)})")
+                    + $"({await context.ExplainAsync(ErrorText.Of(error), endpoint).ConfigureAwait(false)})")
                         .ConfigureAwait(false);
             }
         }

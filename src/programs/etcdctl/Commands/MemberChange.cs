@@ -14,15 +14,11 @@ internal static class MemberChange
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Refusals that change nothing, and end when members have started, connected or caught up.</summary>
-    private static readonly string[] s_passing =
-    [
-        EtcdErrors.UnhealthyCluster.Message,
-        EtcdErrors.NotEnoughStartedMembers.Message,
-        EtcdErrors.LearnerNotReady.Message,
-    ];
+    private static readonly EtcdErrorKind[] s_temporary =
+        [EtcdErrorKind.UnhealthyCluster, EtcdErrorKind.NotEnoughStartedMembers, EtcdErrorKind.LearnerNotReady];
 
     public static FlagSet Flags(FlagSet flags) => flags.Add("wait", FlagSet.Kind.Duration, "0s",
-        "how long to wait for members to start, connect and catch up, if the change needs that");
+        "How long to retry while the cluster rejects the change because members have not started, connected or caught up");
 
     public static async Task<T> RunAsync<T>(CtlContext context, Func<EtcdClient, Task<T>> change)
     {
@@ -44,7 +40,7 @@ internal static class MemberChange
                 return await change(client).ConfigureAwait(false);
             }
             catch (EtcdException error) when (Stopwatch.GetElapsedTime(start) < wait
-                && (isRequested ? s_passing.Contains(error.Message) : error.IsTransient))
+                && (isRequested ? s_temporary.Contains(error.Kind) : error.IsTransient))
             {
                 await Task.Delay(s_pause).ConfigureAwait(false);
             }

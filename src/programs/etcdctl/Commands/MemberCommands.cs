@@ -9,25 +9,25 @@ internal static class MemberCommands
 {
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("member add", "<memberName> [options]", "Adds a member into the cluster",
+        new("member add", "<memberName> [options]", "Adds a member to the cluster, and prints the settings to start it with",
             "etcdctl member add etcd04 --peer-urls=http://192.168.10.117:2380",
-            flags => MemberChange.Flags(PeerUrls(flags)).Add("learner", FlagSet.Kind.Boolean, "false",
-                "indicates if the new member is raft learner"), AddAsync),
+            flags => MemberChange.Flags(PeerUrls(flags))
+                .Add("learner", FlagSet.Kind.Boolean, "false", "Add a learner, which does not vote until it is promoted"),
+            AddAsync),
         new("member remove", "<memberID>", "Removes a member from the cluster", "etcdctl member remove 2be1eb8f84b7f63e",
             flags => MemberChange.Flags(flags), RemoveAsync),
-        new("member update", "<memberID> [options]", "Updates a member in the cluster",
+        new("member update", "<memberID> [options]", "Changes the peer URLs of a member",
             "etcdctl member update 2be1eb8f84b7f63e --peer-urls=http://192.168.10.118:2380",
             flags => PeerUrls(flags), UpdateAsync),
-        new("member promote", "<memberID>", "Promotes a non-voting member in the cluster",
-            "etcdctl member promote 2be1eb8f84b7f63e",
-            flags => MemberChange.Flags(flags).Add("name", FlagSet.Kind.Text, "", "name of the learner, instead of its ID"),
+        new("member promote", "<memberID>", "Promotes a learner to a voting member", "etcdctl member promote 2be1eb8f84b7f63e",
+            flags => MemberChange.Flags(flags).Add("name", FlagSet.Kind.Text, "", "Name of the learner, instead of its ID"),
             PromoteAsync),
-        new("member list", "", "Lists all members in the cluster", "etcdctl --write-out=table member list",
-            flags => flags.Add("consistency", FlagSet.Kind.Text, "l", "Linearizable(l) or Serializable(s)"), ListAsync),
+        new("member list", "", "Lists all members of the cluster", "etcdctl --write-out=table member list",
+            flags => flags.Add("consistency", FlagSet.Kind.Text, "l", KeyCommands.ConsistencyHelp), ListAsync),
     ];
 
     private static FlagSet PeerUrls(FlagSet flags) =>
-        flags.Add("peer-urls", FlagSet.Kind.Text, "", "comma separated peer URLs for the member");
+        flags.Add("peer-urls", FlagSet.Kind.Text, "", "Comma-separated peer URLs of the member (required)");
 
     private static async Task<int> AddAsync(CtlContext context)
     {
@@ -64,7 +64,8 @@ internal static class MemberCommands
         Printer printer = context.Printer;
         printer.Print(response, () =>
         {
-            printer.Line($"Member {Id(response.Member.ID)} added{(request.IsLearner ? " as learner" : "")} to cluster {Id(response.Header.ClusterId)}");
+            string role = request.IsLearner ? " as learner" : "";
+            printer.Line($"Member {Id(response.Member.ID)} added{role} to cluster {Id(response.Header.ClusterId)}");
             IEnumerable<string> cluster = response.Members.SelectMany(member =>
                 member.PeerURLs.Select(url => $"{(member.ID == response.Member.ID ? name : NameOf(member))}={url}"));
             printer.Line("");
@@ -85,8 +86,8 @@ internal static class MemberCommands
         {
             await Console.Error.WriteLineAsync($"Warning: member {namesake.ID:x} at {string.Join(',', namesake.PeerURLs)} is "
                 + $"also named {name}, so ETCD_INITIAL_CLUSTER lists it under its ID. If the new member replaces it, start "
-                + $"the new one and then run `etcdctl member remove {namesake.ID:x} --wait=1m`. Otherwise give the new one another "
-                + "name in ETCD_NAME and ETCD_INITIAL_CLUSTER.").ConfigureAwait(false);
+                + $"the new one and then run `etcdctl member remove {namesake.ID:x} --wait=1m`. Otherwise give the new one "
+                + "another name in ETCD_NAME and ETCD_INITIAL_CLUSTER.").ConfigureAwait(false);
         }
 
         return ExitCodes.Success;
@@ -204,8 +205,7 @@ internal static class MemberCommands
     private static string[] Cells(Member member) =>
     [
         member.ID.ToString("x"), member.Name.Length == 0 ? "unstarted" : "started", member.Name,
-            string.Join(',', member.PeerURLs),
-        string.Join(',', member.ClientURLs), member.IsLearner ? "true" : "false",
+        string.Join(',', member.PeerURLs), string.Join(',', member.ClientURLs), member.IsLearner ? "true" : "false",
     ];
 
     private static void Members(JsonWriter json, IEnumerable<Member> members, bool hex) =>
@@ -225,7 +225,7 @@ internal static class MemberCommands
         string[] parts = urls.Split(',');
         foreach (string url in parts.Select(part => part.Trim()))
         {
-            if (FaultOf(url) is { } fault)
+            if (GetValidationError(url) is { } fault)
             {
                 throw new CommandException(ExitCodes.Error, fault);
             }
@@ -234,13 +234,14 @@ internal static class MemberCommands
         return parts;
     }
 
-    private static string? FaultOf(string url)
+    private static string? GetValidationError(string url)
     {
         int colon = url.IndexOf(':', StringComparison.Ordinal), slash = url.IndexOf('/', StringComparison.Ordinal);
         string scheme = colon < 0 ? "" : url[..colon];
         if (colon >= 0 && (slash < 0 || colon < slash) && (scheme.Length == 0 || !char.IsAsciiLetter(scheme[0])))
         {
-            return $"parse {GoText.Quote(url)}: {(scheme.Length == 0 ? "missing protocol scheme" : "first path segment in URL cannot contain colon")}";
+            string cause = scheme.Length == 0 ? "missing protocol scheme" : "first path segment in URL cannot contain colon";
+            return $"parse {GoText.Quote(url)}: {cause}";
         }
 
         if (scheme is not ("http" or "https" or "unix" or "unixs"))
@@ -248,14 +249,20 @@ internal static class MemberCommands
             return $"URL scheme must be http, https, unix, or unixs: {url}";
         }
 
+        if (scheme is "unix" or "unixs")
+        {
+            return null;
+        }
+
         string rest = url[(colon + 1)..].TrimStart('/');
         int path = rest.IndexOf('/', StringComparison.Ordinal);
         string host = path < 0 ? rest : rest[..path];
-        return scheme.StartsWith("unix", StringComparison.Ordinal) ? null
-            : !host.Contains(':', StringComparison.Ordinal) || host.EndsWith(']')
-                ? $"URL address does not have the form \"host:port\": {url}"
-            : path >= 0 ? $"URL must not contain a path: {url}"
-            : null;
+        if (!host.Contains(':', StringComparison.Ordinal) || host.EndsWith(']'))
+        {
+            return $"URL address does not have the form \"host:port\": {url}";
+        }
+
+        return path >= 0 ? $"URL must not contain a path: {url}" : null;
     }
 
     private static ulong IdOf(CtlContext context)

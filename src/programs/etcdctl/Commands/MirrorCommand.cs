@@ -11,23 +11,23 @@ internal static class MirrorCommand
 {
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("make-mirror", "[options] <destination>", "Makes a mirror at the destination etcd cluster",
-            "etcdctl make-mirror other.example.com:2379", flags => flags
-            .Add("prefix", FlagSet.Kind.Text, "", "Key-value prefix to mirror")
-            .Add("rev", FlagSet.Kind.Integer, "0", "Specify the kv revision to start to mirror")
-            .Add("max-txn-ops", FlagSet.Kind.Integer, "128",
-                "Maximum number of operations permitted in a transaction during syncing updates")
-            .Add("dest-prefix", FlagSet.Kind.Text, "",
-                "destination prefix to mirror a prefix to a different prefix in the destination cluster")
-            .Add("no-dest-prefix", FlagSet.Kind.Boolean, "false", "mirror key-values to the root of the destination cluster")
-            .Add("dest-cert", FlagSet.Kind.Text, "",
-                "Identify secure client using this TLS certificate file for the destination cluster")
-            .Add("dest-key", FlagSet.Kind.Text, "", "Identify secure client using this TLS key file")
-            .Add("dest-cacert", FlagSet.Kind.Text, "", "Verify certificates of TLS enabled secure servers using this CA bundle")
-            .Add("dest-insecure-transport", FlagSet.Kind.Boolean, "true", "Disable transport security for client connections")
-            .Add("dest-user", FlagSet.Kind.Text, "", "Destination username[:password] for authentication")
-            .Add("dest-password", FlagSet.Kind.Text, "", "Destination password for authentication"), RunAsync),
+        new("make-mirror", "[options] <destination>", "Copies keys to another cluster, and then all changes to them",
+            "etcdctl make-mirror other.example.com:2379", Flags, RunAsync),
     ];
+
+    private static void Flags(FlagSet flags) => flags
+        .Add("prefix", FlagSet.Kind.Text, "", "Mirror only the keys with this prefix")
+        .Add("rev", FlagSet.Kind.Integer, "0", "If above 1, skip the initial copy and mirror the changes from this revision on")
+        .Add("max-txn-ops", FlagSet.Kind.Integer, "128", "Maximum number of operations in a transaction at the destination")
+        .Add("dest-prefix", FlagSet.Kind.Text, "", "Prefix that replaces --prefix in the keys at the destination")
+        .Add("no-dest-prefix", FlagSet.Kind.Boolean, "false", "Remove --prefix from the keys at the destination")
+        .Add("dest-cert", FlagSet.Kind.Text, "", "File with the TLS client certificate for the destination")
+        .Add("dest-key", FlagSet.Kind.Text, "", "File with the private key of --dest-cert")
+        .Add("dest-cacert", FlagSet.Kind.Text, "", "File with the CA certificates that verify the destination's certificates")
+        .Add("dest-insecure-transport", FlagSet.Kind.Boolean, "true",
+            "Connect to the destination without TLS, unless its URL begins with https:// or a TLS file is given for it")
+        .Add("dest-user", FlagSet.Kind.Text, "", "User to authenticate as at the destination, in the form NAME or NAME:PASSWORD")
+        .Add("dest-password", FlagSet.Kind.Text, "", "Password of --dest-user");
 
     private static async Task<int> RunAsync(CtlContext context)
     {

@@ -3,6 +3,7 @@ using System.Globalization;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
 
 namespace Quorate.Etcdctl.Commands;
@@ -12,7 +13,7 @@ internal static class SnapshotCommand
 {
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("snapshot save", "<filename>", "Stores an etcd node backend snapshot to a given file",
+        new("snapshot save", "<filename>", "Saves a snapshot of one member's database to a file",
             "etcdctl snapshot save backup.db", _ => { }, RunAsync),
     ];
 
@@ -48,12 +49,16 @@ internal static class SnapshotCommand
         catch (Exception error) when (error is EtcdException or RpcException or OperationCanceledException)
         {
             throw new CommandException(ExitCodes.Interrupted,
-                error is OperationCanceledException ? "context deadline exceeded" : CtlProgram.TextOf(error));
+                error is OperationCanceledException ? "context deadline exceeded" : ErrorText.Of(error));
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            string reason = error is DirectoryNotFoundException ? "no such file or directory"
-                : error is UnauthorizedAccessException ? "permission denied" : error.Message;
+            string reason = error switch
+            {
+                DirectoryNotFoundException => "no such file or directory",
+                UnauthorizedAccessException => "permission denied",
+                _ => error.Message,
+            };
             throw new CommandException(ExitCodes.Interrupted, $"could not open {part} (open {part}: {reason})");
         }
         finally

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
+using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 
 namespace Quorate.Etcdctl.Commands;
@@ -11,10 +12,12 @@ internal static class TxnCommand
 {
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("txn", "[options]", "Txn processes all the requests in one transaction",
+        new("txn", "[options]",
+            "Runs a transaction from standard input: comparisons, requests for success and requests for failure, "
+            + "each section ended by an empty line",
             "printf 'mod(\"foo\") > \"0\"\\n\\nput foo \"over\"\\n\\nput foo \"created\"\\n\\n' | etcdctl txn",
-            flags => flags.Add("interactive", FlagSet.Kind.Boolean, "false", "Input transaction in interactive mode", 'i'),
-                RunAsync),
+            flags => flags.Add("interactive", FlagSet.Kind.Boolean, "false", "Print a prompt before each section", 'i'),
+            RunAsync),
     ];
 
     /// <summary>
@@ -144,7 +147,8 @@ internal static class TxnCommand
         if (!whole)
         {
             throw new CommandException(ExitCodes.InvalidInput,
-                $"malformed comparison: {line}; got {target}({GoText.Quote(GoText.ToBytes(key))}) {operation} {GoText.Quote(GoText.ToBytes(value))}");
+                $"malformed comparison: {line}; "
+                + $"got {target}({GoText.Quote(GoText.ToBytes(key))}) {operation} {GoText.Quote(GoText.ToBytes(value))}");
         }
 
         var compare = new Compare
@@ -295,8 +299,8 @@ internal static class TxnCommand
                 case ResponseOp.ResponseOneofCase.ResponseRange: KeyCommands.PrintSimple(printer, each.ResponseRange); break;
                 case ResponseOp.ResponseOneofCase.ResponsePut: KeyCommands.PrintSimple(printer, each.ResponsePut); break;
                 case ResponseOp.ResponseOneofCase.ResponseDeleteRange:
-                    KeyCommands.PrintSimple(printer,
-                    each.ResponseDeleteRange); break;
+                    KeyCommands.PrintSimple(printer, each.ResponseDeleteRange);
+                    break;
             }
         }
     }
@@ -312,8 +316,8 @@ internal static class TxnCommand
                 case ResponseOp.ResponseOneofCase.ResponseRange: KeyCommands.PrintFields(printer, each.ResponseRange); break;
                 case ResponseOp.ResponseOneofCase.ResponsePut: KeyCommands.PrintFields(printer, each.ResponsePut); break;
                 case ResponseOp.ResponseOneofCase.ResponseDeleteRange:
-                    KeyCommands.PrintFields(printer,
-                    each.ResponseDeleteRange); break;
+                    KeyCommands.PrintFields(printer, each.ResponseDeleteRange);
+                    break;
             }
         }
     }

@@ -3,6 +3,7 @@ using Grpc.Core;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
+using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 using Metadata = Grpc.Core.Metadata;
@@ -19,19 +20,18 @@ internal static class WatchCommand
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("watch", "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
-            "Watches events stream on keys or prefixes",
-            "etcdctl watch --prefix dir/ -- sh -c 'env | grep ETCD_WATCH_'", flags =>
-            {
-                Flags(flags);
-                flags.Add("interactive", FlagSet.Kind.Boolean, "false", "Interactive mode", 'i');
-            }, RunAsync),
+            "Prints the changes of a key or a range of keys as they happen, and can run a command for each",
+            "etcdctl watch --prefix dir/ -- sh -c 'env | grep ETCD_WATCH_'",
+            flags => Flags(flags).Add("interactive", FlagSet.Kind.Boolean, "false",
+                "Read watch and progress requests from standard input, one on each line", 'i'),
+            RunAsync),
     ];
 
-    private static void Flags(FlagSet flags) => flags
-        .Add("prefix", FlagSet.Kind.Boolean, "false", "Watch on a prefix if prefix is set")
-        .Add("rev", FlagSet.Kind.Integer, "0", "Revision to start watching")
-        .Add("prev-kv", FlagSet.Kind.Boolean, "false", "get the previous key-value pair before the event happens")
-        .Add("progress-notify", FlagSet.Kind.Boolean, "false", "get periodic watch progress notification from server");
+    private static FlagSet Flags(FlagSet flags) => flags
+        .Add("prefix", FlagSet.Kind.Boolean, "false", "Watch all keys that begin with the given key")
+        .Add("rev", FlagSet.Kind.Integer, "0", "Revision to start from; 0 means the next change")
+        .Add("prev-kv", FlagSet.Kind.Boolean, "false", "Also print each changed key with its previous value")
+        .Add("progress-notify", FlagSet.Kind.Boolean, "false", "Print the current revision periodically while nothing changes");
 
     private static async Task<int> RunAsync(CtlContext context)
     {
@@ -134,11 +134,23 @@ internal static class WatchCommand
         {
             return Parse(context, flags, arguments, dashes);
         }
-        catch (CommandException error) when (arguments.Count > 0 && !error.Message.Contains("(found", StringComparison.Ordinal))
+        catch (CommandException error) when (arguments.Count > 0 && FindConflict(context, arguments, dashes) is null)
         {
             Console.Error.WriteLine($"Invalid command {line} ({error.Message})");
             return null;
         }
+    }
+
+    /// <summary>Returns an error in the arguments that also ends the interactive mode; null if there is none.</summary>
+    private static string? FindConflict(CtlContext context, IReadOnlyList<string> arguments, int dashes)
+    {
+        if (dashes == arguments.Count)
+        {
+            return "found separator --, but no commands";
+        }
+
+        bool hasKeyArgument = arguments.Count > 0 && dashes != 0;
+        return hasKeyArgument && context.Variable(KeyVariable).Length > 0 ? "found conflicting environment key" : null;
     }
 
     /// <summary>Returns the watch request and the command to run for each event (spec 07 §7.6).</summary>
@@ -152,18 +164,13 @@ internal static class WatchCommand
                 $"ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END={GoText.Quote(end)}");
         }
 
-        if (dashes >= 0 && dashes == arguments.Count)
+        if (FindConflict(context, arguments, dashes) is { } conflict)
         {
-            throw CommandException.BadArguments("bad number of arguments (found separator --, but no commands)");
+            throw CommandException.BadArguments($"bad number of arguments ({conflict})");
         }
 
         string[] before = [.. arguments.Take(dashes < 0 ? arguments.Count : dashes)];
         string[] command = [.. arguments.Skip(before.Length)];
-        if (key.Length > 0 && before.Length > 0)
-        {
-            throw CommandException.BadArguments("bad number of arguments (found conflicting environment key)");
-        }
-
         if (key.Length == 0)
         {
             if (before.Length == 0)

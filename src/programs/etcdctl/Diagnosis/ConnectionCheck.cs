@@ -7,7 +7,7 @@ using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Transport.Tls;
 
-namespace Quorate.Etcdctl;
+namespace Quorate.Etcdctl.Diagnosis;
 
 /// <summary>
 /// Determines why an endpoint does not answer. After a call has failed, it connects to the endpoint again, step by step.
@@ -35,8 +35,9 @@ internal static class ConnectionCheck
     private static async Task<string?> FindCauseAsync(string endpoint, FileTlsOptions? tls, CancellationToken cancellation)
     {
         bool isUnix = endpoint.Split(':')[0] is "unix" or "unixs";
-        Uri? uri = isUnix ? null : new Uri(endpoint.Contains("://", StringComparison.Ordinal) ? endpoint
-            : (tls is null ? "http://" : "https://") + endpoint);
+        string scheme = tls is null ? "http://" : "https://";
+        string url = endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : scheme + endpoint;
+        Uri? uri = isUnix ? null : new Uri(url);
         bool isSecure = uri?.Scheme == "https" || endpoint.StartsWith("unixs:", StringComparison.Ordinal);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(s_limit);
@@ -46,9 +47,12 @@ internal static class ConnectionCheck
         {
             if (!isSecure)
             {
-                return await AskPlainAsync(place, limit.Token).ConfigureAwait(false) is { } answer
-                    ? answer[^1] == SettingsFrame ? null : NoGrpc
-                    : "the server does not answer without TLS: the endpoint must begin with https://";
+                return await AskPlainAsync(place, limit.Token).ConfigureAwait(false) switch
+                {
+                    null => "the server does not answer without TLS: the endpoint must begin with https://",
+                    [.., SettingsFrame] => null,
+                    _ => NoGrpc,
+                };
             }
 
             (string? cause, bool hasCertificate) = await TryTlsAsync(place, uri?.DnsSafeHost ?? "localhost", tls, limit.Token)
@@ -80,8 +84,8 @@ internal static class ConnectionCheck
 
     private static async Task<NetworkStream> ConnectAsync(EndPoint place, CancellationToken limit)
     {
-        Socket socket = place is UnixDomainSocketEndPoint ? new Socket(AddressFamily.Unix, SocketType.Stream,
-            ProtocolType.Unspecified)
+        Socket socket = place is UnixDomainSocketEndPoint
+            ? new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified)
             : new Socket(SocketType.Stream, ProtocolType.Tcp);
         try
         {
@@ -150,9 +154,10 @@ internal static class ConnectionCheck
             refused ??= text.Contains("no application protocol", StringComparison.Ordinal) ? NoGrpc : null;
         }
 
-        bool showsOne = options.ClientCertificateContext is not null;
-        return (refused ?? $"the server refused the TLS connection, perhaps for {(showsOne ? "the certificate of --cert" : "want of a certificate (--cert, --key)")}: {text}",
-            hasCertificate);
+        string guess = options.ClientCertificateContext is not null
+            ? "the certificate of --cert"
+            : "want of a certificate (--cert, --key)";
+        return (refused ?? $"the server refused the TLS connection, perhaps for {guess}: {text}", hasCertificate);
     }
 
     private static string Describe(X509Certificate2? certificate, string host, string fault)
@@ -163,12 +168,24 @@ internal static class ConnectionCheck
         }
 
         DateTime now = DateTime.Now;
-        return certificate.NotAfter < now
-            ? $"the server's certificate expired at {certificate.NotAfter.ToUniversalTime():yyyy-MM-ddTHH:mm:ssZ}"
-            : certificate.NotBefore > now ? $"the server's certificate is not valid before {certificate.NotBefore.ToUniversalTime():yyyy-MM-ddTHH:mm:ssZ}"
-            : !CertificateNames.Of(certificate).Match(host) ? $"the server's certificate is not for {host}"
-            : !fault.EndsWith("signed by unknown authority", StringComparison.Ordinal)
-            ? $"the server's certificate is refused: {fault}"
-            : $"the server's certificate is signed by an unknown authority ({certificate.Issuer}); give its certificate with --cacert";
+        if (certificate.NotAfter < now)
+        {
+            return $"the server's certificate expired at {certificate.NotAfter.ToUniversalTime():yyyy-MM-ddTHH:mm:ssZ}";
+        }
+
+        if (certificate.NotBefore > now)
+        {
+            return $"the server's certificate is not valid before {certificate.NotBefore.ToUniversalTime():yyyy-MM-ddTHH:mm:ssZ}";
+        }
+
+        if (!CertificateNames.Of(certificate).Match(host))
+        {
+            return $"the server's certificate is not for {host}";
+        }
+
+        return fault.EndsWith("signed by unknown authority", StringComparison.Ordinal)
+            ? $"the server's certificate is signed by an unknown authority ({certificate.Issuer}); "
+                + "give its certificate with --cacert"
+            : $"the server's certificate is refused: {fault}";
     }
 }

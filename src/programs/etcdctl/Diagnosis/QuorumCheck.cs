@@ -2,7 +2,7 @@ using Grpc.Core;
 using Quorate.Client;
 using Quorate.Protocol;
 
-namespace Quorate.Etcdctl;
+namespace Quorate.Etcdctl.Diagnosis;
 
 /// <summary>
 /// Determines why a cluster has no quorum, after a call has failed. It uses only calls that a member answers without a leader.

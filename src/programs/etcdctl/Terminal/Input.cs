@@ -1,7 +1,7 @@
 using Microsoft.Win32.SafeHandles;
 using Quorate.CommandLine;
 
-namespace Quorate.Etcdctl;
+namespace Quorate.Etcdctl.Terminal;
 
 /// <summary>The input of commands: values, transactions, watch requests and passwords.</summary>
 internal static class Input

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Quorate.Etcdctl.Output;
 
-namespace Quorate.Etcdctl;
+namespace Quorate.Etcdctl.Terminal;
 
 /// <summary>Asks for a password without showing it. If the input is not a terminal, reads a line.</summary>
 internal static partial class Passwords
@@ -11,22 +11,21 @@ internal static partial class Passwords
     /// <summary>The size in bytes reserved for the C library's terminal settings; larger than on any system.</summary>
     private const int SettingsSize = 256;
 
-    /// <summary>
-    /// The offset of the local modes in Linux's terminal settings (struct termios), and the flag that makes the terminal show
-    /// what is typed.
-    /// </summary>
+    /// <summary>The offset of the local modes in Linux's terminal settings (struct termios).</summary>
     private const int ModesOffset = 12;
+
+    /// <summary>The local mode that makes the terminal show what is typed.</summary>
     private const int Echo = 8;
 
     public static string Ask(string prompt)
     {
         Write(prompt);
-        string password = !Input.IsTerminal ? Input.ReadLine(out _).TrimEnd('\r')
-            : OperatingSystem.IsLinux() ? ReadHidden()
-            : ReadKeys();
+        string password = Input.IsTerminal ? ReadFromTerminal() : Input.ReadLine(out _).TrimEnd('\r');
         Write("\n");
         return password;
     }
+
+    private static string ReadFromTerminal() => OperatingSystem.IsLinux() ? ReadHidden() : ReadKeys();
 
     private static void Write(string text)
     {

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Quorate.Etcdctl;
+namespace Quorate.Etcdctl.Terminal;
 
 /// <summary>
 /// Cancels a token at the first SIGINT or SIGTERM, so that a command can release what it holds, for example a lock. A second

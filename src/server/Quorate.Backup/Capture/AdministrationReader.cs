@@ -59,7 +59,8 @@ internal static class AdministrationReader
     }
 
     /// <summary>Version 3.4 tells neither.</summary>
-    private static async Task<(bool? IsEnabled, ulong Revision)> ReadStatusAsync(SourceMember source, CancellationToken cancellation)
+    private static async Task<(bool? IsEnabled, ulong Revision)> ReadStatusAsync(SourceMember source,
+        CancellationToken cancellation)
     {
         try
         {

@@ -131,10 +131,13 @@ internal sealed record RestorePoint(BackupHistory History, long Revision, DateTi
                 + $"Its revisions, from {revision + 1} on, can be restored with --revision.";
         }
 
-        return history.Bases.Count > 0 && history.Bases[0] <= revision
-            ? new RestorePoint(history, revision, DateTimeOffset.FromUnixTimeMilliseconds(seen), note)
-            : throw new BackupException($"{Text(time)} is revision {revision}, and this part of the backup "
-                + (history.Bases.Count > 0 ? $"can be restored from revision {history.Bases[0]} on" : "has no base snapshot yet"));
+        if (history.Bases.Count > 0 && history.Bases[0] <= revision)
+        {
+            return new RestorePoint(history, revision, DateTimeOffset.FromUnixTimeMilliseconds(seen), note);
+        }
+
+        throw new BackupException($"{Text(time)} is revision {revision}, and this part of the backup "
+            + (history.Bases.Count > 0 ? $"can be restored from revision {history.Bases[0]} on" : "has no base snapshot yet"));
     }
 
     /// <summary>The newest base that was taken by a time and is later than all segments; 0 if there is none.</summary>

@@ -1,6 +1,7 @@
 using System.Text;
 using Quorate.Etcdctl;
 using Quorate.Etcdctl.Output;
+using Quorate.Etcdctl.Terminal;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
