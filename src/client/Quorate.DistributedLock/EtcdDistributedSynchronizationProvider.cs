@@ -9,6 +9,7 @@ namespace Quorate.DistributedLock;
 /// <param name="client">The client to use. Dispose it after all handles.</param>
 /// <param name="ttl">
 /// How long a lock stays held after its process has died or lost its connection; 15 seconds if it is null.
+/// A new leader or a restart of the cluster starts this time again.
 /// </param>
 /// <param name="prefix">The prefix of all keys that the provider creates.</param>
 public sealed class EtcdDistributedSynchronizationProvider(EtcdClient client, TimeSpan? ttl = null, string prefix = "")

@@ -34,9 +34,8 @@ internal static class SettingNames
                 continue;
             }
 
-            Add(settings, string.Join(ConfigurationPath.KeyDelimiter,
-                name.Split(['/', ':'], StringSplitOptions.RemoveEmptyEntries)),
-                pair.ValueText);
+            string[] sections = name.Split(['/', ':'], StringSplitOptions.RemoveEmptyEntries);
+            Add(settings, string.Join(ConfigurationPath.KeyDelimiter, sections), pair.ValueText);
         }
 
         return settings;

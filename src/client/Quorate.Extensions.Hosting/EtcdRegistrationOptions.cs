@@ -3,7 +3,10 @@ namespace Quorate.Extensions.Hosting;
 /// <summary>Options for the registration of a service.</summary>
 public sealed class EtcdRegistrationOptions
 {
-    /// <summary>How long the registration remains after the host has crashed or lost its connection.</summary>
+    /// <summary>
+    /// How long the registration remains after the host has crashed or lost its connection. A new leader or a restart of the
+    /// cluster starts this time again.
+    /// </summary>
     public TimeSpan Ttl { get; set; } = TimeSpan.FromSeconds(15);
 
     /// <summary>The prefix of the keys of all services.</summary>

@@ -17,9 +17,12 @@ internal sealed class EtcdGatewayList(EtcdClient client, IOptions<ClusterOptions
 
     public Task InitializeGatewayListProvider() => Task.CompletedTask;
 
-    public async Task<IList<Uri>> GetGateways() => [.. _keys.Read(await client.GetPrefixAsync(_keys.All)
-        .ConfigureAwait(false)).Members
-        .Select(row => row.Item1).Where(silo => silo.Status == SiloStatus.Active && silo.ProxyPort > 0)
-        .Select(silo => SiloAddress.New(silo.SiloAddress.Endpoint.Address, silo.ProxyPort, silo.SiloAddress.Generation)
-        .ToGatewayUri())];
+    public async Task<IList<Uri>> GetGateways()
+    {
+        MembershipTableData table = _keys.Read(await client.GetPrefixAsync(_keys.All).ConfigureAwait(false));
+        return [.. table.Members.Select(row => row.Item1)
+            .Where(silo => silo.Status == SiloStatus.Active && silo.ProxyPort > 0)
+            .Select(silo => SiloAddress.New(silo.SiloAddress.Endpoint.Address, silo.ProxyPort, silo.SiloAddress.Generation))
+            .Select(gateway => gateway.ToGatewayUri())];
+    }
 }

@@ -106,7 +106,7 @@ internal sealed class MembershipKeys(string prefix, string clusterId)
             IAmAliveTime = Time(row.GetProperty("iAmAliveTime").GetString()!),
             SuspectTimes = [.. row.GetProperty("suspects").EnumerateArray().Select(each => Tuple.Create(
                 SiloAddress.FromParsableString(each.GetProperty("silo").GetString()!),
-                    Time(each.GetProperty("time").GetString()!)))],
+                Time(each.GetProperty("time").GetString()!)))],
         };
     }
 

@@ -270,8 +270,8 @@ internal static class KeyCommands
             throw CommandException.BadArguments("print-value-only is only for `--write-out=simple`");
         }
 
-        context.Printer.Print(response, () => PrintSimple(context.Printer, response, valueOnly), json =>
-            json.Range(response), () => PrintFields(context.Printer, response));
+        context.Printer.Print(response, () => PrintSimple(context.Printer, response, valueOnly),
+            json => json.Range(response), () => PrintFields(context.Printer, response));
         return ExitCodes.Success;
     }
 
@@ -295,8 +295,8 @@ internal static class KeyCommands
         PutRequest request = PutRequest(context.Flags, context.Arguments, Input.ReadAll);
         PutResponse response = await context.CallAsync((calls, options) => new KV.KVClient(calls).PutAsync(request, options))
             .ConfigureAwait(false);
-        context.Printer.Print(response, () => PrintSimple(context.Printer, response), json => json.Put(response), () =>
-            PrintFields(context.Printer, response));
+        context.Printer.Print(response, () => PrintSimple(context.Printer, response), json => json.Put(response),
+            () => PrintFields(context.Printer, response));
         return ExitCodes.Success;
     }
 
@@ -305,8 +305,8 @@ internal static class KeyCommands
         DeleteRangeRequest request = DeleteRequest(context.Flags, context.Arguments);
         DeleteRangeResponse response = await context.CallAsync((calls, options) =>
             new KV.KVClient(calls).DeleteRangeAsync(request, options)).ConfigureAwait(false);
-        context.Printer.Print(response, () => PrintSimple(context.Printer, response), json => json.Delete(response), () =>
-            PrintFields(context.Printer, response));
+        context.Printer.Print(response, () => PrintSimple(context.Printer, response), json => json.Delete(response),
+            () => PrintFields(context.Printer, response));
         return ExitCodes.Success;
     }
 

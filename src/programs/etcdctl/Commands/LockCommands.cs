@@ -62,8 +62,8 @@ internal static class LockCommands
                 throw new CommandException(ExitCodes.Error, "lock lost on init");
             }
 
-            context.Printer.Print(response, () => KeyCommands.PrintSimple(context.Printer, response), json =>
-                json.Range(response), () => KeyCommands.PrintFields(context.Printer, response));
+            context.Printer.Print(response, () => KeyCommands.PrintSimple(context.Printer, response),
+                json => json.Range(response), () => KeyCommands.PrintFields(context.Printer, response));
             await HoldAsync(session, signals, "session expired").ConfigureAwait(false);
             code = ExitCodes.Success;
         }
@@ -106,8 +106,8 @@ internal static class LockCommands
             new Election.ElectionClient(calls).CampaignAsync(request, options), isRead: true,
                 signals.Token).ConfigureAwait(false);
         RangeResponse response = await GetAsync(client, won.Leader.Key, signals.Token).ConfigureAwait(false);
-        context.Printer.Print(response, () => KeyCommands.PrintSimple(context.Printer, response), json =>
-            json.Range(response), () => KeyCommands.PrintFields(context.Printer, response));
+        context.Printer.Print(response, () => KeyCommands.PrintSimple(context.Printer, response),
+            json => json.Range(response), () => KeyCommands.PrintFields(context.Printer, response));
         await HoldAsync(session, signals, "elect: session expired").ConfigureAwait(false);
         await ReleaseAsync(signals, client.CallAsync((calls, options) => new Election.ElectionClient(calls)
             .ResignAsync(new ResignRequest { Leader = won.Leader }, options), isRead: false, timeout: s_releaseTimeout))
@@ -127,8 +127,8 @@ internal static class LockCommands
             {
                 var response = new RangeResponse { Header = stream.ResponseStream.Current.Header, Count = 1 };
                 response.Kvs.Add(stream.ResponseStream.Current.Kv);
-                context.Printer.Print(response, () => KeyCommands.PrintSimple(context.Printer, response), json =>
-                    json.Range(response), () => KeyCommands.PrintFields(context.Printer, response));
+                context.Printer.Print(response, () => KeyCommands.PrintSimple(context.Printer, response),
+                    json => json.Range(response), () => KeyCommands.PrintFields(context.Printer, response));
             }
         }
         catch (Exception error) when (error is OperationCanceledException or RpcException or EtcdException

@@ -102,8 +102,8 @@ internal static class TxnCommand
             new KV.KVClient(calls).TxnAsync(request, options), isRead: false,
             timeout: TimeSpan.FromDays(1)).ConfigureAwait(false);
         Printer printer = context.Printer;
-        printer.Print(response, () => PrintSimple(printer, response), json => json.Txn(response), () =>
-            PrintFields(printer, response));
+        printer.Print(response, () => PrintSimple(printer, response), json => json.Txn(response),
+            () => PrintFields(printer, response));
         return ExitCodes.Success;
     }
 
