@@ -8,7 +8,7 @@ namespace Quorate.Client.Tests;
 public sealed class BalancingTests
 {
     [Fact]
-    public async Task Members_share_the_calls_and_one_that_is_gone_has_none()
+    public async Task Round_robin_spreads_calls_over_the_reachable_members()
     {
         Keys one = new(5), other = new(5);
         await using FakeServer first = await FakeServer.StartAsync(one), second = await FakeServer.StartAsync(other);
@@ -23,7 +23,7 @@ public sealed class BalancingTests
     }
 
     [Fact]
-    public async Task One_member_has_all_calls_when_that_is_wanted()
+    public async Task Sticky_balancing_sends_all_calls_to_one_member()
     {
         Keys one = new(5), other = new(5);
         await using FakeServer first = await FakeServer.StartAsync(one), second = await FakeServer.StartAsync(other);
@@ -41,7 +41,7 @@ public sealed class BalancingTests
     }
 
     [Fact]
-    public async Task A_member_that_lags_is_passed_over_by_who_never_reads_backwards()
+    public async Task NeverReadsBackwards_skips_a_member_with_an_older_revision()
     {
         Keys ahead = new(9), behind = new(5);
         await using FakeServer first = await FakeServer.StartAsync(ahead), second = await FakeServer.StartAsync(behind);
@@ -59,7 +59,7 @@ public sealed class BalancingTests
     }
 
     [Fact]
-    public async Task The_members_urls_are_learned_from_the_cluster()
+    public async Task UseMembers_replaces_the_endpoints_with_the_client_URLs_of_the_member_list()
     {
         Keys one = new(5), other = new(5);
         await using FakeServer second = await FakeServer.StartAsync(other);
@@ -71,7 +71,7 @@ public sealed class BalancingTests
     }
 
     [Fact]
-    public async Task A_name_with_two_addresses_is_two_members()
+    public async Task Each_address_of_a_host_name_becomes_an_endpoint()
     {
         var resolver = new EndpointResolver(new EtcdClientOptions());
         IReadOnlyList<EndpointAddress> found = await resolver.ResolveAsync(["localhost:1", "127.0.0.9:2", "unix:/a/b"], default);

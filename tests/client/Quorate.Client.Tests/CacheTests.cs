@@ -3,7 +3,7 @@ namespace Quorate.Client.Tests;
 public sealed class CacheTests : MemberTests
 {
     [Fact]
-    public async Task It_shows_what_was_there_and_what_has_changed_since()
+    public async Task A_cache_loads_existing_keys_and_applies_later_changes_to_a_new_view()
     {
         await Etcd.PutAsync("c/1", "one");
         await Etcd.PutAsync("c/2", "two");
@@ -25,7 +25,7 @@ public sealed class CacheTests : MemberTests
     /// The revision belongs to a key outside the range, so the cache learns about it only from a progress report.
     /// </summary>
     [Fact]
-    public async Task Changes_of_other_keys_move_its_revision_too()
+    public async Task Changes_outside_the_range_advance_the_revision_of_a_cache()
     {
         await using EtcdCache cache = await Etcd.OpenCacheAsync(KeyRange.Prefix("c/"));
         long other = await Etcd.PutAsync("d", "1");
@@ -35,28 +35,28 @@ public sealed class CacheTests : MemberTests
     }
 
     [Fact]
-    public async Task It_reads_anew_when_what_it_missed_was_compacted()
+    public async Task A_cache_reloads_its_range_when_missed_changes_were_compacted()
     {
         await using var relay = new Relay(Server.Endpoint);
-        await using var distant = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });
+        await using var relayed = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });
         for (int number = 0; number < 5; number++)
         {
             await Etcd.PutAsync($"c/{number}", "old");
         }
 
-        await using EtcdCache cache = await distant.OpenCacheAsync(KeyRange.Prefix("c/"));
+        await using EtcdCache cache = await relayed.OpenCacheAsync(KeyRange.Prefix("c/"));
         relay.Cut();
         await Etcd.DeleteAsync("c/1");
         long last = await Etcd.PutAsync("c/2", "new");
         await Etcd.CompactAsync(last);
-        relay.Mend();
+        relay.Reconnect();
         Assert.Equal(["c/0=old", "c/2=new", "c/3=old", "c/4=old"], Text(await cache.AtLeastAsync(last)));
         last = await Etcd.PutAsync("c/5", "newer");
         Assert.Equal("newer", (await cache.AtLeastAsync(last)).Get("c/5")?.ValueText);
     }
 
     [Fact]
-    public async Task Its_views_are_told_as_they_come()
+    public async Task ViewsAsync_yields_a_new_view_after_a_change_in_the_range()
     {
         await using EtcdCache cache = await Etcd.OpenCacheAsync(KeyRange.Prefix("c/"));
         await using IAsyncEnumerator<CacheView> views = cache.ViewsAsync().GetAsyncEnumerator();
@@ -70,7 +70,7 @@ public sealed class CacheTests : MemberTests
     }
 
     [Fact]
-    public async Task Prefixes_are_found_in_order()
+    public async Task GetPrefix_returns_the_matching_keys_in_order()
     {
         foreach (string key in (string[])["a", "a/1", "a/2", "a0", "b"])
         {

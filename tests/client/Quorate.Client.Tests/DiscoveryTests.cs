@@ -9,7 +9,7 @@ namespace Quorate.Client.Tests;
 public sealed class DiscoveryTests
 {
     [Fact]
-    public async Task Both_services_are_asked_for_and_the_lowest_priority_is_first()
+    public async Task Discovery_queries_the_TLS_and_plain_SRV_services_and_sorts_by_priority()
     {
         using var server = new NameServer(new()
         {
@@ -23,7 +23,7 @@ public sealed class DiscoveryTests
     }
 
     [Fact]
-    public async Task A_cluster_of_several_has_its_name_in_the_service()
+    public async Task The_discovery_service_name_is_appended_to_the_SRV_name()
     {
         using var server = new NameServer(new() { ["_etcd-client-blue._tcp.example.org"] = [(0, 0, 1, "b.example.org")] });
         Assert.Equal("http://b.example.org:1",
@@ -35,7 +35,7 @@ public sealed class DiscoveryTests
     }
 
     [Fact]
-    public async Task A_member_of_a_higher_priority_is_asked_only_when_the_others_are_gone()
+    public async Task An_SRV_target_with_a_higher_priority_number_is_used_only_while_the_others_fail()
     {
         using var server = new NameServer(new()
         {
@@ -53,7 +53,7 @@ public sealed class DiscoveryTests
     }
 
     [Fact]
-    public void Short_names_are_looked_for_as_the_resolver_of_the_system_does()
+    public void Short_names_are_expanded_by_the_search_list_and_ndots_of_resolv_conf()
     {
         var names = new NameServers(["# a comment", "nameserver 127.0.0.7", "search corp.example example.org.",
             "options ndots:4 timeout:3 attempts:1 rotate"]);

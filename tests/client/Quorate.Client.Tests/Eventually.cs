@@ -1,4 +1,4 @@
-namespace Quorate.Extensions.Tests;
+namespace Quorate.Client.Tests;
 
 /// <summary>Waits until a condition is true because of work on other threads.</summary>
 internal static class Eventually

@@ -9,7 +9,7 @@ namespace Quorate.Client.Tests;
 public sealed class FailoverTests
 {
     [Fact]
-    public async Task Any_call_continues_at_the_next_member_without_a_connection()
+    public async Task A_put_fails_over_when_a_Unix_socket_does_not_exist()
     {
         var keys = new Keys(losesConnection: false);
         await using FakeServer server = await FakeServer.StartAsync(keys);
@@ -20,7 +20,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public async Task Any_call_continues_when_a_port_is_closed()
+    public async Task A_put_fails_over_when_the_connection_is_refused()
     {
         using var closed = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         closed.Bind(new IPEndPoint(IPAddress.Loopback, 0));
@@ -33,7 +33,7 @@ public sealed class FailoverTests
 
     /// <summary>A listener whose backlog is full does not answer new connections, like a host that is down.</summary>
     [Fact]
-    public async Task Any_call_continues_when_a_host_is_silent()
+    public async Task A_put_fails_over_when_connecting_times_out()
     {
         using var silent = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         silent.Bind(new IPEndPoint(IPAddress.Loopback, 0));
@@ -66,7 +66,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public async Task A_write_whose_connection_is_lost_may_have_happened_and_is_not_repeated()
+    public async Task A_put_that_loses_its_connection_is_not_retried_and_sets_MayHaveHappened()
     {
         var losing = new Keys(losesConnection: true);
         var other = new Keys(losesConnection: false);
@@ -81,7 +81,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public async Task A_read_continues_when_a_member_hangs_and_other_calls_skip_it()
+    public async Task A_read_fails_over_from_a_hung_member_and_later_calls_skip_that_member()
     {
         var hung = new Hung();
         var keys = new Keys(losesConnection: false);
@@ -100,7 +100,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public async Task Who_reaches_nobody_is_told_so()
+    public async Task A_call_fails_with_a_transient_error_when_no_member_is_reachable()
     {
         await using EtcdClient client = Connect("unix:/nowhere/at/all");
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
@@ -111,7 +111,7 @@ public sealed class FailoverTests
 
     /// <summary>.NET reports a closed connection with different exceptions. All of them must lead to the same result.</summary>
     [Fact]
-    public async Task What_was_cut_off_may_have_been_done()
+    public async Task A_put_sets_MayHaveHappened_when_the_network_fails_before_the_response()
     {
         var slow = new SlowKeys();
         await using FakeServer server = await FakeServer.StartAsync(slow);
@@ -125,7 +125,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public async Task A_timeout_shows_whether_the_call_was_sent()
+    public async Task A_timed_out_put_sets_MayHaveHappened_only_if_it_was_sent()
     {
         await using FakeServer server = await FakeServer.StartAsync(new SlowKeys());
         await using var sent = new EtcdClient(new EtcdClientOptions
@@ -146,7 +146,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public async Task A_new_cluster_is_waited_for_until_it_knows_its_version()
+    public async Task A_put_is_retried_while_a_new_cluster_has_no_cluster_version()
     {
         const int Refusals = 5;
         var keys = new Keys(losesConnection: false) { Failure = EtcdErrors.NotCapable, FailuresLeft = Refusals };
@@ -157,7 +157,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public async Task A_read_is_repeated_at_another_member()
+    public async Task A_read_that_loses_its_connection_is_retried_at_another_member()
     {
         var losing = new Keys(losesConnection: true);
         var other = new Keys(losesConnection: false);
@@ -169,13 +169,14 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public async Task Errors_of_etcd_keep_their_code_and_text()
+    public async Task An_etcd_error_keeps_its_status_code_and_message()
     {
         var keys = new Keys(losesConnection: false) { Failure = EtcdErrors.NoSpace };
         await using FakeServer server = await FakeServer.StartAsync(keys);
         await using EtcdClient client = Connect(server.Endpoint);
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
         Assert.Equal((StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded"), (error.Code, error.Message));
+        Assert.Equal(EtcdErrorKind.NoSpace, error.Kind);
         Assert.Equal((false, false), (error.IsTransient, error.MayHaveHappened));
         Assert.Equal(1, keys.Puts);
     }

@@ -1,3 +1,4 @@
+using System.Reflection;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
@@ -10,6 +11,9 @@ namespace Quorate.Client.Tests;
 /// <summary>A gRPC server with services that a test defines. It listens on a Unix socket, so it needs no port.</summary>
 public sealed class FakeServer : IAsyncDisposable
 {
+    private static readonly MethodInfo s_map =
+        typeof(FakeServer).GetMethod(nameof(Map), BindingFlags.NonPublic | BindingFlags.Static)!;
+
     private readonly string _directory;
     private readonly WebApplication _application;
 
@@ -21,12 +25,8 @@ public sealed class FakeServer : IAsyncDisposable
 
     public string Endpoint => $"unix:{Path.Combine(_directory, "socket")}";
 
-    public static Task<FakeServer> StartAsync<T>(T service)
-        where T : class => StartAsync(service, new Nothing());
-
-    public static async Task<FakeServer> StartAsync<T, TOther>(T service, TOther other)
-        where T : class
-        where TOther : class
+    /// <param name="services">Objects of classes that derive from generated service bases, such as KV.KVBase.</param>
+    public static async Task<FakeServer> StartAsync(params object[] services)
     {
         string directory = Directory.CreateTempSubdirectory("quorate-client-").FullName;
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
@@ -34,10 +34,17 @@ public sealed class FakeServer : IAsyncDisposable
         builder.WebHost.ConfigureKestrel(kestrel =>
             kestrel.ListenUnixSocket(Path.Combine(directory, "socket"), endpoint => endpoint.Protocols = HttpProtocols.Http2));
         builder.Services.AddGrpc();
-        builder.Services.AddSingleton(service).AddSingleton(other);
+        foreach (object service in services)
+        {
+            builder.Services.AddSingleton(service.GetType(), service);
+        }
+
         WebApplication application = builder.Build();
-        application.MapGrpcService<T>();
-        application.MapGrpcService<TOther>();
+        foreach (object service in services)
+        {
+            s_map.MakeGenericMethod(service.GetType()).Invoke(null, [application]);
+        }
+
         await application.StartAsync();
         return new FakeServer(directory, application);
     }
@@ -50,6 +57,6 @@ public sealed class FakeServer : IAsyncDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
-    /// <summary>Stands for the second service if a test needs only one.</summary>
-    private sealed class Nothing : Quorate.Protocol.Maintenance.MaintenanceBase;
+    private static void Map<T>(WebApplication application)
+        where T : class => application.MapGrpcService<T>();
 }

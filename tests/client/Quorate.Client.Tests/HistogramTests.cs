@@ -8,7 +8,7 @@ public sealed class HistogramTests
 {
     /// <summary>With the default buckets of OpenTelemetry, all of these durations would be counted as "up to 5 s".</summary>
     [Fact]
-    public void The_buckets_of_durations_fit_seconds()
+    public void The_histogram_of_call_durations_has_buckets_below_one_second()
     {
         using var exporter = new BucketExporter();
         using MeterProvider meters = Sdk.CreateMeterProviderBuilder().AddEtcdClientInstrumentation()

@@ -3,7 +3,7 @@ namespace Quorate.Client.Tests;
 public sealed class KeyTests : MemberTests
 {
     [Fact]
-    public async Task Text_and_bytes_are_put_read_and_deleted()
+    public async Task Binary_keys_and_values_can_be_put_read_and_deleted()
     {
         byte[] key = [0xff, 0, 1], value = [0, 0xc3, 0x28];
         long revision = await Etcd.PutAsync(key, value);
@@ -16,7 +16,7 @@ public sealed class KeyTests : MemberTests
     }
 
     [Fact]
-    public async Task Prefixes_end_behind_their_last_key()
+    public async Task Prefix_from_and_between_ranges_contain_exactly_the_matching_keys()
     {
         byte[] high = [0xff], higher = [0xff, 0xff];
         foreach (EtcdBytes key in (EtcdBytes[])["a", "a/1", "a/2", "a0", "b", high, higher])
@@ -33,7 +33,7 @@ public sealed class KeyTests : MemberTests
     }
 
     [Fact]
-    public async Task Pages_are_of_one_revision_whatever_happens_between_them()
+    public async Task ReadAll_reads_all_pages_at_one_revision_despite_concurrent_writes()
     {
         for (int number = 0; number < 10; number++)
         {
@@ -89,7 +89,7 @@ public sealed class KeyTests : MemberTests
     }
 
     [Fact]
-    public async Task Status_hash_alarms_and_snapshot_are_those_of_the_member()
+    public async Task Status_hash_alarm_snapshot_and_defragment_calls_succeed()
     {
         await Etcd.PutAsync("k", "v");
         MemberStatus status = await Etcd.GetStatusAsync();
@@ -107,7 +107,7 @@ public sealed class KeyTests : MemberTests
     }
 
     [Fact]
-    public async Task Users_roles_and_permissions_are_as_they_were_given()
+    public async Task Added_users_roles_and_permissions_can_be_read_back()
     {
         await Etcd.AddUserAsync("ann", "secret");
         await Etcd.AddRoleAsync("reader");
@@ -122,7 +122,7 @@ public sealed class KeyTests : MemberTests
     }
 
     [Fact]
-    public async Task Members_are_listed_and_changed()
+    public async Task A_learner_can_be_added_updated_listed_and_removed()
     {
         MemberInfo only = Assert.Single(await Etcd.ListMembersAsync());
         Assert.Equal(("one", "http://127.0.0.1:1"), (only.Name, only.PeerUrls[0]));

@@ -10,7 +10,7 @@ public sealed class LeaseKeeperTests
     private static readonly TimeSpan s_ttl = TimeSpan.FromSeconds(2);
 
     [Fact]
-    public async Task All_leases_of_a_client_share_a_stream()
+    public async Task All_leases_of_a_client_share_one_keep_alive_stream()
     {
         var leases = new Leases();
         await using FakeServer server = await FakeServer.StartAsync(leases);
@@ -27,7 +27,7 @@ public sealed class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task A_member_that_falls_silent_is_left_for_another()
+    public async Task Keep_alives_fail_over_when_a_member_does_not_respond()
     {
         Leases silent = new() { IsSilent = true }, other = new();
         await using FakeServer first = await FakeServer.StartAsync(silent), second = await FakeServer.StartAsync(other);
@@ -43,7 +43,7 @@ public sealed class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task A_lease_that_nobody_renews_is_lost_when_its_time_is_over()
+    public async Task A_session_is_lost_when_no_keep_alive_is_answered_within_its_TTL()
     {
         await using FakeServer server = await FakeServer.StartAsync(new Leases { IsSilent = true });
         await using var client = new EtcdClient(server.Endpoint);

@@ -6,7 +6,7 @@ namespace Quorate.Client.Tests;
 public sealed class LockTests : MemberTests
 {
     [Fact]
-    public async Task A_lock_excludes_the_tasks_of_one_session()
+    public async Task Tasks_that_share_a_session_hold_a_lock_one_at_a_time()
     {
         const int Tasks = 20;
         await using EtcdSession session = await Etcd.OpenSessionAsync();
@@ -26,7 +26,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task A_held_lock_cannot_be_taken_by_another_task_until_it_is_given_back()
+    public async Task Another_task_of_the_session_cannot_acquire_a_lock_until_it_is_released()
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         EtcdLock held = await session.LockAsync("shared");
@@ -44,7 +44,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task One_task_of_a_session_leads_at_a_time()
+    public async Task Tasks_that_share_a_session_win_an_election_one_at_a_time()
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         Leadership first = await session.CampaignAsync("primary", "one");
@@ -57,7 +57,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task A_waiting_task_gets_an_error_when_the_session_ends()
+    public async Task Waiting_for_a_lock_fails_when_the_session_is_disposed()
     {
         EtcdSession session = await Etcd.OpenSessionAsync();
         await session.LockAsync("shared");
@@ -69,7 +69,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task A_client_locks_without_a_session_of_the_caller()
+    public async Task A_lock_without_an_explicit_session_has_its_own_lease_and_revokes_it()
     {
         EtcdLock held = await Etcd.LockAsync("build", TimeSpan.FromSeconds(30));
         Assert.Null(await Etcd.TryLockAsync("build"));
@@ -81,17 +81,17 @@ public sealed class LockTests : MemberTests
         Assert.Single(await Etcd.ListLeasesAsync());
     }
 
-    /// <summary>The session survives the outage. If the release were not repeated, the lock would stay held.</summary>
+    /// <summary>The session survives the outage. If the release were not retried, the lock would stay held.</summary>
     [Fact]
-    public async Task A_lock_that_is_given_back_during_an_outage_is_free_after_it()
+    public async Task A_lock_that_is_released_during_an_outage_is_free_after_the_outage()
     {
         await using var relay = new Relay(Server.Endpoint);
-        await using var distant = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });
-        await using EtcdSession session = await distant.OpenSessionAsync();
+        await using var relayed = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });
+        await using EtcdSession session = await relayed.OpenSessionAsync();
         EtcdLock held = await session.LockAsync("shared");
         relay.Cut();
         await held.DisposeAsync();
-        relay.Mend();
+        relay.Reconnect();
         await using EtcdSession other = await Etcd.OpenSessionAsync();
         await using EtcdLock next = await other.LockAsync("shared").WaitAsync(TimeSpan.FromSeconds(60));
         Assert.False(session.Lost.IsCancellationRequested);
@@ -106,8 +106,8 @@ public sealed class LockTests : MemberTests
         var time = new FakeTimeProvider();
         TimeSpan ttl = TimeSpan.FromHours(1);
         await using var relay = new Relay(Server.Endpoint);
-        await using var distant = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint], TimeProvider = time });
-        EtcdSession session = await distant.OpenSessionAsync(ttl);
+        await using var relayed = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint], TimeProvider = time });
+        EtcdSession session = await relayed.OpenSessionAsync(ttl);
         await session.LockAsync("shared");
         relay.Cut();
         time.Advance(ttl);
@@ -119,7 +119,7 @@ public sealed class LockTests : MemberTests
             await Task.Delay(1);
         }
 
-        relay.Mend();
+        relay.Reconnect();
         Task<EtcdLock> waiting = Etcd.LockAsync("shared");
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         while (!waiting.IsCompleted)
@@ -132,25 +132,21 @@ public sealed class LockTests : MemberTests
     }
 
     /// <summary>
-    /// A waiting session watches the key in front of its own. That watch resumes at a revision that may be compacted.
+    /// A waiting session watches the key of the previous waiter. That watch resumes at a revision that may be compacted.
     /// </summary>
     [Fact]
-    public async Task A_waiter_outlives_a_compaction_and_a_lost_connection()
+    public async Task Waiting_for_a_lock_survives_a_compaction_and_a_lost_connection()
     {
         await using var relay = new Relay(Server.Endpoint);
-        await using var distant = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });
-        await using EtcdSession first = await Etcd.OpenSessionAsync(), second = await distant.OpenSessionAsync();
+        await using var relayed = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });
+        await using EtcdSession first = await Etcd.OpenSessionAsync(), second = await relayed.OpenSessionAsync();
         EtcdLock held = await first.LockAsync("build");
         Task<EtcdLock> waiting = second.LockAsync("build");
-        while (await Etcd.CountAsync(KeyRange.Prefix("build/")) < 2)
-        {
-            await Task.Yield();
-        }
-
+        await Eventually.HoldsAsync(async () => await Etcd.CountAsync(KeyRange.Prefix("build/")) >= 2);
         relay.Cut();
         await Etcd.PutAsync("other", "1");
         await Etcd.CompactAsync(await Etcd.PutAsync("other", "2"));
-        relay.Mend();
+        relay.Reconnect();
         await held.DisposeAsync();
         await (await waiting.WaitAsync(TimeSpan.FromSeconds(60))).DisposeAsync();
     }

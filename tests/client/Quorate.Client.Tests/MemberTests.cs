@@ -1,6 +1,6 @@
 namespace Quorate.Client.Tests;
 
-/// <summary>Tests that have their own cluster with one member, and a client for it.</summary>
+/// <summary>A base class that gives each test its own one-member cluster and a client for it.</summary>
 public abstract class MemberTests : IAsyncLifetime
 {
     protected TestMember Server { get; private set; } = null!;

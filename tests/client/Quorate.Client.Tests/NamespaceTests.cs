@@ -3,7 +3,7 @@ namespace Quorate.Client.Tests;
 public sealed class NamespaceTests : MemberTests
 {
     [Fact]
-    public async Task Keys_have_the_prefix_outside_and_not_inside()
+    public async Task A_namespace_adds_its_prefix_to_requests_and_strips_it_from_responses()
     {
         EtcdClient inner = Etcd.InNamespace("app/");
         await Etcd.PutAsync("app0", "outside");
@@ -20,7 +20,7 @@ public sealed class NamespaceTests : MemberTests
     }
 
     [Fact]
-    public async Task Transactions_are_inside_with_all_their_parts()
+    public async Task A_namespace_applies_to_conditions_operations_and_nested_transactions()
     {
         EtcdClient inner = Etcd.InNamespace("app/");
         TransactionResult result = await inner.CommitAsync(new EtcdTransaction()
@@ -36,7 +36,7 @@ public sealed class NamespaceTests : MemberTests
     }
 
     [Fact]
-    public async Task Watches_leases_and_locks_are_inside()
+    public async Task A_namespace_applies_to_watches_lease_keys_and_locks()
     {
         EtcdClient inner = Etcd.InNamespace("app/");
         long revision = await Etcd.PutAsync("other", "0");

@@ -7,7 +7,7 @@ namespace Quorate.Client.Tests;
 public sealed class OptionsTests
 {
     [Fact]
-    public async Task Bound_options_have_the_configured_endpoints_and_no_others()
+    public async Task Options_bound_from_configuration_do_not_get_the_default_endpoint_added()
     {
         IConfigurationRoot configuration = new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
         {
@@ -27,7 +27,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public async Task Without_endpoints_there_is_the_default_and_with_none_an_error()
+    public async Task Unset_endpoints_use_the_default_and_an_empty_list_is_rejected()
     {
         await using var client = new EtcdClient(new EtcdClientOptions());
         Assert.Equal(["http://127.0.0.1:2379"], client.Options.Endpoints);
@@ -36,7 +36,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public async Task A_connection_string_has_endpoints_and_settings()
+    public async Task A_connection_string_sets_endpoints_and_options()
     {
         await using var client = new EtcdClient(
             "http://a:1, http://b:2;User=app;password=\"semi;colon\";callTimeout=1500ms;balancing=sticky;waitsForMember=true");
@@ -56,11 +56,11 @@ public sealed class OptionsTests
     [InlineData("http://a:1;balancing=7", "RoundRobin or Sticky")]
     [InlineData("http://a:1;waitsForMember=yes", "true or false")]
     [InlineData("http://a:1;app", "name=value")]
-    public void A_wrong_connection_string_is_refused_by_name(string text, string reason) =>
+    public void An_invalid_connection_string_is_rejected_with_the_reason(string text, string reason) =>
         Assert.Contains(reason, Assert.Throws<ArgumentException>(() => EtcdClientOptions.Parse(text)).Message);
 
     [Fact]
-    public async Task A_time_can_be_infinite()
+    public async Task Infinite_timeouts_are_accepted_and_a_zero_connect_timeout_is_rejected()
     {
         await using TestMember member = await TestMember.StartAsync();
         foreach (TimeSpan time in (TimeSpan[])[Timeout.InfiniteTimeSpan, TimeSpan.MaxValue])
@@ -83,11 +83,11 @@ public sealed class OptionsTests
     [InlineData("[::1]", "http://[::1]:2379/")]
     [InlineData("localhost:1", "http://localhost:1/")]
     [InlineData("http://127.0.0.1", "http://127.0.0.1/")]
-    public async Task A_host_alone_means_the_port_of_etcd(string endpoint, string url) => Assert.Equal(url,
+    public async Task An_endpoint_without_scheme_and_port_uses_port_2379(string endpoint, string url) => Assert.Equal(url,
         (await new EndpointResolver(new EtcdClientOptions()).ResolveAsync([endpoint], default))[0].Uri.ToString());
 
     [Fact]
-    public async Task User_and_password_of_a_url_are_used_and_shown_nowhere()
+    public async Task Credentials_in_an_endpoint_URL_are_used_and_removed_from_the_URL()
     {
         await using var client = new EtcdClient("http://app:p%40ss@127.0.0.1:1", "http://127.0.0.1:2");
         Assert.Equal(("app", "p@ss"), (client.Options.User, client.Options.Password));
@@ -99,7 +99,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void Pairs_are_equal_by_content_and_readable()
+    public void EtcdPair_compares_by_content_and_has_a_readable_ToString()
     {
         EtcdPair one = new("k"u8.ToArray(), "v"u8.ToArray(), 2, 3, 2, 0),
             same = one with { Key = "k"u8.ToArray(), Value = "v"u8.ToArray() };

@@ -11,46 +11,42 @@ public sealed class OutageTests
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
     [Fact]
-    public async Task What_hangs_on_a_lease_comes_back_when_the_lease_was_lost()
+    public async Task A_registration_and_a_leadership_recover_after_their_leases_expire()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);
-        await using EtcdClient near = member.Connect();
-        await using var distant = new EtcdClient(near.Options with { Endpoints = [relay.Endpoint] });
-        await using EtcdRegistration registration = await distant.RegisterAsync("service/me", "here", s_ttl);
-        await using EtcdSession session = await distant.OpenSessionAsync(s_ttl);
+        await using EtcdClient direct = member.Connect();
+        await using var relayed = new EtcdClient(direct.Options with { Endpoints = [relay.Endpoint] });
+        await using EtcdRegistration registration = await relayed.RegisterAsync("service/me", "here", s_ttl);
+        await using EtcdSession session = await relayed.OpenSessionAsync(s_ttl);
         var terms = new ConcurrentQueue<CancellationToken>();
         using var stop = new CancellationTokenSource();
-        Task leading = distant.RunAsLeaderAsync("jobs", "me", async (_, term) =>
+        Task leading = relayed.RunAsLeaderAsync("jobs", "me", async (_, term) =>
         {
             terms.Enqueue(term);
             await Task.Delay(Timeout.Infinite, term);
         }, s_ttl, stop.Token);
-        await HoldsAsync(() => terms.Count == 1);
+        await Eventually.HoldsAsync(() => terms.Count == 1);
         relay.Cut();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
             Task.Delay(Timeout.Infinite, session.Lost).WaitAsync(s_limit));
         Assert.True(session.IsLost);
-        await HoldsAsync(() => terms.First().IsCancellationRequested);
-        await near.DeleteAsync("service/me");
-        relay.Mend();
-        await HoldsAsync(() => terms.Count == 2);
-        while ((await near.GetAsync("service/me"))?.ValueText != "here")
-        {
-            await Task.Yield();
-        }
-
+        await Eventually.HoldsAsync(() => terms.First().IsCancellationRequested);
+        await direct.DeleteAsync("service/me");
+        relay.Reconnect();
+        await Eventually.HoldsAsync(() => terms.Count == 2);
+        await Eventually.HoldsAsync(async () => (await direct.GetAsync("service/me"))?.ValueText == "here");
         await registration.UpdateAsync("there");
-        Assert.Equal("there", (await near.GetAsync("service/me"))?.ValueText);
+        Assert.Equal("there", (await direct.GetAsync("service/me"))?.ValueText);
         await registration.DisposeAsync();
-        Assert.Null(await near.GetAsync("service/me"));
+        Assert.Null(await direct.GetAsync("service/me"));
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => leading);
-        Assert.Null(await near.GetLeaderAsync("jobs"));
+        Assert.Null(await direct.GetLeaderAsync("jobs"));
     }
 
     [Fact]
-    public async Task Work_that_ends_by_itself_resigns()
+    public async Task RunAsLeader_resigns_when_its_function_returns_or_throws()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();
@@ -62,7 +58,7 @@ public sealed class OutageTests
     }
 
     [Fact]
-    public async Task A_session_that_ends_without_a_leader_is_ended_when_there_is_one()
+    public async Task Disposing_a_session_retries_the_revocation_until_the_cluster_has_a_leader()
     {
         var leases = new Leaderless(refusals: 4);
         await using FakeServer server = await FakeServer.StartAsync(leases);
@@ -75,7 +71,7 @@ public sealed class OutageTests
     }
 
     [Fact]
-    public async Task A_lost_cluster_is_one_line_in_the_log_and_its_return_another()
+    public async Task An_outage_is_logged_once_when_it_begins_and_once_when_it_ends()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);
@@ -89,24 +85,15 @@ public sealed class OutageTests
             await Assert.ThrowsAsync<EtcdException>(() => client.GetAsync("k"));
         }
 
-        relay.Mend();
-        await using EtcdClient near = member.Connect();
-        await cache.AtLeastAsync(await near.PutAsync("k", "v")).WaitAsync(s_limit);
-        await HoldsAsync(() => log.Lines.Count >= 2);
+        relay.Reconnect();
+        await using EtcdClient direct = member.Connect();
+        await cache.AtLeastAsync(await direct.PutAsync("k", "v")).WaitAsync(s_limit);
+        await Eventually.HoldsAsync(() => log.Lines.Count >= 2);
         Assert.Collection(log.Lines, line => Assert.StartsWith("Warning: The cluster is lost: ", line),
             line => Assert.StartsWith("Information: The cluster answers again, after ", line));
     }
 
-    private static async Task HoldsAsync(Func<bool> condition)
-    {
-        using var limit = new CancellationTokenSource(s_limit);
-        while (!condition())
-        {
-            await Task.Delay(5, limit.Token);
-        }
-    }
-
-    /// <summary>Grants leases. It refuses the first revocations because it has no leader.</summary>
+    /// <summary>Grants leases. It rejects the first revocations with the error "no leader".</summary>
     private sealed class Leaderless(int refusals) : Lease.LeaseBase
     {
         private int _refusals = refusals;

@@ -25,7 +25,7 @@ public sealed class Relay : IAsyncDisposable
     /// <summary>The number of connections that clients have opened, including those that were closed at once.</summary>
     public int Connections { get; private set; }
 
-    /// <summary>Closes all connections. New ones are closed at once until <see cref="Mend"/> is called.</summary>
+    /// <summary>Closes all connections. New ones are closed at once until <see cref="Reconnect"/> is called.</summary>
     public void Cut()
     {
         lock (_lock)
@@ -36,7 +36,7 @@ public sealed class Relay : IAsyncDisposable
         }
     }
 
-    public void Mend()
+    public void Reconnect()
     {
         lock (_lock)
         {

@@ -9,7 +9,7 @@ public sealed class SemaphoreTests
 {
     /// <summary>The member puts the key, but the client gets an error and cannot know that.</summary>
     [Fact]
-    public async Task A_lost_answer_does_not_end_the_wait()
+    public async Task Acquiring_a_semaphore_retries_a_put_whose_response_was_lost()
     {
         var keys = new Keys();
         await using FakeServer server = await FakeServer.StartAsync(keys, new FakeLeases());

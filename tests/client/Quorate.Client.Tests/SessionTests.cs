@@ -6,7 +6,7 @@ namespace Quorate.Client.Tests;
 public sealed class SessionTests : MemberTests
 {
     [Fact]
-    public async Task A_lease_is_granted_renewed_seen_and_revoked()
+    public async Task A_lease_can_be_granted_inspected_renewed_and_revoked()
     {
         LeaseInfo lease = await Etcd.GrantLeaseAsync(TimeSpan.FromSeconds(100), 777);
         Assert.Equal((777, TimeSpan.FromSeconds(100)), (lease.Id, lease.GrantedTtl));
@@ -21,9 +21,9 @@ public sealed class SessionTests : MemberTests
         Assert.Null(await Etcd.GetLeaseAsync(777));
     }
 
-    /// <summary>Timers accept 49 days at most.</summary>
+    /// <summary>.NET timers accept at most 49 days, so the client must limit its renewal timer.</summary>
     [Fact]
-    public async Task A_session_can_have_a_lease_of_years()
+    public async Task A_session_can_have_a_TTL_of_ten_years()
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync(TimeSpan.FromDays(3650));
         Assert.Equal(TimeSpan.FromDays(3650), (await Etcd.GetLeaseAsync(session.LeaseId))!.GrantedTtl);
@@ -32,14 +32,14 @@ public sealed class SessionTests : MemberTests
     }
 
     [Fact]
-    public async Task A_lock_is_held_by_one_and_goes_to_the_next_in_order()
+    public async Task A_lock_has_one_holder_and_passes_to_the_waiting_session_on_release()
     {
         await using EtcdSession first = await Etcd.OpenSessionAsync(), second = await Etcd.OpenSessionAsync();
         EtcdLock held = await first.LockAsync("build");
         Assert.Equal($"build/{first.LeaseId:x}", held.Key);
         Assert.Null(await second.TryLockAsync("build"));
         Task<EtcdLock> waiting = second.LockAsync("build");
-        await HasKeysAsync("build/", 2);
+        await WaitForKeysAsync("build/", 2);
         Assert.False(waiting.IsCompleted);
         TransactionResult guarded = await Etcd.CommitAsync(new EtcdTransaction().If(held.IsHeld)
             .Then(Operation.Put("result", "1")));
@@ -52,20 +52,20 @@ public sealed class SessionTests : MemberTests
     }
 
     [Fact]
-    public async Task A_cancelled_wait_leaves_the_queue()
+    public async Task Cancelling_the_wait_for_a_lock_deletes_the_waiters_key()
     {
         await using EtcdSession first = await Etcd.OpenSessionAsync(), second = await Etcd.OpenSessionAsync();
         await using EtcdLock held = await first.LockAsync("build");
         using var cancellation = new CancellationTokenSource();
         Task<EtcdLock> waiting = second.LockAsync("build", cancellation.Token);
-        await HasKeysAsync("build/", 2);
+        await WaitForKeysAsync("build/", 2);
         await cancellation.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         Assert.Equal(1, await Etcd.CountAsync(KeyRange.Prefix("build/")));
     }
 
     [Fact]
-    public async Task A_cancellation_while_entering_the_queue_leaves_it_too()
+    public async Task Cancelling_while_the_lock_key_is_being_put_deletes_the_key()
     {
         var keys = new SlowKeys();
         await using FakeServer server = await FakeServer.StartAsync(keys, new FakeLeases());
@@ -85,13 +85,13 @@ public sealed class SessionTests : MemberTests
     }
 
     [Fact]
-    public async Task A_session_that_ends_lets_go_of_everything()
+    public async Task Disposing_a_session_releases_its_locks_and_revokes_its_lease()
     {
         EtcdSession first = await Etcd.OpenSessionAsync();
         await using EtcdSession second = await Etcd.OpenSessionAsync();
         await first.LockAsync("build");
         Task<EtcdLock> waiting = second.LockAsync("build");
-        await HasKeysAsync("build/", 2);
+        await WaitForKeysAsync("build/", 2);
         await first.DisposeAsync();
         Assert.True(first.Lost.IsCancellationRequested);
         await (await waiting.WaitAsync(TimeSpan.FromSeconds(60))).DisposeAsync();
@@ -110,7 +110,7 @@ public sealed class SessionTests : MemberTests
     }
 
     [Fact]
-    public async Task A_leader_is_elected_seen_and_followed()
+    public async Task An_election_observer_sees_each_leader_and_each_proclaimed_value()
     {
         await using EtcdSession first = await Etcd.OpenSessionAsync(), second = await Etcd.OpenSessionAsync();
         Assert.Null(await Etcd.GetLeaderAsync("primary"));
@@ -123,7 +123,7 @@ public sealed class SessionTests : MemberTests
         Assert.True(await observed.MoveNextAsync());
         Assert.Equal("one again", observed.Current.ValueText);
         Task<Leadership> campaign = second.CampaignAsync("primary", "two");
-        await HasKeysAsync("primary/", 2);
+        await WaitForKeysAsync("primary/", 2);
         Assert.Equal("one again", (await Etcd.GetLeaderAsync("primary"))!.ValueText);
         await leader.DisposeAsync();
         await using Leadership successor = await campaign.WaitAsync(TimeSpan.FromSeconds(60));
@@ -134,7 +134,7 @@ public sealed class SessionTests : MemberTests
     }
 
     [Fact]
-    public async Task A_token_that_has_become_old_is_renewed()
+    public async Task A_client_with_a_password_keeps_working_after_the_auth_revision_changes()
     {
         await Etcd.AddUserAsync("root", "secret");
         await Etcd.AddRoleAsync("root");
@@ -153,14 +153,8 @@ public sealed class SessionTests : MemberTests
     }
 
     /// <summary>Waits until another task has put this number of keys.</summary>
-    private async Task HasKeysAsync(string prefix, long count)
-    {
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (await Etcd.CountAsync(KeyRange.Prefix(prefix), limit.Token) != count)
-        {
-            await Task.Yield();
-        }
-    }
+    private Task WaitForKeysAsync(string prefix, long count) =>
+        Eventually.HoldsAsync(async () => await Etcd.CountAsync(KeyRange.Prefix(prefix)) == count);
 
     /// <summary>Accepts transactions, but answers the first one only when the test allows it.</summary>
     private sealed class SlowKeys : KV.KVBase

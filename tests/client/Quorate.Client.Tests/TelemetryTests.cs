@@ -53,7 +53,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task A_call_that_is_made_again_is_no_part_of_the_one_that_failed()
+    public async Task The_span_of_a_retry_is_a_sibling_of_the_span_of_the_failed_attempt()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var client = new EtcdClient("unix:/nowhere/at/all", member.Endpoint);
@@ -80,7 +80,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task A_host_has_a_client_that_logs_to_it_and_is_checked()
+    public async Task An_injected_client_uses_the_hosts_logger_and_has_a_health_check()
     {
         await using TestMember member = await TestMember.StartAsync();
         var log = new Log();

@@ -16,7 +16,7 @@ namespace Quorate.Client.Tests;
 public sealed class TlsErrorTests
 {
     [Fact]
-    public async Task A_certificate_that_is_not_trusted_is_named_and_does_not_pass()
+    public async Task An_untrusted_server_certificate_causes_a_permanent_error_that_names_the_cause()
     {
         await using WebApplication server = await ServeAsync(ClientCertificateMode.NoCertificate);
         await using var client = new EtcdClient(server.Urls.Single());
@@ -27,7 +27,7 @@ public sealed class TlsErrorTests
         Assert.Equal((false, false), (error.IsTransient, error.MayHaveHappened));
         Assert.IsType<AuthenticationException>(error.GetBaseException());
 
-        // A watch does not wait for something that will not change.
+        // A watch fails at once instead of waiting for its call timeout, because the error is permanent.
         await using var patient = new EtcdClient(new EtcdClientOptions
         {
             Endpoints = [server.Urls.Single()],
@@ -39,7 +39,7 @@ public sealed class TlsErrorTests
     }
 
     [Fact]
-    public async Task An_endpoint_with_the_wrong_scheme_is_explained()
+    public async Task The_error_for_a_wrong_URL_scheme_suggests_the_right_one()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var secure = new EtcdClient(member.Endpoint.Replace("unix:", "unixs:", StringComparison.Ordinal));
@@ -54,7 +54,7 @@ public sealed class TlsErrorTests
 
     /// <summary>With TLS 1.3 the member refuses the certificate when the client is already sending requests.</summary>
     [Fact]
-    public async Task A_member_that_wants_a_certificate_gives_an_error_of_etcd()
+    public async Task A_missing_client_certificate_always_causes_an_EtcdException()
     {
         await using WebApplication server = await ServeAsync(ClientCertificateMode.RequireCertificate);
         await using var client = new EtcdClient(new EtcdClientOptions
@@ -70,9 +70,9 @@ public sealed class TlsErrorTests
         }
     }
 
-    /// <summary>.NET's own server closes the connection without a reason. OpenSSL and Go send one.</summary>
+    /// <summary>.NET's own server closes the connection without a reason. OpenSSL and Go send a TLS alert.</summary>
     [Fact]
-    public async Task The_reason_of_a_refused_client_certificate_is_reported()
+    public async Task The_error_for_a_missing_client_certificate_includes_the_servers_TLS_alert()
     {
         const string OpenSsl = "/usr/bin/openssl";
         Assert.SkipUnless(File.Exists(OpenSsl), "needs openssl");

@@ -20,9 +20,9 @@ public sealed class TlsTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public async Task Files_say_who_is_trusted_and_who_the_client_is()
+    public async Task The_CA_file_is_enforced_and_a_renewed_client_certificate_is_reloaded()
     {
-        using X509Certificate2 authority = Authority("ca"), stranger = Authority("stranger");
+        using X509Certificate2 authority = Authority("ca"), untrusted = Authority("untrusted");
         using X509Certificate2 server = Issue(authority, "server", "127.0.0.1");
         Issue(authority, "ann", null).Dispose();
         string callers = "";
@@ -49,7 +49,7 @@ public sealed class TlsTests : IDisposable
         await using var distrustful = new EtcdClient(new EtcdClientOptions
         {
             Endpoints = [endpoint],
-            Tls = EtcdTls.FromFiles(File("stranger.crt"), File("ann.crt"), File("ann.key")),
+            Tls = EtcdTls.FromFiles(File("untrusted.crt"), File("ann.crt"), File("ann.key")),
         });
         await Assert.ThrowsAsync<EtcdException>(() => distrustful.GetAsync("k"));
         Assert.Throws<CryptographicException>(() => EtcdTls.FromFiles(null, File("ann.crt"), File("server.key")));
@@ -57,7 +57,7 @@ public sealed class TlsTests : IDisposable
 
     /// <summary>For a Unix socket, the certificate must contain the name of the socket's file.</summary>
     [Fact]
-    public async Task The_certificate_must_be_for_the_name_that_is_asked_for()
+    public async Task The_server_certificate_must_match_the_host_or_the_configured_server_name()
     {
         using X509Certificate2 authority = Authority("ca"), server = Issue(authority, "server", "etcd.example");
         string socket = File("etcd.example"), other = File("other.example");
@@ -92,7 +92,7 @@ public sealed class TlsTests : IDisposable
 
     /// <summary>An overloaded server may accept connections without answering.</summary>
     [Fact]
-    public async Task A_write_continues_at_the_next_member_when_a_handshake_hangs()
+    public async Task A_put_fails_over_when_a_TLS_handshake_hangs()
     {
         using X509Certificate2 authority = Authority("ca"), server = Issue(authority, "server", "127.0.0.1");
         Issue(authority, "ann", null).Dispose();

@@ -1,13 +1,13 @@
 namespace Quorate.Client.Tests;
 
-/// <summary>Transactions that run a function again after a conflict.</summary>
+/// <summary>TransactAsync, which runs its function again after a conflict (software transactional memory).</summary>
 public sealed class TransactTests : MemberTests
 {
     [Theory]
     [InlineData(Isolation.SerializableSnapshot)]
     [InlineData(Isolation.Serializable)]
     [InlineData(Isolation.RepeatableReads)]
-    public async Task None_of_many_transfers_at_once_is_lost(Isolation isolation)
+    public async Task Concurrent_read_modify_write_transactions_lose_no_update(Isolation isolation)
     {
         await Etcd.PutAsync("from", "1000");
         await Task.WhenAll(Enumerable.Range(0, 4).Select(async _ =>
@@ -27,7 +27,7 @@ public sealed class TransactTests : MemberTests
     }
 
     [Fact]
-    public async Task It_sees_its_own_writes_and_one_revision_of_the_others()
+    public async Task A_transaction_reads_its_own_writes_and_other_keys_at_one_revision()
     {
         await Etcd.PutAsync("a", "1");
         await Etcd.PutAsync("b", "1");
@@ -53,7 +53,7 @@ public sealed class TransactTests : MemberTests
     }
 
     [Fact]
-    public async Task Only_a_snapshot_minds_what_others_write_over()
+    public async Task A_write_conflict_causes_a_retry_under_SerializableSnapshot_but_not_Serializable()
     {
         async Task<int> RunsAsync(Isolation isolation)
         {

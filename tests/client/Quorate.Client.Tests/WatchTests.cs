@@ -11,7 +11,7 @@ namespace Quorate.Client.Tests;
 public sealed class WatchTests
 {
     [Fact]
-    public async Task Changes_come_in_order_with_what_was_before()
+    public async Task A_watch_returns_events_in_order_with_their_previous_values()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();
@@ -21,23 +21,23 @@ public sealed class WatchTests
         await client.CommitAsync(new EtcdTransaction().Then(Operation.Put("dir/b", "3"), Operation.Delete("dir/a")));
         var options = new WatchOptions { StartRevision = first, WithPrevious = true };
         List<WatchBatch> batches = [];
-        List<string> told = [];
+        List<string> received = [];
         await foreach (WatchBatch batch in client.WatchAsync(KeyRange.Prefix("dir/"), options))
         {
             batches.Add(batch);
-            told.AddRange(batch.Events.Select(Text));
-            if (told.Count == 4)
+            received.AddRange(batch.Events.Select(Text));
+            if (received.Count == 4)
             {
                 break;
             }
         }
 
-        Assert.Equal(["dir/a=1", "dir/a=2 after 1", "dir/b=3", "dir/a gone after 2"], told);
+        Assert.Equal(["dir/a=1", "dir/a=2 after 1", "dir/b=3", "dir/a gone after 2"], received);
         Assert.Equal(first + 3, batches[^1].Revision);
     }
 
     [Fact]
-    public async Task Only_the_requested_kind_of_changes_is_returned()
+    public async Task A_watch_can_be_filtered_to_puts_or_to_deletes()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();
@@ -49,7 +49,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task History_that_is_gone_is_an_error()
+    public async Task Watching_or_reading_a_compacted_revision_throws_EtcdCompactedException()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();
@@ -63,7 +63,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task Cancellation_ends_it()
+    public async Task Cancelling_the_token_ends_a_watch()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();
@@ -74,9 +74,9 @@ public sealed class WatchTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting.AsTask());
     }
 
-    /// <summary>A member refuses a watch with an expired token in an answer, and the stream stays open.</summary>
+    /// <summary>A member rejects an expired token in a watch response, not with a gRPC status.</summary>
     [Fact]
-    public async Task A_watch_gets_a_new_token_by_itself()
+    public async Task A_watch_and_a_snapshot_authenticate_again_when_the_token_is_invalid()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();
@@ -100,7 +100,7 @@ public sealed class WatchTests
     /// Each stream ends at a different point. The next one must begin with the first change that is still missing.
     /// </summary>
     [Fact]
-    public async Task A_lost_stream_is_made_up_for_without_loss_or_repetition()
+    public async Task A_watch_resumes_after_a_lost_stream_without_missing_or_repeating_events()
     {
         var script = new ScriptedWatch(
             [Created(10)],
@@ -109,23 +109,23 @@ public sealed class WatchTests
             [Created(15), Put(15, "c")]);
         await using FakeServer server = await FakeServer.StartAsync(script);
         await using var client = new EtcdClient(server.Endpoint);
-        List<string> told = [];
+        List<string> received = [];
         await foreach (WatchBatch batch in client.WatchAsync("k"))
         {
-            told.AddRange(batch.Events.Select(Text));
-            if (told.Count == 3)
+            received.AddRange(batch.Events.Select(Text));
+            if (received.Count == 3)
             {
                 break;
             }
         }
 
-        Assert.Equal(["k=a", "k=b", "k=c"], told);
+        Assert.Equal(["k=a", "k=b", "k=c"], received);
         Assert.Equal([0, 11, 13, 15], script.Starts);
         Assert.True(script.AllAskedForALeader);
     }
 
     [Fact]
-    public async Task A_watch_that_may_not_be_is_an_error_and_not_asked_for_again()
+    public async Task A_watch_that_is_denied_permission_fails_without_a_retry()
     {
         var refusal = new WatchResponse
         {
@@ -143,7 +143,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task A_watch_that_nobody_can_start_says_so_within_the_time_of_a_call()
+    public async Task A_watch_fails_after_the_call_timeout_when_no_member_is_reachable()
     {
         await using var client = new EtcdClient(new EtcdClientOptions
         {
@@ -157,7 +157,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task A_watch_can_be_started_late_when_a_member_is_waited_for()
+    public async Task With_WaitsForMember_a_watch_can_start_after_the_call_timeout()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);
@@ -169,19 +169,15 @@ public sealed class WatchTests
         });
         relay.Cut();
         Task<string> first = FirstAsync(client, new WatchOptions { StartRevision = 1 });
-        while (relay.Connections < 3)
-        {
-            await Task.Yield();
-        }
-
-        relay.Mend();
-        await using EtcdClient near = member.Connect();
-        await near.PutAsync("k", "v");
+        await Eventually.HoldsAsync(() => relay.Connections >= 3);
+        relay.Reconnect();
+        await using EtcdClient direct = member.Connect();
+        await direct.PutAsync("k", "v");
         Assert.Equal("k=v", await first.WaitAsync(TimeSpan.FromSeconds(60)));
     }
 
     [Fact]
-    public async Task A_started_watch_misses_nothing()
+    public async Task A_watch_receives_a_put_that_directly_follows_StartWatch()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();
@@ -210,6 +206,8 @@ public sealed class WatchTests
                 await client.PutAsync($"dir/{number}", "v");
             }
         });
+
+        // This loop does not pause, so that the read begins while the other task is still writing.
         while (await client.CountAsync(KeyRange.Prefix("dir/")) == 0)
         {
             await Task.Yield();
@@ -233,36 +231,36 @@ public sealed class WatchTests
     /// The key has not changed, so the watch has missed nothing, although the changes after its last event are compacted.
     /// </summary>
     [Fact]
-    public async Task A_watch_of_a_quiet_key_outlives_a_compaction_and_a_lost_connection()
+    public async Task A_watch_of_an_unchanged_key_survives_a_compaction_and_a_lost_connection()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);
-        await using EtcdClient near = member.Connect();
-        await using var distant = new EtcdClient(near.Options with { Endpoints = [relay.Endpoint] });
-        long first = await near.PutAsync("k", "1");
-        await using IAsyncEnumerator<WatchBatch> watch = distant.WatchAsync("k", new WatchOptions { StartRevision = first })
+        await using EtcdClient direct = member.Connect();
+        await using var relayed = new EtcdClient(direct.Options with { Endpoints = [relay.Endpoint] });
+        long first = await direct.PutAsync("k", "1");
+        await using IAsyncEnumerator<WatchBatch> watch = relayed.WatchAsync("k", new WatchOptions { StartRevision = first })
             .GetAsyncEnumerator();
         Assert.True(await watch.MoveNextAsync());
         relay.Cut();
-        await near.PutAsync("other", "1");
-        await near.CompactAsync(await near.PutAsync("other", "2"));
+        await direct.PutAsync("other", "1");
+        await direct.CompactAsync(await direct.PutAsync("other", "2"));
         ValueTask<bool> next = watch.MoveNextAsync();
-        relay.Mend();
-        await near.PutAsync("k", "2");
+        relay.Reconnect();
+        await direct.PutAsync("k", "2");
         Assert.True(await next);
         Assert.Equal("k=2", Text(watch.Current.Events[0]));
     }
 
     /// <summary>
-    /// A member that stops while the client writes to a stream leads to one of these exceptions. The client has to handle all of
-    /// them as a failed call, so that it continues at another member.
+    /// gRPC throws one of these exceptions if the member stops while the client sends. The client must treat each of them as a
+    /// failed call, so that it fails over to another member.
     /// </summary>
     [Theory]
     [InlineData(typeof(HttpRequestException))]
     [InlineData(typeof(IOException))]
     [InlineData(typeof(InvalidOperationException))]
     [InlineData(typeof(ObjectDisposedException))]
-    public async Task A_stream_that_ends_during_a_write_is_a_failed_call(Type type)
+    public async Task Sending_on_a_closed_stream_throws_an_RpcException_with_Unavailable(Type type)
     {
         var failure = (Exception)Activator.CreateInstance(type, "gone")!;
         using var call = new AsyncDuplexStreamingCall<WatchRequest, WatchResponse>(new EndedStream(failure), null!, null!, null!,
@@ -273,7 +271,7 @@ public sealed class WatchTests
 
     /// <summary>For a range, only a progress report of the member shows that the watch has missed nothing.</summary>
     [Fact]
-    public async Task A_quiet_member_is_asked_how_far_it_has_told_all()
+    public async Task An_idle_watch_requests_progress_and_resumes_from_the_reported_revision()
     {
         var time = new FakeTimeProvider();
         var script = new QuietWatch();

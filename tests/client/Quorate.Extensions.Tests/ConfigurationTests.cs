@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Primitives;
+using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests;
 
@@ -7,7 +8,7 @@ namespace Quorate.Extensions.Tests;
 public sealed class ConfigurationTests
 {
     [Fact]
-    public async Task Keys_are_settings_and_changes_reload()
+    public async Task Keys_under_the_prefix_become_settings_and_a_change_triggers_a_reload()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         await etcd.Client.PutAsync("app/Greeting", "hello");
@@ -32,7 +33,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public async Task A_start_without_the_cluster_uses_the_last_known_state_and_takes_over_the_present_one()
+    public async Task Settings_come_from_the_state_file_until_the_cluster_is_reachable()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         string folder = Directory.CreateTempSubdirectory("quorate-state-").FullName;
@@ -67,9 +68,9 @@ public sealed class ConfigurationTests
         Directory.Delete(folder, recursive: true);
     }
 
-    /// <summary>The source generator binds the settings in this project. It reports problems as errors of the build.</summary>
+    /// <summary>This project binds with the source generator, so a property that it cannot bind fails the build.</summary>
     [Fact]
-    public async Task Bound_settings_have_the_configured_endpoints_and_no_others()
+    public async Task Settings_bound_from_configuration_have_only_the_configured_endpoints()
     {
         IConfiguration configuration = new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
         {

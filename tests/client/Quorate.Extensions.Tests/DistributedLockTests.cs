@@ -1,4 +1,5 @@
 using Medallion.Threading;
+using Quorate.Client.Tests;
 using Quorate.DistributedLock;
 
 namespace Quorate.Extensions.Tests;
@@ -20,7 +21,7 @@ public sealed class DistributedLockTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _etcd.DisposeAsync();
 
     [Fact]
-    public async Task A_lock_has_one_holder_who_is_told_when_it_is_lost()
+    public async Task A_lock_is_exclusive_and_losing_its_lease_cancels_HandleLostToken()
     {
         IDistributedLock first = ((IDistributedLockProvider)_provider).CreateLock("a"), same = _provider.CreateLock("a");
         Assert.Equal("a", first.Name);
@@ -35,7 +36,7 @@ public sealed class DistributedLockTests : IAsyncLifetime
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await waiting);
 
-        // In etcd, a lock "a" would also wait for the holder of "a/b".
+        // The provider escapes slashes. Otherwise the lock "a/b" would share the key prefix of the lock "a".
         await using (await _provider.CreateLock("a/b").AcquireAsync())
         {
         }
@@ -76,7 +77,7 @@ public sealed class DistributedLockTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_semaphore_lets_its_number_in()
+    public async Task A_semaphore_admits_at_most_its_maximum_count()
     {
         const int Most = 3;
         int inside = 0, most = 0;

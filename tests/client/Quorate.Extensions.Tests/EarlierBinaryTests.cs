@@ -8,7 +8,7 @@ namespace Quorate.Extensions.Tests;
 /// <summary>Programs that were compiled with the first packages and run with the current ones.</summary>
 public sealed class EarlierBinaryTests
 {
-    /// <summary>The exception with the assembly, the namespace and the members of the first package.</summary>
+    /// <summary>EtcdException as the first release declared it.</summary>
     private const string Released = """
         namespace Quorate;
 
@@ -43,7 +43,7 @@ public sealed class EarlierBinaryTests
         """;
 
     [Fact]
-    public async Task They_still_catch_the_exceptions_of_the_client()
+    public async Task A_program_compiled_against_the_first_release_still_catches_EtcdException()
     {
         string[] platform = ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator);
         MetadataReference[] references = [.. platform

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Quorate.Client.DependencyInjection;
+using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests;
 
@@ -12,7 +13,7 @@ public sealed class HostingTests
     private static readonly TimeSpan s_ttl = TimeSpan.FromSeconds(1);
 
     [Fact]
-    public async Task A_worker_runs_on_one_host_and_again_after_an_outage_longer_than_its_lease()
+    public async Task A_leader_elected_service_runs_on_one_host_and_restarts_after_an_outage()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         var runs = new Runs();
@@ -39,7 +40,7 @@ public sealed class HostingTests
     }
 
     [Fact]
-    public async Task A_service_is_registered_while_its_host_runs_and_after_any_outage()
+    public async Task A_registration_lasts_while_its_host_runs_and_is_restored_after_an_outage()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
@@ -65,7 +66,7 @@ public sealed class HostingTests
     }
 
     [Fact]
-    public async Task A_member_runs_in_a_host()
+    public async Task AddEtcdServer_runs_an_embedded_member_in_a_generic_host()
     {
         string folder = Directory.CreateTempSubdirectory("quorate-host-").FullName;
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);

@@ -9,8 +9,9 @@ public sealed class PackageTests
     [InlineData("Quorate.DistributedLock", typeof(DistributedLock.EtcdDistributedSynchronizationProvider))]
     [InlineData("Quorate.Extensions.Configuration", typeof(Configuration.EtcdConfigurationSource))]
     [InlineData("Quorate.Extensions.Hosting", typeof(Hosting.LeaderElectedOptions))]
-    [InlineData("Quorate.Extensions.ServiceDiscovery", typeof(
-        Microsoft.Extensions.DependencyInjection.EtcdServiceDiscoveryExtensions))]
+    [InlineData("Quorate.Extensions.ServiceDiscovery",
+        typeof(Microsoft.Extensions.DependencyInjection.EtcdServiceDiscoveryExtensions))]
     [InlineData("Quorate.Testing", typeof(EtcdTestCluster))]
-    public void Their_api_changes_only_on_purpose(string project, Type type) => PublicApi.IsUnchanged(project, type);
+    public void The_public_API_matches_the_checked_in_file(string project, Type type) =>
+        PublicApi.IsUnchanged(project, type);
 }

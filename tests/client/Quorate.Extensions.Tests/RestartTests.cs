@@ -1,3 +1,5 @@
+using Quorate.Client.Tests;
+
 namespace Quorate.Extensions.Tests;
 
 /// <summary>Watches and waiting tasks when the history is compacted and the only member restarts.</summary>

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.ServiceDiscovery;
+using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests;
 
@@ -11,7 +12,7 @@ namespace Quorate.Extensions.Tests;
 public sealed class ServiceDiscoveryTests
 {
     [Fact]
-    public async Task A_name_is_the_hosts_that_are_registered_at_the_moment()
+    public async Task A_service_name_resolves_to_the_currently_registered_hosts()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         await etcd.Client.PutAsync("services/catalog/1", "http://10.0.0.1:80");
@@ -34,7 +35,7 @@ public sealed class ServiceDiscoveryTests
     }
 
     [Fact]
-    public async Task A_proxy_has_its_routes_from_a_prefix_and_its_hosts_by_name()
+    public async Task YARP_reads_its_routes_from_etcd_and_finds_destinations_by_service_discovery()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         WebApplicationBuilder behind = WebApplication.CreateSlimBuilder();

@@ -3,7 +3,7 @@ namespace Quorate.Extensions.Tests;
 public sealed class TestClusterTests
 {
     [Fact]
-    public async Task A_cluster_outlives_a_member_that_goes_and_comes_back()
+    public async Task A_test_cluster_keeps_serving_while_a_member_is_stopped_and_restarted()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync(members: 3);
         Assert.Equal(3, (await etcd.Client.ListMembersAsync()).Count);
@@ -19,7 +19,7 @@ public sealed class TestClusterTests
     }
 
     [Fact]
-    public async Task Time_ends_the_leases_that_nobody_renews()
+    public async Task Advancing_the_time_expires_only_leases_that_are_not_renewed()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         await using EtcdSession session = await etcd.Client.OpenSessionAsync(TimeSpan.FromSeconds(30));
@@ -34,7 +34,7 @@ public sealed class TestClusterTests
     }
 
     [Fact]
-    public async Task Nothing_is_left_behind()
+    public async Task Disposing_a_test_cluster_deletes_its_directory()
     {
         string[] Folders() => Directory.GetDirectories(Path.GetTempPath(), "etcd-*");
         string folder;

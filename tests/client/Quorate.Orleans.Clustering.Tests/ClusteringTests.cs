@@ -8,16 +8,16 @@ using Quorate.Testing;
 
 namespace Quorate.Orleans.Clustering.Tests;
 
-/// <summary>Silos that join, leave and are killed, with nothing in common but the cluster.</summary>
+/// <summary>The membership table and the reminder table of Orleans, stored in etcd.</summary>
 public sealed class ClusteringTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
-    /// <summary>The host of the tests makes its configurators by itself.</summary>
+    /// <summary>Static, because Orleans' test host creates the configurators and cannot pass them arguments.</summary>
     private static EtcdClient? s_client;
 
     [Fact]
-    public async Task Silos_join_leave_and_are_missed()
+    public async Task The_membership_table_records_silos_that_join_stop_and_crash()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         s_client = etcd.Client;
@@ -29,26 +29,26 @@ public sealed class ClusteringTests
         Assert.Equal(1, await counter.IncrementAsync());
         var table = new EtcdMembershipTable(etcd.Client, Options.Create(
             new ClusterOptions { ClusterId = cluster.Options.ClusterId }), "orleans/");
-        await HoldsAsync(async () => Count(await table.ReadAll(), SiloStatus.Active) == 2);
+        await Eventually.HoldsAsync(async () => Count(await table.ReadAll(), SiloStatus.Active) == 2);
 
         SiloHandle third = await cluster.StartAdditionalSiloAsync();
-        await HoldsAsync(async () => Count(await table.ReadAll(), SiloStatus.Active) == 3);
+        await Eventually.HoldsAsync(async () => Count(await table.ReadAll(), SiloStatus.Active) == 3);
         await cluster.StopSiloAsync(third);
-        await HoldsAsync(async () => Count(await table.ReadAll(), SiloStatus.Dead) == 1);
+        await Eventually.HoldsAsync(async () => Count(await table.ReadAll(), SiloStatus.Dead) == 1);
 
-        // Nobody says that this one is gone: the other one has to find out.
+        // A killed silo does not update the table, so the remaining silo must detect the failure.
         await cluster.KillSiloAsync(cluster.SecondarySilos[0]);
-        await HoldsAsync(async () => Count(await table.ReadAll(), SiloStatus.Dead) == 2);
+        await Eventually.HoldsAsync(async () => Count(await table.ReadAll(), SiloStatus.Dead) == 2);
         Assert.InRange(await counter.IncrementAsync(), 1, 2);
 
         await counter.RemindAsync();
-        await HoldsAsync(async () => await counter.GetWakesAsync() > 0);
+        await Eventually.HoldsAsync(async () => await counter.GetReminderCountAsync() > 0);
         await table.CleanupDefunctSiloEntries(DateTimeOffset.UtcNow.AddMinutes(1));
         Assert.Single((await table.ReadAll()).Members);
     }
 
     [Fact]
-    public async Task A_change_by_an_old_view_is_refused()
+    public async Task A_membership_change_with_an_outdated_table_version_is_rejected()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         var table = new EtcdMembershipTable(etcd.Client, Options.Create(new ClusterOptions { ClusterId = "c" }), "orleans/");
@@ -73,7 +73,7 @@ public sealed class ClusteringTests
     }
 
     [Fact]
-    public async Task Reminders_are_found_by_their_grain_and_by_the_hash_of_it()
+    public async Task Reminders_can_be_read_by_grain_and_by_hash_range()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         var table = new EtcdReminderTable(etcd.Client, Options.Create(new ClusterOptions { ServiceId = "s" }), "orleans/");
@@ -104,8 +104,8 @@ public sealed class ClusteringTests
     }
 
     [Fact]
-    public void Its_api_changes_only_on_purpose() => PublicApi.IsUnchanged("Quorate.Orleans.Clustering",
-        typeof(EtcdOrleansExtensions));
+    public void The_public_API_matches_the_checked_in_file() =>
+        PublicApi.IsUnchanged("Quorate.Orleans.Clustering", typeof(EtcdOrleansExtensions));
 
     private static uint[] Hashes(ReminderTableData data) =>
         [.. data.Reminders.Select(each => each.GrainId.GetUniformHashCode()).Order()];
@@ -123,15 +123,6 @@ public sealed class ClusteringTests
         StartTime = new DateTime(2030, 1, 1, 0, 0, 0, DateTimeKind.Utc),
         IAmAliveTime = new DateTime(2030, 1, 1, 0, 0, 0, DateTimeKind.Utc),
     };
-
-    private static async Task HoldsAsync(Func<Task<bool>> condition)
-    {
-        using var limit = new CancellationTokenSource(s_limit);
-        while (!await condition())
-        {
-            await Task.Delay(20, limit.Token);
-        }
-    }
 
     private sealed class Silo : ISiloConfigurator
     {

@@ -9,7 +9,8 @@ namespace Quorate.Orleans.Clustering.Tests;
 public sealed class DocumentTests
 {
     [Fact]
-    public Task Code_of_the_page_compiles_and_runs() => Document.RunAsync("src/client/Quorate.Orleans.Clustering/README.md", builder =>
+    public Task The_code_blocks_of_the_README_compile_and_run() => Document.RunAsync(
+        "src/client/Quorate.Orleans.Clustering/README.md", builder =>
         builder.Services.Configure<EndpointOptions>(options =>
         {
             options.AdvertisedIPAddress = IPAddress.Loopback;

@@ -4,27 +4,27 @@ public interface ICounterGrain : IGrainWithStringKey
 {
     Task<int> IncrementAsync();
 
-    /// <summary>Asks to be woken after a moment.</summary>
+    /// <summary>Registers a reminder that fires after three seconds.</summary>
     Task RemindAsync();
 
-    /// <summary>How often it was woken.</summary>
-    Task<int> GetWakesAsync();
+    /// <summary>Returns how often the reminder has fired.</summary>
+    Task<int> GetReminderCountAsync();
 }
 
 public sealed class CounterGrain : Grain, ICounterGrain, IRemindable
 {
     private int _count;
-    private int _wakes;
+    private int _reminders;
 
     public Task<int> IncrementAsync() => Task.FromResult(++_count);
 
     public Task RemindAsync() => this.RegisterOrUpdateReminder("wake", TimeSpan.FromSeconds(3), TimeSpan.FromMinutes(2));
 
-    public Task<int> GetWakesAsync() => Task.FromResult(_wakes);
+    public Task<int> GetReminderCountAsync() => Task.FromResult(_reminders);
 
     public Task ReceiveReminder(string reminderName, TickStatus status)
     {
-        _wakes++;
+        _reminders++;
         return Task.CompletedTask;
     }
 }

@@ -6,11 +6,11 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>What a restore says of users, roles and members that were changed after its snapshot.</summary>
+/// <summary>A restore's report of users, roles and members that changed after the base snapshot.</summary>
 public sealed class AdministrationTextTests
 {
     [Fact]
-    public void Each_change_is_told_once_whatever_names_contain()
+    public void Each_change_is_reported_once_even_if_names_contain_separators()
     {
         var all = new Permission { Key = ByteString.CopyFromUtf8("a\n"), RangeEnd = ByteString.CopyFrom(0) };
         var before = new Administration { AuthRevision = 5 };
@@ -27,7 +27,7 @@ public sealed class AdministrationTextTests
             "role \"app\" was changed from (no permission) to (permissions: read from \"a\\n\")",
         ], AdministrationText.Compare(before, after));
 
-        // A new password shows in the revision alone.
+        // A password change is visible only as a higher auth revision.
         Assert.Contains("new password", Assert.Single(AdministrationText.Compare(before, new Administration(before) { AuthRevision = 6 })),
             StringComparison.Ordinal);
         Assert.Empty(AdministrationText.Compare(before, before));

@@ -10,7 +10,7 @@ using Record = Quorate.Backup.Archive.Records.Record;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>The files of a backup: what is written is read again, at whatever moment writing ends.</summary>
+/// <summary>Writing, reading and deleting the files of a backup, including after an interrupted write.</summary>
 public sealed class BackupHistoryTests : IDisposable
 {
     private const ulong Cluster = 0xabc;
@@ -24,12 +24,12 @@ public sealed class BackupHistoryTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_revision_whose_rest_never_came_is_left_out()
+    public void A_partly_received_revision_is_not_saved()
     {
         Begin();
         using (SegmentWriter writer = Open())
         {
-            // One answer in three parts, which divide revision 3; then the connection is lost in the middle of revision 4.
+            // Revision 3 is spread over three watch fragments. The connection is lost before revision 4 is complete.
             writer.Add([Put(2, "a"), Put(3, "a")], isWhole: false, s_start, null);
             writer.Add([Put(3, "b")], isWhole: false, s_start, null);
             writer.Add([Put(3, "c"), Put(4, "a")], isWhole: false, s_start, null);
@@ -50,7 +50,7 @@ public sealed class BackupHistoryTests : IDisposable
     }
 
     [Fact]
-    public void Small_segments_become_one_and_nothing_counts_before_it_is_saved()
+    public void Small_segments_are_merged_and_unsaved_changes_are_discarded()
     {
         Begin();
         using (SegmentWriter writer = Open())
@@ -67,14 +67,14 @@ public sealed class BackupHistoryTests : IDisposable
         Assert.Equal([new BackupHistory.Segment(1, 5)], Load().Segments);
         Assert.Single(Directory.GetFiles(Path));
 
-        // Killed between putting the new segment into place and removing the old one.
+        // Simulate a crash after the merged segment was renamed into place, but before the old one was deleted.
         File.Copy($"{Path}/{Load().Segments[0].Name}", $"{Path}/{new BackupHistory.Segment(1, 4).Name}");
         Assert.Equal([new BackupHistory.Segment(1, 5)], Load().Segments);
         Assert.Single(Load().Superseded);
     }
 
     [Fact]
-    public void A_missing_revision_is_refused()
+    public void The_segment_writer_rejects_a_gap_in_the_revisions()
     {
         Begin();
         using SegmentWriter writer = Open();
@@ -83,7 +83,7 @@ public sealed class BackupHistoryTests : IDisposable
     }
 
     [Fact]
-    public void A_moment_is_found_although_the_clock_was_set_back()
+    public void A_restore_point_is_found_by_time_although_the_clock_was_set_back()
     {
         Begin();
         using (SegmentWriter writer = Open())
@@ -91,7 +91,7 @@ public sealed class BackupHistoryTests : IDisposable
             writer.Add([Put(2, "a")], isWhole: true, s_start.AddMinutes(10), null);
             writer.Add([Put(3, "a")], isWhole: true, s_start.AddMinutes(20), null);
 
-            // The clock was an hour fast.
+            // The clock was an hour fast, and is now set back.
             writer.Add([Put(4, "a")], isWhole: true, s_start.AddMinutes(-35), null);
             writer.Add([Put(5, "a")], isWhole: true, s_start.AddMinutes(15), s_start.AddMinutes(-30));
             writer.Add([Put(6, "a")], isWhole: true, s_start.AddMinutes(30), null);
@@ -110,14 +110,14 @@ public sealed class BackupHistoryTests : IDisposable
     }
 
     [Fact]
-    public void Only_what_no_moment_needs_is_removed()
+    public void Retention_deletes_only_files_that_the_retention_period_does_not_need()
     {
         DateTimeOffset now = DateTimeOffset.UtcNow;
         File.WriteAllText($"{Directory.CreateDirectory($"{_folder}/backup").FullName}/{BackupFolder.Marker}", BackupFolder.MarkerText);
         Begin(now.AddDays(-9));
         foreach (int day in (int[])[2, 3, 4, 5])
         {
-            // A new segment each day, as the clock goes back by some seconds: otherwise they would become one.
+            // Setting the clock back starts a new segment. Otherwise these small segments would be merged.
             using SegmentWriter writer = Open();
             writer.Add([Put(day, "a")], isWhole: true, now.AddDays(-9).AddSeconds(-5 * day), null);
             writer.Save();
@@ -135,7 +135,7 @@ public sealed class BackupHistoryTests : IDisposable
         Assert.Equal([2, 3, 5], Load().Bases);
         Assert.Equal(["3 a", "4 a", "5 a"], Changes());
 
-        // The newest snapshot stays, whatever the clock says.
+        // The newest base snapshot is kept even if it is older than the retention period.
         Retention.Apply(TimeSpan.FromMilliseconds(1), $"{_folder}/backup", new ConsoleRunReport());
         Assert.Equal([5], Load().Bases);
         Assert.Equal(["5 a"], Changes());

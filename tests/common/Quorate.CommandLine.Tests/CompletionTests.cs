@@ -3,7 +3,7 @@ using Quorate.Etcdctl;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>What a shell proposes with our script (spec 07 §11.3).</summary>
+/// <summary>The generated completion scripts (spec 07 §11.3).</summary>
 public sealed class CompletionTests
 {
     [Theory]
@@ -16,7 +16,7 @@ public sealed class CompletionTests
     [InlineData("get --wr", "--write-out")]
     [InlineData("get ", "")]
     [InlineData("completion ", "bash fish powershell zsh")]
-    public async Task Bash_proposes_commands_and_flags(string typed, string expected)
+    public async Task Bash_completes_commands_and_flags(string typed, string expected)
     {
         string script = CompletionScript.For(CtlProgram.Table, ["bash"]);
         string words = string.Join(' ', typed.Split(' ').Select(word => $"'{word}'"));
@@ -35,6 +35,6 @@ public sealed class CompletionTests
     [InlineData("accepts 1 arg(s), received 0")]
     [InlineData("accepts 1 arg(s), received 2", "bash", "zsh")]
     [InlineData("invalid argument \"ksh\" for \"etcdctl completion\"", "ksh")]
-    public void Other_shells_are_refused(string text, params string[] arguments) =>
+    public void Completion_requires_exactly_one_supported_shell(string text, params string[] arguments) =>
         Assert.Equal(text, Assert.Throws<CommandException>(() => CompletionScript.For(CtlProgram.Table, arguments)).Message);
 }

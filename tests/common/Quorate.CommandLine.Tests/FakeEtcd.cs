@@ -5,7 +5,7 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>Answers with what a cluster of the spec's examples would.</summary>
+/// <summary>gRPC services that return the fixed responses from the examples in spec 07.</summary>
 public sealed class FakeEtcd
 {
     private static readonly ResponseHeader s_header =

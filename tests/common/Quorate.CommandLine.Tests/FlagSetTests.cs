@@ -1,6 +1,6 @@
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>Flags in the forms of Go's tools (spec 07 §1).</summary>
+/// <summary>Flags are parsed as in etcd's Go tools (spec 07 §1).</summary>
 public sealed class FlagSetTests
 {
     [Theory]
@@ -8,7 +8,7 @@ public sealed class FlagSetTests
     [InlineData("--lease=1f put --prev-kv k v", "put k v")]
     [InlineData("put k --prev-kv=true --lease=1f -- v", "put k v")]
     [InlineData("put --prev-kv=T --lease 1f -- k v", "put k v")]
-    public void Flags_stand_anywhere_and_a_double_dash_ends_them(string line, string positional)
+    public void Flags_may_appear_anywhere_before_a_double_dash(string line, string positional)
     {
         FlagSet flags = New();
         Assert.Equal(positional.Split(' '), flags.Parse(line.Split(' '), out int dashes));
@@ -23,7 +23,7 @@ public sealed class FlagSetTests
     [InlineData("--write-out json")]
     [InlineData("--write-out=json")]
     [InlineData("-iwjson")]
-    public void Short_flags_take_their_value_in_three_forms(string line)
+    public void A_flag_value_may_be_attached_or_follow_a_space_or_an_equals_sign(string line)
     {
         FlagSet flags = New();
         Assert.Empty(flags.Parse(line.Split(' '), out _));
@@ -40,7 +40,7 @@ public sealed class FlagSetTests
     [InlineData("1_000", 1000)]
     [InlineData("9223372036854775807", long.MaxValue)]
     [InlineData("-9223372036854775808", long.MinValue)]
-    public void Numbers_have_their_base_by_prefix(string text, long expected)
+    public void Integer_flags_accept_hexadecimal_octal_and_binary_prefixes(string text, long expected)
     {
         FlagSet flags = New();
         flags.Parse([$"--limit={text}"], out _);
@@ -48,7 +48,7 @@ public sealed class FlagSetTests
     }
 
     [Fact]
-    public void Lists_grow_with_each_use_and_quotes_protect_commas()
+    public void A_repeated_list_flag_appends_values_and_quoted_commas_do_not_split()
     {
         FlagSet flags = New();
         Assert.Equal(["127.0.0.1:2379"], flags.List("endpoints"));
@@ -76,7 +76,7 @@ public sealed class FlagSetTests
         "invalid argument \"a,\\\"b\" for \"--endpoints\" flag: parse error on line 1, column 5: extraneous or missing \" in quoted-field")]
     [InlineData("--endpoints=a\"b",
         "invalid argument \"a\\\"b\" for \"--endpoints\" flag: parse error on line 1, column 2: bare \" in non-quoted field")]
-    public void What_is_wrong_is_told_in_Gos_words(string argument, string text)
+    public void Invalid_flags_cause_the_same_error_messages_as_in_Go(string argument, string text)
     {
         CommandException error = Assert.Throws<CommandException>(() => New().Parse([argument], out _));
         Assert.Equal((ExitCodes.Error, text), (error.ExitCode, error.Message));

@@ -24,14 +24,14 @@ public sealed class GoTextTests
     [InlineData("\"\\ud800\"", null)]
     [InlineData("\"a\"b\"", null)]
     [InlineData("\"", null)]
-    public void Literals_are_read_as_Go_does(string literal, string? hex) =>
+    public void String_literals_are_unquoted_as_in_Go(string literal, string? hex) =>
         Assert.Equal(hex, GoText.Unquote(literal) is { } bytes ? Convert.ToHexStringLower(bytes) : null);
 
     [Theory]
     [InlineData("61")]
     [InlineData("ff00fe")]
     [InlineData("f09f9880ed")]
-    public void Bytes_that_are_no_text_survive_as_text(string hex) =>
+    public void Invalid_UTF8_survives_a_round_trip_through_a_string(string hex) =>
         Assert.Equal(hex, Convert.ToHexStringLower(GoText.ToBytes(GoText.FromBytes(Convert.FromHexString(hex)))));
 
     [Theory]
@@ -52,11 +52,11 @@ public sealed class GoTextTests
     [InlineData(7763, "776.3µs")]
     [InlineData(10004852, "1.0004852s")]
     [InlineData(0, "0s")]
-    public void Durations_have_Gos_form(long ticks, string expected) =>
+    public void Durations_are_formatted_as_in_Go(long ticks, string expected) =>
         Assert.Equal(expected, GoText.Duration(TimeSpan.FromTicks(ticks)));
 
     [Fact]
-    public void Ids_are_hexadecimal()
+    public void Lease_and_member_IDs_are_parsed_as_hexadecimal()
     {
         Assert.True(GoText.TryHexInt64("deadbeef", out long lease, out _));
         Assert.Equal(0xdeadbeef, lease);
@@ -73,7 +73,7 @@ public sealed class GoTextTests
     }
 
     [Fact]
-    public void Tables_have_centred_headers_and_cells_to_the_right()
+    public void Tables_have_centred_headers_and_right_aligned_cells()
     {
         var table = new Table("ID", "Status", "Peer Addrs");
         table.Add("1954cd4053296b68", "started", "http://127.0.0.1:21501");

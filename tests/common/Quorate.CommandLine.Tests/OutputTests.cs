@@ -1,5 +1,6 @@
 using System.Text;
 using Google.Protobuf;
+using Quorate.Client.Tests;
 using Quorate.Etcdctl;
 using Quorate.Etcdctl.Output;
 using Quorate.Etcdctl.Terminal;
@@ -7,14 +8,15 @@ using Quorate.Protocol;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>What etcdctl prints of fixed answers, against what etcd's prints (spec 07).</summary>
+/// <summary>Compares etcdctl's output for fixed responses with that of the Go etcdctl (spec 07).</summary>
 [Collection("console")]
 public sealed class OutputTests : IAsyncLifetime
 {
     private readonly FakeEtcd _etcd = new();
     private FakeServer _server = null!;
 
-    public async ValueTask InitializeAsync() => _server = await FakeServer.StartAsync(_etcd);
+    public async ValueTask InitializeAsync() => _server = await FakeServer.StartAsync(
+        new FakeEtcd.Keys(_etcd), new FakeEtcd.Leases(), new FakeEtcd.Members(), new FakeEtcd.Users());
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
@@ -81,14 +83,14 @@ public sealed class OutputTests : IAsyncLifetime
         """)]
     [InlineData("member remove bf775f40956a456f", "Member bf775f40956a456f removed from cluster  d3a56ef9b7a7a2c\n")]
     [InlineData("version", "etcdctl version: 3.7.1\nAPI version: 3.7\n")]
-    public async Task It_prints_what_etcds_does(string line, string expected)
+    public async Task The_output_equals_that_of_the_Go_etcdctl(string line, string expected)
     {
         (int code, string output, string error) = await RunAsync(line);
         Assert.Equal((0, expected, ""), (code, output, error));
     }
 
     [Fact]
-    public async Task The_protobuf_form_is_the_message()
+    public async Task The_protobuf_format_prints_the_serialized_response()
     {
         (_, string output, _) = await RunAsync("get foo -w protobuf", asHex: true);
         Assert.Equal("0a1908cdeac9f7a5dbf0ca950110e8d6a59985a8b3aa191802200212100a03666f6f10021802200"
@@ -96,7 +98,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_transaction_is_read_from_its_three_sections()
+    public async Task Txn_reads_comparisons_success_requests_and_failure_requests_from_standard_input()
     {
         const string Input = "mod(\"foo\") > \"0\"\n\nput foo \"over\"\nget foo\n\nput foo 'created'\ndel bar\n\n";
         (int code, string output, string error) = await RunAsync("txn", Input);
@@ -130,7 +132,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Values_come_from_standard_input_as_they_are()
+    public async Task Put_reads_its_value_unchanged_from_standard_input()
     {
         await RunAsync("put ml", "a\nb\n");
         Assert.Equal("a\nb\n", _etcd.Puts.Single().Value.ToStringUtf8());
@@ -177,7 +179,7 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("make-mirror", 128, "make-mirror takes one destination argument")]
     [InlineData("get a --cert=", 128, "empty string is passed to --cert option")]
     [InlineData("get a --cert=/x", 128, "KeyFile and CertFile must both be present[key: , cert: /x]")]
-    public async Task Errors_have_etcds_text_and_exit_code(string line, int code, string text)
+    public async Task Errors_have_the_message_and_exit_code_of_the_Go_etcdctl(string line, int code, string text)
     {
         (int exit, string output, string error) = await RunAsync(line);
         Assert.Equal((code, "", $"Error: {text}\n"), (exit, output, error));
@@ -190,7 +192,7 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("mod(\"foo\")>\"0\"", "malformed comparison: mod(\"foo\")>\"0\"; got mod(\"foo\")  \"\"")]
     [InlineData("blah(\"foo\") > \"0\"", "malformed comparison: blah(\"foo\") > \"0\" (unknown target blah)")]
     [InlineData("mod(\"foo\") > \"abc\"", "invalid txn compare request: mod(\"foo\") > \"abc\"")]
-    public async Task Comparisons_that_are_none_are_told(string compare, string text)
+    public async Task Txn_rejects_a_malformed_comparison(string compare, string text)
     {
         (int code, string output, string error) = await RunAsync("txn", $"{compare}\n\n\n\n");
         Assert.Equal((3, "", $"Error: {text}\n"), (code, output, error));
@@ -199,7 +201,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_environment_gives_flags_and_may_not_contradict_them()
+    public async Task Environment_variables_set_flags_and_a_conflict_with_a_flag_is_fatal()
     {
         Assert.Equal((0, "bar\n", ""), await RunAsync("get foo --print-value-only", environment: ("ETCDCTL_WRITE_OUT", "")));
         (_, string output, _) = await RunAsync("get nokey", environment: ("ETCDCTL_WRITE_OUT", "json"));
@@ -217,7 +219,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Debugging_tells_the_flags_as_variables()
+    public async Task Debug_prints_the_flags_as_environment_variables()
     {
         (int code, string output, string error) = await RunAsync("get foo --debug --hex");
         Assert.Equal((0, "\\x66\\x6f\\x6f\n\\x62\\x61\\x72\n"), (code, output));
@@ -225,7 +227,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_user_is_known_before_the_command_or_it_has_its_own_exit_code()
+    public async Task The_user_is_authenticated_first_and_a_wrong_password_exits_with_code_2()
     {
         Assert.Equal((0, "foo\nbar\n", ""), await RunAsync("get foo --user=root:secret --dial-timeout=60s"));
         Assert.Equal(["token of root"], _etcd.Tokens);
@@ -234,7 +236,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Commands_that_are_none_are_told()
+    public async Task An_unknown_command_or_flag_fails_with_a_hint()
     {
         (int code, string output, string error) = await RunAsync("bogus");
         Assert.Equal((1, "", "Error: unknown command \"bogus\" for \"etcdctl\"\nRun 'etcdctl --help' for usage.\n"),
@@ -248,7 +250,7 @@ public sealed class OutputTests : IAsyncLifetime
         Assert.Equal((0, ""), (code, error));
         Assert.Contains("  grant ", output, StringComparison.Ordinal);
 
-        // Backup scripts call these, and must not count a backup as verified.
+        // These commands moved to etcdutl. They must fail, or an old script would take a backup as verified or restored.
         foreach (string name in (string[])["status", "restore"])
         {
             (code, output, error) = await RunAsync($"snapshot {name} backup.db --write-out=table");
@@ -267,7 +269,7 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("member promote b0d729fd02cd7528 --wait=1ms", "start nœud")]
     [InlineData("member promote --name=n2", "no learner is named n2, and learner b0d729fd02cd7528 has not started: start it at "
         + "http://127.0.0.1:21533,http://127.0.0.1:21534")]
-    public async Task Advice_follows_the_line_of_etcd(string line, string advice) =>
+    public async Task Advice_is_printed_below_the_etcd_error_message(string line, string advice) =>
         Assert.Equal((1, "", $"Error: {EtcdErrors.LearnerNotReady.Message}\n{advice}\n"), await RunAsync(line));
 
     private async Task<(int Code, string Output, string Error)> RunAsync(string line, string input = "", bool asHex = false,

@@ -3,11 +3,11 @@ using Quorate.Etcdctl.Output;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>What others have written into keys and names cannot steer the terminal of whoever reads them.</summary>
+/// <summary>Escape sequences in keys, values and names must not reach the user's terminal.</summary>
 public sealed class TerminalStreamTests
 {
     [Fact]
-    public void Bytes_that_are_no_text_are_escaped()
+    public void Invalid_UTF8_is_escaped()
     {
         var terminal = new MemoryStream();
         new TerminalStream(terminal).Write([0x9b, .. "31mÛ"u8, 0xe2, 0x9b]);
@@ -19,7 +19,7 @@ public sealed class TerminalStreamTests
     [InlineData("\u001b[2J\u001b]0;title\u0007", "\\x1b[2J\\x1b]0;title\\x07")]
     [InlineData("safe\rfake", "safe\\x0dfake")]
     [InlineData("a\u0000b\u007fc\u009b31m", "a\\x00b\\x7fc\\x9b31m")]
-    public void Control_characters_are_shown_and_not_obeyed(string written, string shown)
+    public void Control_characters_other_than_newline_and_tab_are_escaped(string written, string shown)
     {
         var terminal = new MemoryStream();
         new TerminalStream(terminal).Write(Encoding.UTF8.GetBytes(written));

@@ -46,7 +46,7 @@ internal static partial class Document
         Assert.NotEmpty(blocks);
         foreach (string block in blocks)
         {
-            await Page.ReadAsync(endpoint => RunBlockAsync(Endpoint().Replace(block, endpoint["http://".Length..])), configure);
+            await Page.RunAsync(endpoint => RunBlockAsync(Endpoint().Replace(block, endpoint["http://".Length..])), configure);
         }
     }
 

@@ -21,5 +21,5 @@ public sealed class DocumentTests
     [InlineData("src/client/Quorate.Extensions.ServiceDiscovery/README.md")]
     [InlineData("src/server/Quorate.Server/README.md")]
     [InlineData("src/client/Quorate.Testing/README.md")]
-    public Task Code_of_a_page_compiles_and_runs(string page) => Document.RunAsync(page);
+    public Task The_code_blocks_of_a_documentation_page_compile_and_run(string page) => Document.RunAsync(page);
 }

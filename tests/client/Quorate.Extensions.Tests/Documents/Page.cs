@@ -8,7 +8,7 @@ namespace Quorate.Extensions.Tests.Documents;
 /// </summary>
 public static class Page
 {
-    private static readonly AsyncLocal<Surroundings?> s_current = new();
+    private static readonly AsyncLocal<BlockContext?> s_current = new();
 
     public static EtcdClient client => Current.Cluster.Client;
 
@@ -16,14 +16,14 @@ public static class Page
 
     public static CancellationToken stop => Current.Stop.Token;
 
-    private static Surroundings Current => s_current.Value ?? throw new InvalidOperationException("no code block is running");
+    private static BlockContext Current => s_current.Value ?? throw new InvalidOperationException("no code block is running");
 
     /// <summary>
     /// Runs a code block with its own cluster. If the code adds services to the host, the host is started and stopped afterwards.
     /// </summary>
     /// <param name="run">Runs the code. Its argument is a client URL of the cluster.</param>
     /// <param name="configure">Prepares the host; null if there is nothing to prepare.</param>
-    internal static async Task ReadAsync(Func<string, Task> run, Action<HostApplicationBuilder>? configure)
+    internal static async Task RunAsync(Func<string, Task> run, Action<HostApplicationBuilder>? configure)
     {
         await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync();
         HostApplicationBuilder host = Host.CreateEmptyApplicationBuilder(null);
@@ -32,7 +32,7 @@ public static class Page
         configure?.Invoke(host);
         int services = host.Services.Count;
         using var stop = new CancellationTokenSource(TimeSpan.FromSeconds(2));
-        s_current.Value = new Surroundings(cluster, host, stop);
+        s_current.Value = new BlockContext(cluster, host, stop);
         try
         {
             await run(cluster.Endpoints[0]);
@@ -50,5 +50,5 @@ public static class Page
         }
     }
 
-    private sealed record Surroundings(EtcdTestCluster Cluster, HostApplicationBuilder Builder, CancellationTokenSource Stop);
+    private sealed record BlockContext(EtcdTestCluster Cluster, HostApplicationBuilder Builder, CancellationTokenSource Stop);
 }
