@@ -137,7 +137,7 @@ internal sealed class Removal(LocalMember local)
         ClusterMember[] others = [.. local.Cluster.Sorted.Where(each => each.Id != local.Id)];
         RemoteCluster?[] answers = await Task.WhenAll(others.Select(other =>
             _transport.GetClusterAsync(other.PeerUrls, s_askTimeout, cancellation))).ConfigureAwait(false);
-        _isReplaced |= answers.Any(HasReplaced);
+        _isReplaced |= others.Zip(answers).Any(each => HasReplaced(each.First, each.Second));
 
         // etcd's members do not say whether they have removed a member or never heard of it.
         return _isReplaced || answers.Any(answer => Omits(answer) && answer!.StandingOfAsker is null or Standing.Removed);
@@ -192,11 +192,12 @@ internal sealed class Removal(LocalMember local)
         && answer.Members.All(each => each.Id != local.Id);
 
     /// <summary>
-    /// Whether a peer was recovered without this member. A recovery with a member that this cluster has removed was given up:
-    /// this cluster has had a quorum since, and may have given the address to a new member.
+    /// Whether a peer was recovered without this member. One that has never started must have its id there: an abandoned recovery
+    /// may run at an address that this cluster has given to a new member. Once that member has started, this cluster cannot tell
+    /// the case from a wanted recovery of a removed member's directory. It stops, because only that can be undone.
     /// </summary>
-    private bool HasReplaced(RemoteCluster? answer) =>
+    private bool HasReplaced(ClusterMember peer, RemoteCluster? answer) =>
         answer is { StandingOfAsker: Standing.Removed, History: { } history } && answer.ClusterId == local.ClusterId
         && history != local.History && history.Replaces(local.History)
-        && !answer.Members.Any(each => local.Cluster.Removed.Contains(each.Id));
+        && (peer.HasPublished || answer.Members.Any(each => each.Id == peer.Id));
 }

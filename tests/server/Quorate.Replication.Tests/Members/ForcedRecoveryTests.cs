@@ -86,38 +86,32 @@ public sealed class ForcedRecoveryTests
         Assert.True(History.Differ(first, second));
     }
 
+    /// <summary>Two clusters that both take writes cannot be merged; members that stop in vain can be started again.</summary>
     [Fact]
-    public void Restarting_a_recovered_member_does_not_stop_the_original_cluster_that_has_replaced_it()
+    public void Old_members_stop_even_if_the_recovered_directory_is_that_of_a_removed_member()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(1));
-        VirtualMember abandoned = cluster[0];
-        ulong id = abandoned.Running.Id;
-        Force(cluster, abandoned);
-        abandoned.Crash();
-        abandoned.Adjust = options => options;
-        cluster[1].Start();
-        cluster[2].Start();
+        VirtualMember removed = cluster[0];
+        ulong id = removed.Running.Id;
+        removed.Crash();
         cluster.RunFor(TimeSpan.FromSeconds(10));
         cluster.Wait(cluster.Leader.Running.RemoveMemberAsync(id, default));
-
-        // Another machine takes over the address, and later the recovered directory is started there.
         var successor = new VirtualMember(cluster, "a", 1);
         cluster.Machines.Add(successor);
         cluster.Wait(cluster.Leader.Running.AddMemberAsync([successor.PeerUrl], isLearner: false, default));
         successor.Start(joins: true);
         cluster.Until(() => successor.Running.IsReady);
         cluster.RunFor(TimeSpan.FromSeconds(1));
-        successor.Crash();
-        abandoned.Start();
-        cluster.Until(() => abandoned.Running.IsReady);
+        Force(cluster, removed);
 
-        cluster[1].Running.ReportRemoved();
-        cluster[2].Running.ReportRemoved();
-        cluster.RunFor(TimeSpan.FromSeconds(2));
+        cluster[1].Start();
+        Member old = cluster[1].Running;
+        cluster.RunFor(TimeSpan.FromSeconds(1));
+        old.ReportRemoved();
+        cluster.Until(() => old.Stopped.IsCompleted);
 
-        cluster.Put(cluster[1], "key", "value");
-        Assert.Equal("value", cluster.Get(cluster[2], "key"));
+        Assert.True(old.WasRemoved);
     }
 
     private static HistoryFile HistoryOf(VirtualMember machine)
