@@ -3,6 +3,7 @@ using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Server.Membership;
 using Quorate.Storage.Schema;
+using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Membership;
 
@@ -16,6 +17,21 @@ internal static class MembershipHistory
     /// <summary>Returns the document of a snapshot if its database may lack parts of the membership; otherwise null.</summary>
     public static V2Membership? DocumentOf(Snapshot snapshot, Backend backend) =>
         HasWholeMembership(backend, snapshot) || snapshot.Data.Length == 0 ? null : V2Membership.Parse(snapshot.Data);
+
+    /// <summary>
+    /// Whether the members in the database can be trusted although the file of the last snapshot is lost. They can if the log's
+    /// record of the snapshot lists the same ones, or if a program that stores client URLs has run since the last restore.
+    /// </summary>
+    public static bool IsKnownWithoutDocument(ClusterView stored, Backend backend, WalSnapshot snapshot)
+    {
+        if (snapshot.ConfState is { } recorded
+            && recorded.Voters.Concat(recorded.Learners).ToHashSet().SetEquals(stored.Members.Keys))
+        {
+            return true;
+        }
+
+        return HasClientUrls(backend) && !IsJustRestored(backend, snapshot.Term, snapshot.Index);
+    }
 
     /// <summary>Restores the membership at the database's index when a member restarts.</summary>
     /// <param name="snapshot">The snapshot before the first entry of the log; null if the log is complete.</param>
@@ -49,16 +65,20 @@ internal static class MembershipHistory
     /// restored database that it runs; then no member has client URLs.
     /// </summary>
     private static bool HasWholeMembership(Backend backend, Snapshot? snapshot) =>
-        backend.ReadMeta(MetaKeys.StorageVersion).Length > 0 && (snapshot is not { Data.Length: > 0 }
-            || backend.ReadAll(Buckets.Members).Any(row => row.Value.AsSpan().IndexOf("\"clientURLs\":[\""u8) >= 0));
+        backend.ReadMeta(MetaKeys.StorageVersion).Length > 0 && (snapshot is not { Data.Length: > 0 } || HasClientUrls(backend));
+
+    private static bool HasClientUrls(Backend backend) =>
+        backend.ReadAll(Buckets.Members).Any(row => row.Value.AsSpan().IndexOf("\"clientURLs\":[\""u8) >= 0);
 
     /// <summary>
-    /// The tools of 3.4 leave the old members in a newer database too. Only a restore makes a snapshot of term 1, and no member
-    /// of the new cluster has published itself in it.
+    /// The tools of 3.4 leave the old members in a newer database too. No member of the new cluster has published itself yet.
     /// </summary>
     private static bool HasMembersFromBeforeRestore(ClusterStore cluster, Backend backend, Snapshot? snapshot) =>
-        snapshot is { Metadata.Term: 1, Data.Length: > 0 } && backend.ConsistentIndex <= snapshot.Metadata.Index
+        snapshot is { Data.Length: > 0 } && IsJustRestored(backend, snapshot.Metadata.Term, snapshot.Metadata.Index)
         && cluster.View.Members.Values.Any(member => member.HasPublished);
+
+    /// <summary>Only a restore makes a snapshot of term 1.</summary>
+    private static bool IsJustRestored(Backend backend, ulong term, ulong index) => term == 1 && backend.ConsistentIndex <= index;
 
     private static void Apply(ClusterStore cluster, InternalRaftRequest request)
     {

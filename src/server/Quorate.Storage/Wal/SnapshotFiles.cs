@@ -57,7 +57,7 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
 
     /// <summary>
     /// Loads the newest snapshot whose term and index the write-ahead log has recorded; null if there is none. Renames damaged
-    /// files that it finds by appending ".broken".
+    /// files that it finds by appending ".broken", and skips those that it cannot read.
     /// </summary>
     public Snapshot? LoadNewest(IReadOnlyCollection<WalSnapshot> recorded)
     {
@@ -71,6 +71,10 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
                 {
                     return snapshot;
                 }
+            }
+            catch (StorageException error) when (error.InnerException is IOException)
+            {
+                // The file may be intact, and only belong to another user.
             }
             catch (StorageException)
             {
@@ -156,7 +160,7 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
         return purged;
     }
 
-    private string PathOf(ulong term, ulong index) => $"{directory}/{term:x16}-{index:x16}{Suffix}";
+    internal string PathOf(ulong term, ulong index) => $"{directory}/{term:x16}-{index:x16}{Suffix}";
 
     private byte[] ReadAll(string path)
     {

@@ -100,6 +100,7 @@ public sealed class LocalFileTests : IDisposable
         File.CreateSymbolicLink(path, path);
         Assert.Throws<StorageException>(() => new SnapshotFiles(s_files, _directory.Path).Load(path));
         Assert.Null(new SnapshotFiles(s_files, _directory.Path).LoadNewest([]));
+        Assert.Equal([path], Directory.GetFileSystemEntries(_directory.Path));
     }
 
     /// <summary>On NFS, a lock taken when a file is opened would also conflict with the record locks of the WAL.</summary>
