@@ -118,7 +118,7 @@ public sealed partial class PeerTransport
 
                     // All entries so far are committed now, and any later state will do.
                     database.Dispose();
-                    await PreCopy.WriteAllAsync(member.Backend, part =>
+                    await PreCopy.WriteAllAsync(member.Backend, CapacityOf(member), part =>
                     {
                         limit.CancelAfter(WholeCopy.Patience);
                         return body.WriteAsync(part, cancellation);

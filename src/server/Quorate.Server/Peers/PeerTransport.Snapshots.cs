@@ -110,16 +110,15 @@ public sealed partial class PeerTransport
         limit.CancelAfter(WholeCopy.Patience + TimeSpan.FromSeconds(copy.Size / SlowestDisk));
     }
 
-    private WholeCopy CopyOf(BoltReadTransaction database)
-    {
-        if (Handler is not IMember member)
-        {
-            return new WholeCopy(database, () => 0, long.MaxValue, Time);
-        }
+    private WholeCopy CopyOf(BoltReadTransaction database) => Handler is IMember member
+        ? new WholeCopy(database, () => member.Backend.SizeInUse, CapacityOf(member), Time)
+        : new WholeCopy(database, () => 0, long.MaxValue, Time);
 
-        // The file may grow to twice the quota. A database that is above its quota already must be sent too.
-        long size = member.Backend.Size, quota = Math.Max(Quota.Of(member.Options.QuotaBackendBytes), member.Backend.QuotaSize);
-        long capacity = (long)Math.Min(2.0 * quota, (double)size + member.Options.Files.FreeSpace(Handler.SnapshotDirectory));
-        return new WholeCopy(database, () => member.Backend.SizeInUse, capacity, Time);
+    /// <summary>The file may grow to twice the quota. A database that is above its quota already must be sent too.</summary>
+    private long CapacityOf(IMember member)
+    {
+        long quota = Math.Max(Quota.Of(member.Options.QuotaBackendBytes), member.Backend.QuotaSize);
+        long free = member.Options.Files.FreeSpace(Handler.SnapshotDirectory);
+        return (long)Math.Min(2.0 * quota, (double)member.Backend.Size + free);
     }
 }

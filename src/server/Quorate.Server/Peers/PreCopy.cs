@@ -29,9 +29,6 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     /// <summary>The number of bytes that the receiver syncs and confirms at once.</summary>
     private const int RequestSize = 8 << 20;
 
-    /// <summary>A copy in one piece is given up after this many times the size of the database: writes outpace it.</summary>
-    private const int MaxRounds = 10;
-
     private const string Replaced = "this member's database was replaced";
 
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
@@ -51,29 +48,35 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
 
     public string? Progress => _session?.Progress.Text;
 
-    /// <summary>Writes a complete copy in the same way, but in one piece, for a member that has lost its database.</summary>
-    public static async Task WriteAllAsync(Backend backend, Func<ReadOnlyMemory<byte>, ValueTask> write)
+    /// <summary>
+    /// Writes a complete copy in the same way, but in one piece, for a member that has lost its database. If writes change pages
+    /// faster than they are sent, the rest comes from one state that stays open, within the limit of <see cref="WholeCopy"/>.
+    /// </summary>
+    public static async Task WriteAllAsync(Backend backend, long capacity, Func<ReadOnlyMemory<byte>, ValueTask> write)
     {
         using IncrementalCopy pages = backend.BeginIncrementalCopy();
         using var part = new MemoryStream();
-        long sent = 0;
-        for (bool hasMore = true; hasMore; sent += part.Length, part.SetLength(0))
+        bool hasMore = true;
+        for (long sent = 0, firstRounds = 2 * backend.Size; hasMore && sent <= firstRounds; sent += part.Length)
         {
-            if (sent > MaxRounds * backend.Size)
-            {
-                throw new IOException($"the receiver is too slow: after {sent} bytes, writes still change pages faster");
-            }
-
             using (BoltReadTransaction state = backend.BeginRead())
             {
-                hasMore = pages.CanRead(state) ? pages.Read(state, part, PartSize) : throw new IOException(Replaced);
-                if (!hasMore)
-                {
-                    IncrementalCopy.ReadEnd(state, part);
-                    IncrementalCopy.ReadMeta(state, part);
-                }
+                hasMore = ReadOrFinish(pages, state, part);
             }
 
+            await write(part.GetBuffer().AsMemory(0, (int)part.Length)).ConfigureAwait(false);
+        }
+
+        using BoltReadTransaction last = backend.BeginRead();
+        long inUseBefore = backend.SizeInUse;
+        while (hasMore)
+        {
+            if (WholeCopy.FindExcessiveCost(inUseBefore, backend.SizeInUse, capacity) is { } reason)
+            {
+                throw new IOException(reason);
+            }
+
+            hasMore = ReadOrFinish(pages, last, part);
             await write(part.GetBuffer().AsMemory(0, (int)part.Length)).ConfigureAwait(false);
         }
     }
@@ -136,6 +139,20 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         }
 
         _turn.Release();
+    }
+
+    /// <summary>Replaces the part by the next one. Returns false if that is the last, which completes the file.</summary>
+    private static bool ReadOrFinish(IncrementalCopy pages, BoltReadTransaction state, MemoryStream part)
+    {
+        part.SetLength(0);
+        bool hasMore = pages.CanRead(state) ? pages.Read(state, part, PartSize) : throw new IOException(Replaced);
+        if (!hasMore)
+        {
+            IncrementalCopy.ReadEnd(state, part);
+            IncrementalCopy.ReadMeta(state, part);
+        }
+
+        return hasMore;
     }
 
     private async Task<long?> CopyAsync()

@@ -59,13 +59,18 @@ internal sealed class WholeCopy(BoltReadTransaction database, Func<long> sizeInU
         }
     }
 
+    /// <summary>Returns why an open state must be abandoned; null while it has cost at most half of the room.</summary>
+    public static string? FindExcessiveCost(long inUseBefore, long inUse, long capacity) =>
+        inUse - inUseBefore <= (capacity - inUseBefore) / 2
+            ? null
+            : $"the receiver is too slow: writes have taken {inUse - inUseBefore} bytes meanwhile, half of what the quota and "
+                + "the disk leave; write less during the transfer, or make room";
+
     private string? FindAbortReason(TimeSpan waited)
     {
-        long cost = sizeInUse() - _inUseBefore;
-        if (cost > (capacity - _inUseBefore) / 2)
+        if (FindExcessiveCost(_inUseBefore, sizeInUse(), capacity) is { } reason)
         {
-            return $"the receiver is too slow: writes have taken {cost} bytes meanwhile, half of what the quota and the disk "
-                + "leave; write less during the transfer, or make room";
+            return reason;
         }
 
         return waited >= Patience ? $"the receiver has taken nothing for {Patience.TotalSeconds} s" : null;

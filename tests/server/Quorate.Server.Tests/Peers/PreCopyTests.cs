@@ -10,24 +10,30 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class PreCopyTests
 {
     [Fact]
-    public async Task A_database_copy_is_aborted_when_writes_change_pages_faster_than_it_sends_them()
+    public async Task A_database_copy_completes_although_writes_change_pages_faster_than_it_sends_them()
     {
-        using var source = Backend.Open(new SimulatedDisk(1).Mount(), "/source", new BoltOptions { InitialMapSize = 1 << 25 });
-        int rounds = 0;
-        ValueTask Overwrite(ReadOnlyMemory<byte> part)
-        {
-            Assert.InRange(++rounds, 1, 200);
-            for (int key = 0; key < 100; key++)
-            {
-                source.Put(Buckets.Lease, BitConverter.GetBytes(key), new byte[10_000]);
-            }
+        IFileSystem files = new SimulatedDisk(1).Mount();
+        using var records = new MemoryStream();
 
-            source.Commit();
-            return default;
+        await CopyUnderWritesAsync(files, long.MaxValue, records);
+
+        records.Position = 0;
+        using (IFile file = files.Open("/target", OpenMode.Create))
+        {
+            await IncrementalCopy.StoreAsync(records, file, StagedDatabase.MaxSize, TestContext.Current.CancellationToken);
         }
 
-        await Overwrite(default);
-        IOException error = await Assert.ThrowsAsync<IOException>(() => PreCopy.WriteAllAsync(source, Overwrite));
+        using var target = Backend.Open(files, "/target", new BoltOptions { InitialMapSize = 1 << 25 });
+        byte[] rounds = [.. target.ReadAll(Buckets.Lease).Select(pair => pair.Value[0])];
+        Assert.Equal(Enumerable.Repeat(rounds[0], 200), rounds);
+    }
+
+    [Fact]
+    public async Task A_database_copy_is_aborted_when_its_open_state_costs_too_much_room()
+    {
+        IOException error = await Assert.ThrowsAsync<IOException>(() =>
+            CopyUnderWritesAsync(new SimulatedDisk(1).Mount(), capacity: 6 << 20, Stream.Null));
+
         Assert.StartsWith("the receiver is too slow", error.Message);
     }
 
@@ -49,7 +55,7 @@ public sealed class PreCopyTests
         Write(0, 300, 0);
         using var records = new MemoryStream();
         byte parts = 0;
-        await PreCopy.WriteAllAsync(source, part =>
+        await PreCopy.WriteAllAsync(source, long.MaxValue, part =>
         {
             Assert.Equal(1, source.OpenReads);
             records.Write(part.Span);
@@ -71,5 +77,27 @@ public sealed class PreCopyTests
         Assert.InRange(parts, 6, 10);
         Assert.Equal(source.ReadAll(Buckets.Lease).Select(pair => pair.Value),
             target.ReadAll(Buckets.Lease).Select(pair => pair.Value));
+    }
+
+    /// <summary>Overwrites the whole database after each part, with values that hold the number of the round.</summary>
+    private static async Task CopyUnderWritesAsync(IFileSystem files, long capacity, Stream records)
+    {
+        using var source = Backend.Open(files, "/source", new BoltOptions { InitialMapSize = 1 << 25 });
+        byte round = 0;
+        ValueTask Overwrite(ReadOnlyMemory<byte> part)
+        {
+            Assert.InRange(++round, 1, 50);
+            records.Write(part.Span);
+            for (int key = 0; key < 200; key++)
+            {
+                source.Put(Buckets.Lease, BitConverter.GetBytes(key), [.. Enumerable.Repeat(round, 10_000)]);
+            }
+
+            source.Commit();
+            return default;
+        }
+
+        await Overwrite(default);
+        await PreCopy.WriteAllAsync(source, capacity, Overwrite);
     }
 }
