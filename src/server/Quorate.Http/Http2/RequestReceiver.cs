@@ -236,19 +236,22 @@ internal sealed class RequestReceiver(
     /// </summary>
     private void CheckLate(uint id, bool endsStream)
     {
-        if (IsIdle(id) || streams.Closed.WasSkipped(id))
+        lock (gate)
         {
-            throw new Http2Exception(Http2Error.Protocol, "the stream is not open");
-        }
+            if (IsIdle(id) || streams.Closed.WasSkipped(id))
+            {
+                throw new Http2Exception(Http2Error.Protocol, "the stream is not open");
+            }
 
-        if (!streams.Closed.MayContinue(id))
-        {
-            throw new Http2Exception(Http2Error.StreamClosed, "the stream has ended");
-        }
+            if (!streams.Closed.MayContinue(id))
+            {
+                throw new Http2Exception(Http2Error.StreamClosed, "the stream has ended");
+            }
 
-        if (endsStream)
-        {
-            streams.Closed.End(id);
+            if (endsStream)
+            {
+                streams.Closed.End(id);
+            }
         }
     }
 
