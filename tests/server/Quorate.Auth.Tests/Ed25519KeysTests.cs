@@ -5,7 +5,7 @@ using Quorate.Auth.Tokens;
 
 namespace Quorate.Auth.Tests;
 
-/// <summary>The vectors of RFC 8037, appendix A.</summary>
+/// <summary>Tests Ed25519 signatures with the test vectors of RFC 8037, appendix A.</summary>
 public sealed class Ed25519KeysTests
 {
     private const string Secret = "nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A";
@@ -17,7 +17,7 @@ public sealed class Ed25519KeysTests
     private static readonly byte[] s_publicFile = Pem("PUBLIC KEY", "302a300506032b6570032100", Public);
 
     [Fact]
-    public void Signatures_are_those_of_the_standard()
+    public void Signatures_match_the_test_vector_of_RFC_8037()
     {
         JwtKeys keys = JwtKeys.Load("EdDSA", s_publicFile, s_privateFile);
         byte[] data = Encoding.ASCII.GetBytes(Signed);
@@ -29,7 +29,7 @@ public sealed class Ed25519KeysTests
     }
 
     [Fact]
-    public void With_the_public_key_alone_nothing_is_signed()
+    public void A_public_key_alone_verifies_but_cannot_sign()
     {
         JwtKeys keys = JwtKeys.Load("EdDSA", s_publicFile, null);
         Assert.Null(keys.Sign);
@@ -37,7 +37,7 @@ public sealed class Ed25519KeysTests
     }
 
     [Fact]
-    public void Other_keys_and_pairs_that_are_none_are_refused()
+    public void Mismatched_key_pairs_and_keys_of_the_wrong_type_are_rejected()
     {
         byte[] other = Pem("PUBLIC KEY", "302a300506032b6570032100", Secret);
         Assert.Equal("auth: public and private keys don't match", Refusal(other, s_privateFile));

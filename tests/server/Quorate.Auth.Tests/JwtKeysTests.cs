@@ -5,7 +5,7 @@ using Quorate.Auth.Tokens;
 
 namespace Quorate.Auth.Tests;
 
-/// <summary>The files that hold keys for web tokens (spec 03 §6.5).</summary>
+/// <summary>Tests loading the key files for JWTs (spec 03 §6.5).</summary>
 public sealed class JwtKeysTests
 {
     private static readonly byte[] s_data = [.. "header.claims"u8];
@@ -14,7 +14,7 @@ public sealed class JwtKeysTests
     [InlineData("RS256")]
     [InlineData("PS512")]
     [InlineData("ES256")]
-    public void A_certificate_does_for_the_public_key(string method)
+    public void A_certificate_is_accepted_as_the_public_key(string method)
     {
         (byte[] privateKey, byte[] certificate) = Make(method);
         JwtKeys signing = JwtKeys.Load(method, null, privateKey), verifying = JwtKeys.Load(method, certificate, null);
@@ -30,19 +30,19 @@ public sealed class JwtKeysTests
     }
 
     [Fact]
-    public void A_certificate_of_another_kind_is_refused() => Assert.Equal(
+    public void A_certificate_with_the_wrong_key_type_is_rejected() => Assert.Equal(
         "auth: invalid key for RS256: the certificate has a key of another kind",
         Assert.Throws<AuthException>(() => { JwtKeys.Load("RS256", Make("ES256").Certificate, null); }).Message);
 
     [Fact]
-    public void With_a_key_of_another_curve_nobody_logs_in()
+    public void A_key_on_the_wrong_curve_loads_but_fails_to_sign()
     {
         JwtKeys keys = JwtKeys.Load("ES384", null, Make("ES256").PrivateKey);
         Assert.Equal("key is invalid", Assert.Throws<AuthException>(() => { keys.Sign!(s_data); }).Message);
     }
 
     [Fact]
-    public void An_encrypted_key_is_named_as_such()
+    public void An_encrypted_private_key_is_rejected_with_a_message_that_says_so()
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         byte[] file = Encoding.ASCII.GetBytes(key.ExportEncryptedPkcs8PrivateKeyPem("secret",

@@ -13,7 +13,7 @@ public sealed class PasswordTests
     [InlineData(true, "one", true, true)]
     [InlineData(true, "", true, true)]
     [InlineData(true, "", false, true)]
-    public void What_a_change_of_password_stores_is_a_matter_of_the_version(bool is34, string password, bool hadNone,
+    public void Whether_a_password_change_stores_a_hash_depends_on_the_etcd_version(bool is34, string password, bool hadNone,
         bool hasHash)
     {
         AuthStore store = TestStore.Create();

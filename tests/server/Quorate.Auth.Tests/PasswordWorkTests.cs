@@ -3,7 +3,7 @@ namespace Quorate.Auth.Tests;
 public sealed class PasswordWorkTests
 {
     [Fact]
-    public async Task Fewer_passwords_are_computed_at_once_than_there_are_cores()
+    public async Task Concurrent_password_hashing_leaves_one_core_free()
     {
         int most = Math.Max(1, Environment.ProcessorCount - 1), running = 0, seen = 0;
         using var all = new SemaphoreSlim(0);
@@ -23,18 +23,20 @@ public sealed class PasswordWorkTests
         }
 
         using var canceled = new CancellationTokenSource();
-        Task<int> givenUp = PasswordWork.RunAsync(() => 0, canceled.Token);
+        Task<int> queued = PasswordWork.RunAsync(() => 0, canceled.Token);
         await canceled.CancelAsync();
-        await Assert.ThrowsAsync<OperationCanceledException>(() => givenUp);
+        await Assert.ThrowsAsync<OperationCanceledException>(() => queued);
         release.Set();
 
         Assert.Equal(Enumerable.Range(0, most + 3), await Task.WhenAll(work));
         Assert.Equal(most, seen);
     }
 
-    /// <summary>A hash that cannot be read would be answered at once, and the time would tell who is no user.</summary>
+    /// <summary>
+    /// A malformed hash would be rejected at once, and the response time would reveal that the user does not exist.
+    /// </summary>
     [Fact]
-    public void The_password_of_nobody_is_compared_like_any_other()
+    public void The_dummy_hash_for_unknown_users_is_a_valid_bcrypt_hash_of_the_configured_cost()
     {
         AuthStore store = TestStore.Create();
         Assert.False(BCrypt.Net.BCrypt.Verify("", store.UnmatchableHash));

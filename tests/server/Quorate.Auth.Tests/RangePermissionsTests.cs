@@ -5,7 +5,7 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.Auth.Tests;
 
-/// <summary>Which ranges the joined permissions of a user's roles cover (spec 03 §6.6).</summary>
+/// <summary>Tests which ranges the merged permissions of a user's roles cover (spec 03 §6.6).</summary>
 public sealed class RangePermissionsTests
 {
     private const Permission.Types.Type Read = Permission.Types.Type.Read;
@@ -23,7 +23,7 @@ public sealed class RangePermissionsTests
     }
 
     [Fact]
-    public void Reading_and_writing_are_granted_apart()
+    public void Read_and_write_permissions_are_independent()
     {
         var permissions = Of(Grant(Read, "r", "s"), Grant(Write, "w", "x"));
         Assert.True(permissions.MayRead(Range("r", "s")));
@@ -33,7 +33,7 @@ public sealed class RangePermissionsTests
     }
 
     [Fact]
-    public void Ranges_of_different_roles_join_where_they_touch()
+    public void Adjacent_ranges_of_different_roles_are_merged()
     {
         var permissions = Of(Grant(Read, "c", "e"), Grant(Read, "a", "c"));
         Assert.True(permissions.MayRead(Range("a", "e")));
@@ -59,7 +59,7 @@ public sealed class RangePermissionsTests
     }
 
     [Fact]
-    public void No_role_covers_nothing() => Assert.False(new RangePermissions([]).MayRead(Range("a")));
+    public void A_user_without_roles_may_not_read() => Assert.False(new RangePermissions([]).MayRead(Range("a")));
 
     private static RangePermissions Of(params Permission[] permissions) =>
         new(permissions.Select(permission => new Role { KeyPermission = { permission } }));

@@ -14,7 +14,7 @@ namespace Quorate.Mvcc.Tests;
 public class BackendTests
 {
     [Fact]
-    public void Who_reads_after_the_end_is_told_so()
+    public void A_read_after_the_backend_is_disposed_fails_with_server_stopped()
     {
         SimulatedFileSystem files = new SimulatedDisk(1).Mount();
         var backend = Backend.Open(files, "/db");
@@ -28,7 +28,7 @@ public class BackendTests
     [Theory]
     [InlineData(0)]
     [InlineData(40_000)]
-    public void A_key_that_no_commit_can_hold_is_refused_at_once(int length)
+    public void An_empty_or_oversized_database_key_is_rejected_before_the_commit(int length)
     {
         using Backend backend = Backend.Open(new SimulatedDisk(1).Mount(), "/db");
         Assert.Equal(StatusCode.InvalidArgument, Assert.Throws<EtcdException>(() =>
@@ -39,10 +39,11 @@ public class BackendTests
     }
 
     /// <summary>
-    /// The applier freezes batches and clients read while the committer writes the file anew that somebody has removed.
+    /// The database file is deleted repeatedly. While the committer recreates it, the applier keeps writing and a client keeps
+    /// reading.
     /// </summary>
     [Fact]
-    public async Task What_was_written_is_always_read_while_a_removed_file_is_replaced()
+    public async Task Reads_see_the_latest_write_while_a_deleted_database_file_is_recreated()
     {
         const int Files = 6;
         string directory = Directory.CreateTempSubdirectory("quorate-backend-").FullName;

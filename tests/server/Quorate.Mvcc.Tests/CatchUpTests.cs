@@ -6,7 +6,7 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>Watchers that begin in the past read the history in steps (spec 02 §7).</summary>
+/// <summary>Tests watches that start at a past revision and replay the history in steps (spec 02 §7).</summary>
 public sealed class CatchUpTests : IDisposable
 {
     private const int Large = 100_000;
@@ -16,7 +16,7 @@ public sealed class CatchUpTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void One_step_brings_no_more_than_a_megabyte_and_whole_revisions()
+    public void A_catch_up_response_has_about_a_megabyte_at_most_and_never_splits_a_revision()
     {
         for (int number = 0; number < 50; number++)
         {
@@ -28,15 +28,15 @@ public sealed class CatchUpTests : IDisposable
 
         using WatchStream stream = _store.Watches.Open();
         Watch(stream, "", 2);
-        WatchOutput[] told = Read(stream);
+        WatchOutput[] responses = Read(stream);
         const int Most = (1 << 20) + (2 * (Large + 100));
-        Assert.All(told, output => Assert.InRange(output.Events.Sum(each => each.Change.Row!.Length), 0, Most));
-        Assert.All(told, output => Assert.Equal(0, output.Events.Count % 2));
-        Assert.Equal(Enumerable.Range(2, 50).SelectMany(revision => new long[] { revision, revision }), Revisions(told));
+        Assert.All(responses, output => Assert.InRange(output.Events.Sum(each => each.Change.Row!.Length), 0, Most));
+        Assert.All(responses, output => Assert.Equal(0, output.Events.Count % 2));
+        Assert.Equal(Enumerable.Range(2, 50).SelectMany(revision => new long[] { revision, revision }), Revisions(responses));
     }
 
     [Fact]
-    public void Who_is_least_behind_is_served_first_but_who_is_furthest_is_not_forgotten()
+    public void The_watcher_that_lags_least_catches_up_first_without_starving_the_others()
     {
         for (int number = 0; number < 12_000; number++)
         {
@@ -48,15 +48,15 @@ public sealed class CatchUpTests : IDisposable
         Watch(near, "k", 6_000);
         Assert.True(near.TryRead()!.Created && far.TryRead()!.Created);
 
-        // Who reads does the steps here, for all: the near one has caught up after six of them, and the far one got one
-        // meanwhile.
+        // In this test, reading a stream runs the catch-up steps of all streams. The near watcher catches up after six steps, and
+        // the far watcher gets one step in the meantime.
         Assert.Equal(Enumerable.Range(6_000, 6_002).Select(revision => (long)revision), Revisions(Read(near)));
         Assert.Equal(Enumerable.Range(2, 1000).Select(revision => (long)revision), Revisions([far.TryRead()!]));
         Assert.Equal(Enumerable.Range(1_002, 11_000).Select(revision => (long)revision), Revisions(Read(far)));
     }
 
     [Fact]
-    public void A_client_that_receives_nothing_keeps_little_in_memory_and_misses_nothing()
+    public void A_client_that_does_not_read_buffers_few_events_and_loses_none()
     {
         using WatchStream stream = _store.Watches.Open();
         Watch(stream, "", 0);
@@ -94,7 +94,7 @@ public sealed class CatchUpTests : IDisposable
     }
 
     [Fact]
-    public async Task Many_watchers_that_return_at_once_all_receive_the_history()
+    public async Task Many_concurrent_watchers_all_receive_their_history()
     {
         using var ended = new CancellationTokenSource();
         for (int number = 0; number < 5_000; number++)
@@ -135,17 +135,17 @@ public sealed class CatchUpTests : IDisposable
 
     private static WatchOutput[] Read(WatchStream stream)
     {
-        var told = new List<WatchOutput>();
+        var responses = new List<WatchOutput>();
         while (stream.TryRead() is { } output)
         {
-            told.Add(output);
+            responses.Add(output);
         }
 
-        return [.. told];
+        return [.. responses];
     }
 
-    private static IEnumerable<long> Revisions(WatchOutput[] told) =>
-        told.SelectMany(output => output.Events).Select(each => each.Revision);
+    private static IEnumerable<long> Revisions(WatchOutput[] responses) =>
+        responses.SelectMany(output => output.Events).Select(each => each.Revision);
 
     private static IEnumerable<string?> Values(IReadOnlyList<byte[]?> pairs) =>
         pairs.Select(pair => pair is null ? null : Encoding.UTF8.GetString(KeyValue.Parser.ParseFrom(pair).Value.Span));

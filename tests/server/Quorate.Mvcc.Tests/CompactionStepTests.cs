@@ -4,36 +4,36 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>No step of a compaction grows with the store, and none disturbs a reader.</summary>
+/// <summary>Tests that the steps of a compaction have a bounded size and do not disturb readers.</summary>
 public sealed class CompactionStepTests
 {
     [Fact]
-    public void A_compaction_during_another_one_waits_and_has_the_same_result()
+    public void Overlapping_compactions_are_queued_and_give_the_same_result_as_sequential_ones()
     {
-        using TestStore calm = Filled(), hurried = Filled();
+        using TestStore sequential = Filled(), overlapping = Filled();
         List<Task> physical = [];
         for (long revision = 30; revision <= 300; revision += 30)
         {
-            calm.Compact(revision);
-            physical.Add(hurried.Keyspace.Compact(revision));
-            hurried.Keyspace.CompactStep(1);
-            Assert.Equal(calm.Keyspace.HashKv(0), hurried.Keyspace.HashKv(0));
+            sequential.Compact(revision);
+            physical.Add(overlapping.Keyspace.Compact(revision));
+            overlapping.Keyspace.CompactStep(1);
+            Assert.Equal(sequential.Keyspace.HashKv(0), overlapping.Keyspace.HashKv(0));
         }
 
         Assert.DoesNotContain(physical, task => task.IsCompleted);
-        while (hurried.Keyspace.IsCompacting)
+        while (overlapping.Keyspace.IsCompacting)
         {
-            hurried.Keyspace.CompactStep(7);
+            overlapping.Keyspace.CompactStep(7);
         }
 
         Assert.All(physical, task => Assert.True(task.IsCompleted));
-        Assert.Equal([30, 210, 240, 270, 300], hurried.Keyspace.CompactionHashes.Select(hash => hash.HashRevision));
-        Assert.Subset(calm.Keyspace.CompactionHashes.ToHashSet(), hurried.Keyspace.CompactionHashes.ToHashSet());
-        Assert.Equal(Rows(calm), Rows(hurried));
+        Assert.Equal([30, 210, 240, 270, 300], overlapping.Keyspace.CompactionHashes.Select(hash => hash.HashRevision));
+        Assert.Subset(sequential.Keyspace.CompactionHashes.ToHashSet(), overlapping.Keyspace.CompactionHashes.ToHashSet());
+        Assert.Equal(Rows(sequential), Rows(overlapping));
     }
 
     [Fact]
-    public void A_step_reads_few_large_rows_and_keeps_no_read_transaction()
+    public void A_compaction_step_reads_few_large_rows_and_leaves_no_read_transaction_open()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int count = 0; count < 5; count++)
@@ -48,7 +48,7 @@ public sealed class CompactionStepTests
     }
 
     [Fact]
-    public async Task A_hash_reads_the_history_once_while_compactions_pass_its_revision()
+    public async Task A_hash_in_progress_is_neither_restarted_nor_changed_by_compactions()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int count = 0; count < 12; count++)
@@ -58,7 +58,7 @@ public sealed class CompactionStepTests
 
         store.Compact(4);
 
-        // This packs the keys, each with its history next to the run.
+        // Reloading packs the keys of the index, and keeps the history of each key beside the packed run.
         store.Keyspace.Reload();
         KeyHash expected = store.Keyspace.HashKv(0);
         int steps = 0;
@@ -79,7 +79,7 @@ public sealed class CompactionStepTests
     }
 
     [Fact]
-    public void A_reader_keeps_its_revisions_when_a_compaction_passes_them()
+    public void An_open_read_still_sees_revisions_that_were_compacted_after_it_began()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         long first = store.Put("key", "first").Header.Revision;

@@ -9,19 +9,19 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// A store that crashes and applies its log again from the index that its database holds must come to the same state as one that
-/// never did (spec 08 §20.4, N16; §21, B-21 to B-29).
+/// A store that crashes and replays its log from the consistent index must reach the same state as a store that never crashed
+/// (spec 08 §20.4, N16; §21, B-21 to B-29).
 /// </summary>
 public sealed class CrashReplayTests
 {
     [Fact]
-    public void Crashes_and_replays_leave_no_trace_in_the_store()
+    public void Replaying_the_log_after_crashes_gives_the_same_state_as_without_crashes()
     {
         int crashes = 0, quickStarts = 0;
         for (int seed = 1; seed <= 100; seed++)
         {
             var random = new Random(seed);
-            Request[] log = [.. Enumerable.Range(0, 300).Select(index => Draw(random, index))];
+            Request[] log = [.. Enumerable.Range(0, 300).Select(index => RandomRequest(random, index))];
             var expected = new Store(new SimulatedDisk(seed));
             foreach (Request request in log)
             {
@@ -70,7 +70,7 @@ public sealed class CrashReplayTests
         Backend.Open(files, "/data/db").Dispose();
     }
 
-    private static Request Draw(Random random, int index)
+    private static Request RandomRequest(Random random, int index)
     {
         ByteString key = ByteString.CopyFromUtf8($"k{random.Next(30):d2}");
         return random.Next(22) switch
@@ -126,7 +126,7 @@ public sealed class CrashReplayTests
 
         public Backend Backend { get; }
 
-        /// <summary>The start used the stored index of keys.</summary>
+        /// <summary>Whether the store was opened from the stored index.</summary>
         public bool HadStoredIndex { get; }
 
         public long Applied { get; private set; }
@@ -176,7 +176,10 @@ public sealed class CrashReplayTests
             return outcome;
         }
 
-        /// <summary>Compacts and commits at leisure; the index that is durable then, if that is known.</summary>
+        /// <summary>
+        /// Does a random step of background work, such as a compaction or a commit. Returns the log index that is known to be
+        /// durable afterwards, or null.
+        /// </summary>
         public long? Work(Random random)
         {
             switch (random.Next(11))
@@ -214,7 +217,9 @@ public sealed class CrashReplayTests
             }
         }
 
-        /// <summary>The index and the leases of keys must be what all rows of the database say.</summary>
+        /// <summary>
+        /// Asserts that the key index and the leases of keys equal those that are rebuilt from all database rows.
+        /// </summary>
         public void CompareWithAllRows(string name)
         {
             var leases = new Lessor(Backend, new FakeTimeProvider(), 1);

@@ -2,13 +2,13 @@ using System.Collections.Concurrent;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>What was written, revision by revision: the truth that concurrent readers compare their answers with.</summary>
+/// <summary>Records the writes of each revision. Concurrent readers compare their results with it.</summary>
 internal sealed class History
 {
     private readonly ConcurrentDictionary<long, (string Key, string? Value)[]> _changes = new();
     private readonly ConcurrentDictionary<string, List<(long Revision, string? Value)>> _byKey = new();
 
-    /// <summary>Records a revision before any store shows it.</summary>
+    /// <summary>Records a revision. Call it before the revision is applied to any store.</summary>
     public void Add(long revision, (string Key, string? Value)[] changes)
     {
         foreach ((string key, string? value) in changes)

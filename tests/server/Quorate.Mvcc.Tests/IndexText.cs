@@ -4,7 +4,7 @@ using Quorate.Mvcc.Leasing;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>Writes the whole key index as text, to compare two of them.</summary>
+/// <summary>Formats the whole key index as text, so that two indexes can be compared.</summary>
 internal static class IndexText
 {
     public static string Of(Keyspace keyspace, Lessor leases)

@@ -4,7 +4,8 @@ using Quorate.Mvcc.Indexing;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// The index against a simple model: random puts, deletions, compactions and packing, and readers that keep what they saw.
+/// Compares the key index with a simple model under random puts, deletions, compactions and packing. Views that were taken
+/// earlier must not change.
 /// </summary>
 public sealed class KeyIndexTests
 {
@@ -12,7 +13,7 @@ public sealed class KeyIndexTests
         new(StringComparer.Ordinal);
 
     [Fact]
-    public void Every_view_shows_what_the_model_has()
+    public void Current_and_old_views_of_the_index_match_the_model()
     {
         int packed = 0;
         for (int seed = 1; seed <= 30; seed++)
@@ -67,7 +68,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public void Keys_of_any_form_are_sorted_when_they_are_loaded()
+    public void Loading_sorts_keys_with_long_prefixes_and_trailing_zeros()
     {
         for (int seed = 1; seed <= 20; seed++)
         {
@@ -77,7 +78,7 @@ public sealed class KeyIndexTests
             var expected = new SortedSet<string>(StringComparer.Ordinal);
             for (int row = 2; row < 3000; row++)
             {
-                // Short alphabets, zeros at the end, and long common parts.
+                // The keys have few distinct characters, trailing zeros and a long common prefix.
                 string key = prefix + string.Concat(Enumerable.Range(0, random.Next(30)).Select(_ => "\0\0ab"[random.Next(4)]));
                 key += random.Next(3) == 0 ? new string('\0', random.Next(20)) : "";
                 expected.Add(key);
@@ -92,7 +93,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public void Loading_keeps_a_key_once_however_many_rows_it_has()
+    public void Loading_stores_a_key_only_once_however_many_revisions_it_has()
     {
         const int Keys = 1000, Rows = 100_000;
         using var loader = new IndexLoader();
@@ -110,7 +111,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public void The_first_keys_of_all_runs_may_exceed_2_GiB()
+    public void The_first_keys_of_all_packed_runs_may_total_more_than_2_GiB()
     {
         static PackedRun RunOf(byte letter)
         {
@@ -119,7 +120,7 @@ public sealed class KeyIndexTests
             return builder.Build()[0];
         }
 
-        // One run stands for many, which saves the memory.
+        // The same run is repeated, so that the test needs little memory.
         PackedRun last = RunOf(2);
         var keys = new PackedKeys([.. Enumerable.Repeat(RunOf(1), 2100), last]);
         Assert.Equal(2100, keys.CountBelow(last.Keys[0]));
@@ -258,7 +259,7 @@ public sealed class KeyIndexTests
         Assert.Equal(expected.Order(), removed.Order());
     }
 
-    /// <summary>The index as a restart would build it.</summary>
+    /// <summary>Builds the index from the model, as a restart builds it from the database.</summary>
     private KeyIndex Reloaded(int leastChanged, int runLength)
     {
         using var loader = new IndexLoader();

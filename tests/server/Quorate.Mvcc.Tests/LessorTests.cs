@@ -15,18 +15,18 @@ public sealed class LessorTests
     [Theory]
     [InlineData(999, 999)]
     [InlineData(2000, Spread)]
-    public void A_new_leader_lets_no_more_than_750_of_many_leases_expire_in_a_second(int count, int inFirstSecond)
+    public void A_new_leader_expires_at_most_750_leases_per_second_if_there_are_many(int count, int inFirstSecond)
     {
         using Backend backend = Open();
         Lessor lessor = LessorWith(backend, count);
         lessor.Promote(TimeSpan.FromSeconds(1));
         Assert.Empty(Expired(lessor, Ttl));
-        int[] told = [.. Enumerable.Range(0, 3).Select(_ => Expired(lessor, 1).Count)];
-        Assert.Equal([inFirstSecond, Math.Min(count - inFirstSecond, Spread), Math.Max(count - (2 * Spread), 0)], told);
+        int[] expired = [.. Enumerable.Range(0, 3).Select(_ => Expired(lessor, 1).Count)];
+        Assert.Equal([inFirstSecond, Math.Min(count - inFirstSecond, Spread), Math.Max(count - (2 * Spread), 0)], expired);
     }
 
     [Fact]
-    public void Who_was_renewed_expires_later_and_is_last_in_the_list()
+    public void A_renewed_lease_expires_later_and_is_listed_last()
     {
         using Backend backend = Open();
         Lessor lessor = LessorWith(backend, 3);
@@ -39,7 +39,7 @@ public sealed class LessorTests
     }
 
     [Fact]
-    public void Leases_are_read_again_whether_they_are_committed_or_not()
+    public void Reloading_leases_includes_uncommitted_grants_and_revocations()
     {
         using Backend backend = Open();
         Lessor lessor = LessorWith(backend, 3);
@@ -50,7 +50,7 @@ public sealed class LessorTests
         Assert.Equal([1, 3, 4], lessor.List());
     }
 
-    /// <summary>Short locks with a long time to live, for example.</summary>
+    /// <summary>This happens with locks that are held briefly but have a long TTL.</summary>
     [Fact]
     public void Revoked_leases_do_not_stay_in_memory_until_they_would_have_expired()
     {

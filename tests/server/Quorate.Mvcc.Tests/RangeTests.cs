@@ -7,7 +7,7 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>Reading many keys at once (spec 02 §3).</summary>
+/// <summary>Tests range requests over many keys (spec 02 §3).</summary>
 public sealed class RangeTests
 {
     [Theory]
@@ -15,7 +15,7 @@ public sealed class RangeTests
     [InlineData(1)]
     [InlineData(1500)]
     [InlineData(long.MaxValue)]
-    public void Rows_are_listed_by_key_in_whatever_order_they_were_written(long limit)
+    public void A_range_is_sorted_by_key_regardless_of_the_order_of_writes(long limit)
     {
         const int Keys = 3000;
         using Backend backend = Backend.Open(new SimulatedDisk(1).Mount(), "/db");
@@ -28,7 +28,7 @@ public sealed class RangeTests
             keyspace.Put(new PutRequest { Key = text, Value = text });
             if (number == Keys / 2)
             {
-                // The rest is in memory only.
+                // The remaining keys stay uncommitted, in memory.
                 backend.Commit();
             }
         }
@@ -45,7 +45,7 @@ public sealed class RangeTests
     }
 
     [Fact]
-    public void The_pages_of_a_list_know_how_many_keys_are_left_without_counting_them_again()
+    public void Paginated_ranges_reuse_the_count_of_the_previous_page()
     {
         const int Keys = 1000, Page = 70;
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
@@ -67,7 +67,7 @@ public sealed class RangeTests
                 Assert.Equal(left - Page, KnownCount(store, revision, $"k{Keys - left + Page:d4}", "l"));
             }
 
-            // Lists with another end or of another revision have counts of their own.
+            // A range with another end or at another revision must not use the cached count.
             store.Put($"k{random.Next(Keys):d4}-new", "");
             store.Keyspace.DeleteRange(new DeleteRangeRequest { Key = TestStore.Bytes($"k{random.Next(Keys):d4}") });
             foreach ((string end, long at) in ((string, long)[])[("k0900", revision), ("\0", revision), ("l", revision + 1)])
@@ -78,7 +78,7 @@ public sealed class RangeTests
     }
 
     [Fact]
-    public void A_page_that_a_transaction_reads_between_its_changes_leaves_no_count()
+    public void A_range_between_the_writes_of_a_transaction_does_not_cache_its_count()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int number = 0; number < 500; number++)

@@ -4,7 +4,7 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>A store whose database is replaced by a received snapshot, while clients read and watch.</summary>
+/// <summary>Tests a store whose database is replaced by a received snapshot while clients read and watch.</summary>
 public sealed class ReplacedStoreTests : IDisposable
 {
     private const int Keys = 100;
@@ -41,10 +41,10 @@ public sealed class ReplacedStoreTests : IDisposable
         _leader.Put("k00", "after");
         _leader.Compact(Keys + 1);
         _leader.CopyTo("/snapshot");
-        int looks = 0;
-        void look()
+        int checks = 0;
+        void AssertOldState()
         {
-            looks++;
+            checks++;
             Assert.Equal(Keys, _follower.Read("k", "l").Count);
             Assert.Equal("before", _follower.Read("k50").Kvs.Single().Value.ToStringUtf8());
             Assert.Equal(10, _follower.Read("k20", "l", revision: 50, limit: 10).Kvs.Count);
@@ -54,12 +54,12 @@ public sealed class ReplacedStoreTests : IDisposable
 
         _follower.Keyspace.Replace(() =>
         {
-            look();
+            AssertOldState();
             _follower.Backend.Replace("/snapshot");
-            look();
+            AssertOldState();
         });
 
-        Assert.Equal(2, looks);
+        Assert.Equal(2, checks);
         Assert.Equal("after", _follower.Read("k50").Kvs.Single().Value.ToStringUtf8());
         Assert.Equal(_leader.Keyspace.HashKv(0), _follower.Keyspace.HashKv(0));
         Assert.Empty(_follower.Leases.Find(7)!.Keys);
@@ -68,7 +68,7 @@ public sealed class ReplacedStoreTests : IDisposable
     }
 
     [Fact]
-    public void A_watcher_receives_what_the_snapshot_brought_and_one_of_a_quiet_key_stays()
+    public void Watchers_receive_the_events_in_a_snapshot_and_an_idle_watcher_is_not_canceled()
     {
         using WatchStream stream = _follower.Watches.Open();
         stream.Create(new WatchCreateRequest { Key = TestStore.Bytes("quiet"), WatchId = 1 });
@@ -80,10 +80,10 @@ public sealed class ReplacedStoreTests : IDisposable
         }
 
         stream.RequestProgress();
-        WatchOutput[] told = Read(stream);
-        Assert.Equal(_follower.Keyspace.Revision, told[^1].Revision);
+        WatchOutput[] responses = Read(stream);
+        Assert.Equal(_follower.Keyspace.Revision, responses[^1].Revision);
 
-        // Everything that the compaction removes is older than the progress that was reported.
+        // The compaction removes only revisions before the last progress notification, so no watcher misses an event.
         _leader.Compact(_leader.Keyspace.Revision);
         _leader.Put("k50", "one");
         _leader.Put("k50", "two");
@@ -92,21 +92,21 @@ public sealed class ReplacedStoreTests : IDisposable
         _follower.Put("quiet", "now");
 
         _follower.Watches.Dispatch();
-        told = Read(stream);
-        Assert.DoesNotContain(told, output => output.Canceled);
-        Assert.Equal(["2 one", "2 two", "1 now"], told.OrderByDescending(output => output.WatchId)
+        responses = Read(stream);
+        Assert.DoesNotContain(responses, output => output.Canceled);
+        Assert.Equal(["2 one", "2 two", "1 now"], responses.OrderByDescending(output => output.WatchId)
             .SelectMany(output => output.Events.Select(each =>
                 $"{output.WatchId} {Protocol.KeyValues.KeyValue.Parser.ParseFrom(each.Change.Row).Value.ToStringUtf8()}")));
     }
 
     private static WatchOutput[] Read(WatchStream stream)
     {
-        var told = new List<WatchOutput>();
+        var responses = new List<WatchOutput>();
         while (stream.TryRead() is { } output)
         {
-            told.Add(output);
+            responses.Add(output);
         }
 
-        return [.. told];
+        return [.. responses];
     }
 }

@@ -5,7 +5,7 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>Read transactions that a client's pace would keep open.</summary>
+/// <summary>Tests that a slow client cannot keep a read transaction open for long.</summary>
 public sealed class SlowReadTests : IDisposable
 {
     private const int Keys = 100;
@@ -28,28 +28,28 @@ public sealed class SlowReadTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void The_rest_of_a_response_is_copied_after_two_seconds_and_its_pages_are_free()
+    public void A_stalled_response_is_copied_to_memory_after_two_seconds_and_releases_its_read_transaction()
     {
         SlowReads reads = Reads(memory: Keys * Length * 2);
         using RangeResult result = Range();
-        int before = Overwrite();
+        int before = CommitAndCountReads();
         using IDisposable sending = result.SendSlowly(reads, () => Assert.Fail("ended"));
         result.Next = 1;
 
         _time.Advance(TimeSpan.FromSeconds(1));
-        Assert.Equal(before, Overwrite());
+        Assert.Equal(before, CommitAndCountReads());
         _time.Advance(TimeSpan.FromSeconds(1));
-        Assert.Equal(before - 1, Overwrite());
+        Assert.Equal(before - 1, CommitAndCountReads());
         Assert.Equal(TimeSpan.Zero, reads.Oldest);
         Assert.All(result.Rows.Skip(1),
             row => Assert.Contains(new string('v', Length), System.Text.Encoding.UTF8.GetString(row.Span)));
     }
 
     [Fact]
-    public void Nothing_is_copied_while_the_client_is_fast()
+    public void A_response_is_not_copied_while_the_client_reads_fast()
     {
         using RangeResult result = Range();
-        int before = Overwrite();
+        int before = CommitAndCountReads();
         using IDisposable sending = result.SendSlowly(Reads(memory: Keys * Length * 2), () => Assert.Fail("ended"));
         for (int second = 0; second < 3; second++)
         {
@@ -57,37 +57,37 @@ public sealed class SlowReadTests : IDisposable
             _time.Advance(TimeSpan.FromSeconds(1));
         }
 
-        Assert.Equal(before, Overwrite());
+        Assert.Equal(before, CommitAndCountReads());
         _time.Advance(TimeSpan.FromSeconds(1));
-        Assert.Equal(before - 1, Overwrite());
+        Assert.Equal(before - 1, CommitAndCountReads());
     }
 
     [Fact]
-    public void A_response_too_large_for_memory_is_ended_when_its_client_stands_still()
+    public void A_response_too_large_to_copy_is_aborted_when_its_client_stops_reading()
     {
         SlowReads reads = Reads(memory: 1000);
         using RangeResult result = Range();
-        int before = Overwrite(), ended = 0;
+        int before = CommitAndCountReads(), ended = 0;
         using IDisposable sending = result.SendSlowly(reads, () => ended++);
         for (int second = 0; second < 15; second++)
         {
-            // More than a mebibyte in ten seconds.
+            // This rate is just above the minimum of one mebibyte in ten seconds.
             result.Sent += 120_000;
             _time.Advance(TimeSpan.FromSeconds(1));
         }
 
-        Assert.Equal((0, before), (ended, Overwrite()));
+        Assert.Equal((0, before), (ended, CommitAndCountReads()));
         Assert.Equal([(TimeSpan.FromSeconds(10), false)], _reported);
         Assert.Equal(TimeSpan.FromSeconds(15), reads.Oldest);
 
         _time.Advance(TimeSpan.FromSeconds(20));
-        Assert.Equal((1, before - 1), (ended, Overwrite()));
+        Assert.Equal((1, before - 1), (ended, CommitAndCountReads()));
         Assert.True(_reported.Count == 2 && _reported[1].IsEnded);
         Assert.Empty(result.Rows);
     }
 
     [Fact]
-    public void Copies_share_one_budget_and_give_it_back()
+    public void Copied_responses_share_one_memory_budget_and_release_it_when_they_end()
     {
         SlowReads reads = Reads(memory: Keys * Length * 3 / 2);
         using RangeResult first = Range(), second = Range();
@@ -117,10 +117,10 @@ public sealed class SlowReadTests : IDisposable
         _store.Keyspace.Range(new RangeRequest { Key = TestStore.Bytes("k"), RangeEnd = TestStore.Bytes("l") });
 
     /// <summary>
-    /// Commits a change, after which only read transactions that somebody holds are those of older states; their number and the
-    /// current one.
+    /// Commits a change and returns the number of open read transactions: one for the current state, and one for each older state
+    /// that a reader still holds.
     /// </summary>
-    private int Overwrite()
+    private int CommitAndCountReads()
     {
         _store.Put("other", "x");
         _store.Backend.Commit();

@@ -7,14 +7,14 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>Tests when a start uses the stored key index, and that the result is the same as from all rows.</summary>
+/// <summary>Tests when a start uses the stored index, and that the result equals an index that is built from all rows.</summary>
 public sealed class StoredIndexFileTests
 {
     private const string Database = "/data/db";
     private const string Index = "/data/index";
 
     [Fact]
-    public void Wherever_a_crash_comes_a_start_knows_the_keys_of_the_last_commit()
+    public void After_a_crash_at_any_disk_operation_the_loaded_index_matches_the_database()
     {
         SimulatedDisk disk = NewDisk();
         var random = new Random(3);
@@ -35,7 +35,7 @@ public sealed class StoredIndexFileTests
                 using (var store = new TestStore(copy.Mount(), Database, Index))
                 {
                     quick += store.Backend.HasUncheckedPages ? 1 : 0;
-                    AssertKnowsAll(store, $"{loss} before {operation}");
+                    AssertIndexMatchesRows(store, $"{loss} before {operation}");
                 }
 
                 copy.Discard();
@@ -112,18 +112,18 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void A_stored_index_is_not_used_with_another_state_of_the_database_or_after_another_program()
+    public void A_stored_index_is_ignored_if_the_database_is_older_copied_or_written_by_another_program()
     {
         SimulatedDisk disk = NewDisk();
         Fill(disk);
         SimulatedDisk earlier = disk.Copy(1), written = disk.Copy(2), copied = disk.Copy(3);
 
-        // An older database with a newer index: both have revisions of the same numbers.
+        // This combines an older database with a newer index file.
         using (var store = new TestStore(disk.Mount(), Database, Index))
         {
             store.Put("other", "of another history");
             store.Keyspace.BeginStoringIndex();
-            AssertKnowsAll(store, "later");
+            AssertIndexMatchesRows(store, "later");
             store.Keyspace.StoreIndex(1);
         }
 
@@ -131,7 +131,7 @@ public sealed class StoredIndexFileTests
         Copy(disk, $"{Index}.0", earlier, $"{Index}.0");
         AssertStarts(earlier, isQuick: false);
 
-        // A commit without the id, as Go etcd and all other programs make it.
+        // This commit lacks the id of the stored index, like the commits of Go etcd and all other programs.
         using (BoltDatabase database = BoltDatabase.Open(written.Mount(), Database))
         using (BoltWriteTransaction transaction = database.BeginWrite())
         {
@@ -141,7 +141,7 @@ public sealed class StoredIndexFileTests
 
         AssertStarts(written, isQuick: false);
 
-        // A copy for a snapshot does not have the id.
+        // A database that was copied for a snapshot lacks the id of the stored index too.
         using (var store = new TestStore(copied.Mount(), Database, Index))
         {
             store.CopyTo("/data/copy");
@@ -153,7 +153,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void Damage_is_found_when_a_page_is_read_or_by_the_check_in_the_background()
+    public void After_a_start_from_the_stored_index_every_corrupt_page_is_still_detected()
     {
         SimulatedDisk disk = NewDisk();
         Fill(disk);
@@ -177,7 +177,7 @@ public sealed class StoredIndexFileTests
                     store.Backend.CheckPages(3);
                 }
 
-                AssertKnowsAll(store, $"page {page}");
+                AssertIndexMatchesRows(store, $"page {page}");
             }
             catch (BoltException)
             {
@@ -222,7 +222,7 @@ public sealed class StoredIndexFileTests
         return disk;
     }
 
-    /// <summary>Makes a store with a stored index; returns the length of that.</summary>
+    /// <summary>Creates a store with a stored index, and returns the size of the index file.</summary>
     private static long Fill(SimulatedDisk disk)
     {
         var random = new Random(9);
@@ -284,10 +284,10 @@ public sealed class StoredIndexFileTests
     {
         using var store = new TestStore(disk.Mount(), Database, Index);
         Assert.Equal(isQuick, store.Backend.HasUncheckedPages);
-        AssertKnowsAll(store, "");
+        AssertIndexMatchesRows(store, "");
     }
 
-    private static void AssertKnowsAll(TestStore store, string name)
+    private static void AssertIndexMatchesRows(TestStore store, string name)
     {
         // A second keyspace reads all rows, because the stored index is used only once.
         var leases = new Leasing.Lessor(store.Backend, TimeProvider.System, 1);

@@ -7,9 +7,10 @@ using Quorate.Storage.Files;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// Real threads on one store: it is written, committed, compacted, defragmented and replaced by snapshots, while readers compare
-/// each range, transaction and hash with the history, and watchers each event with its previous value.
-/// <c>QUORATE_STRESS_SECONDS=3600</c> lets it run for an hour, <c>QUORATE_FIRST_SEED</c> draws other requests.
+/// Runs real threads on one store. The store is written, committed, compacted, defragmented and replaced by snapshots. Meanwhile,
+/// readers compare each range, transaction and hash with the recorded history, and watchers do the same with each event and its
+/// previous value. <c>QUORATE_STRESS_SECONDS=3600</c> runs the test for an hour, and <c>QUORATE_FIRST_SEED</c> changes the random
+/// requests.
 /// </summary>
 public sealed class StressTests : IDisposable
 {
@@ -26,7 +27,7 @@ public sealed class StressTests : IDisposable
     private readonly TestStore _ahead;
     private readonly TestStore _store;
 
-    /// <summary>By the revision of a compaction: a hash that the other store computed after it, while nothing changed.</summary>
+    /// <summary>For each compaction revision, the hash that the second store computed right after that compaction.</summary>
     private readonly ConcurrentDictionary<long, KeyHash> _hashes = new();
     private long _reads;
     private long _events;
@@ -48,7 +49,7 @@ public sealed class StressTests : IDisposable
     }
 
     [Fact]
-    public async Task Every_answer_and_every_event_is_of_the_history()
+    public async Task Concurrent_reads_and_watch_events_match_the_recorded_history()
     {
         using var done = new CancellationTokenSource();
         using var served = new CancellationTokenSource();
@@ -81,7 +82,8 @@ public sealed class StressTests : IDisposable
         Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     /// <summary>
-    /// The applying thread. Another store is always as far or ahead, and sends this one a snapshot from time to time.
+    /// Acts as the applier thread. A second store applies each request first, and sometimes sends a snapshot to the store under
+    /// test.
     /// </summary>
     private void Write(Random random, Task[] others)
     {
@@ -91,7 +93,7 @@ public sealed class StressTests : IDisposable
         {
             for (int count = random.Next(1, 50); count > 0; count--)
             {
-                requests.Enqueue(Draw(random));
+                requests.Enqueue(RandomRequest(random));
             }
 
             if (random.Next(20) == 0)
@@ -124,7 +126,7 @@ public sealed class StressTests : IDisposable
                 long revision = _store.Keyspace.Revision - random.Next(100);
                 if (revision > _ahead.Keyspace.CompactedRevision)
                 {
-                    // Both have one log, so no later snapshot has less compacted.
+                    // Both stores follow the same log, so a later snapshot must include this compaction.
                     _ahead.Compact(revision);
                     _hashes[revision] = _ahead.Keyspace.HashKv(0);
                 }
@@ -135,8 +137,8 @@ public sealed class StressTests : IDisposable
         }
     }
 
-    /// <summary>Draws a request that changes something, and applies it to the other store.</summary>
-    private TxnRequest Draw(Random random)
+    /// <summary>Generates a random transaction that changes keys, and applies it to the second store.</summary>
+    private TxnRequest RandomRequest(Random random)
     {
         var request = new TxnRequest();
         var changes = new List<(string, string?)>();
@@ -206,7 +208,7 @@ public sealed class StressTests : IDisposable
 
                 Interlocked.Increment(ref _reads);
             }
-            catch (EtcdException error) when (error.Message == EtcdErrors.Compacted.Message && past > 0)
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.Compacted && past > 0)
             {
                 Assert.True(_store.Keyspace.CompactedRevision > past);
             }
@@ -241,15 +243,15 @@ public sealed class StressTests : IDisposable
             KeyHash found = _store.Keyspace.HashKv(expected.HashRevision);
             Assert.True(found.CompactRevision != expected.CompactRevision || found.Hash == expected.Hash, $"{found} {expected}");
         }
-        catch (EtcdException error) when (error.Message == EtcdErrors.Compacted.Message)
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.Compacted)
         {
             Assert.True(_store.Keyspace.CompactedRevision > expected.HashRevision);
         }
     }
 
     /// <summary>
-    /// Watches the keys with a prefix from where the last watch ended, and returns the first revision that it has not seen when
-    /// the writing has ended.
+    /// Watches a prefix repeatedly, each time from where the previous watch ended. When the writes have ended, returns the first
+    /// revision that it has not seen.
     /// </summary>
     private async Task<long> WatchAsync(string prefix, Random random, CancellationToken done)
     {
@@ -272,7 +274,7 @@ public sealed class StressTests : IDisposable
                     return next;
                 }
 
-                // A request for progress is not answered while the watch lags.
+                // A progress request gets no response while the watch lags behind.
                 stream.RequestProgress();
                 if (stream.TryRead() is not { } output)
                 {

@@ -53,7 +53,7 @@ internal sealed class TestStore : IDisposable
         return result.ToResponse();
     }
 
-    /// <summary>Commits, and copies the database as a leader does for a member that is far behind.</summary>
+    /// <summary>Commits, and copies the database as a leader does when it sends a snapshot.</summary>
     public void CopyTo(string path)
     {
         Backend.SetConsistentIndex((ulong)Keyspace.Revision, 1);

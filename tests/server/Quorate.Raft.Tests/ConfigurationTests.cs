@@ -2,7 +2,10 @@ using Quorate.Raft.Quorum;
 
 namespace Quorate.Raft.Tests;
 
-/// <summary>Spec 08 §19.10, C01 to C18: the pure rules. v adds a voter, l a learner, r removes, u updates.</summary>
+/// <summary>
+/// Tests the rules for configuration changes without a running node (spec 08 §19.10, C01 to C18). In the test data, v adds a
+/// voter, l adds a learner, r removes a member and u updates one.
+/// </summary>
 public sealed class ConfigurationTests
 {
     [Theory]
@@ -36,7 +39,7 @@ public sealed class ConfigurationTests
     [InlineData("1", "auto v2 v3", "voters=(1 2 3)&&(1) autoleave")]
     [InlineData("1", "auto v2 v3; joint", "config is already joint")]
     [InlineData("1", "auto v2 v3; leave", "voters=(1 2 3)")]
-    public void Changes_follow_the_rules(string start, string steps, string expected)
+    public void A_sequence_of_changes_gives_the_expected_configuration_or_error(string start, string steps, string expected)
     {
         string outcome;
         try
@@ -52,7 +55,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public void A_joint_state_comes_back_from_its_description()
+    public void A_joint_configuration_round_trips_through_ConfState()
     {
         var state = new ConfState { Voters = [1, 2, 3], Learners = [5], VotersOutgoing = [1, 2, 4, 6], LearnersNext = [4] };
         var configuration = Configuration.From(state);
@@ -62,7 +65,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public void The_simple_way_and_the_joint_way_end_in_the_same_configuration()
+    public void A_single_change_gives_the_same_configuration_with_and_without_joint_consensus()
     {
         var random = new Random(2);
         for (int i = 0; i < 2_000; i++)

@@ -3,14 +3,15 @@ using Quorate.Raft.Tests.Network;
 namespace Quorate.Raft.Tests;
 
 /// <summary>
-/// Spec 08 §19.3, E13 to E15: timeouts are drawn from one to two election ticks, anew each time, so that votes are seldom split.
+/// Tests that election timeouts are random, between one and two times the election tick count, so that split votes are rare
+/// (spec 08 §19.3, E13 to E15).
 /// </summary>
 public sealed class ElectionTimeoutTests
 {
     private const int ElectionTick = 10;
 
     [Fact]
-    public void Every_timeout_from_one_to_two_election_ticks_occurs_and_no_other()
+    public void Election_timeouts_cover_exactly_one_to_two_times_the_election_tick_count()
     {
         var random = new Random(1);
         int[] seen = [.. Enumerable.Range(0, 500).Select(_ => TicksToCampaign(random)).Distinct().Order()];
@@ -24,7 +25,7 @@ public sealed class ElectionTimeoutTests
     [InlineData(15, 0.6)]
     [InlineData(18, 0.9)]
     [InlineData(20, 1)]
-    public void The_chance_of_a_timeout_grows_evenly(int elapsed, double expected)
+    public void Election_timeouts_are_uniformly_distributed(int elapsed, double expected)
     {
         var random = new Random(2);
         double share = Enumerable.Range(0, 2000).Count(_ => TicksToCampaign(random) <= elapsed) / 2000.0;

@@ -1,6 +1,6 @@
 namespace Quorate.Raft.Tests;
 
-/// <summary>Spec 08 §19.8: G01 to G12.</summary>
+/// <summary>Tests the leader's progress record and in-flight window for a follower (spec 08 §19.8, G01 to G12).</summary>
 public sealed class ProgressTests
 {
     [Theory]
@@ -8,7 +8,7 @@ public sealed class ProgressTests
     [InlineData(3, false, 3, 5)]
     [InlineData(4, true, 4, 5)]
     [InlineData(5, true, 5, 6)]
-    public void An_acceptance_moves_match_and_next_forward(ulong index, bool isNews, ulong match, ulong next)
+    public void An_accepted_append_advances_the_match_and_next_indexes(ulong index, bool isNews, ulong match, ulong next)
     {
         Progress progress = Probe(3, 5);
         Assert.Equal(isNews, progress.Accept(index));
@@ -26,7 +26,7 @@ public sealed class ProgressTests
     [InlineData(ProgressState.Probe, 0, 2, 1, 1, true, 1)]
     [InlineData(ProgressState.Probe, 0, 1, 0, 0, true, 1)]
     [InlineData(ProgressState.Probe, 5, 10, 9, 2, true, 6)]
-    public void A_refusal_moves_next_back_but_never_to_match(
+    public void A_rejected_append_lowers_the_next_index_but_keeps_it_above_the_match_index(
         ProgressState state, ulong match, ulong next, ulong rejected, ulong hint, bool isGenuine, ulong expected)
     {
         Progress progress = state == ProgressState.Probe ? Probe(match, next) : Replicate(match, next);
@@ -36,7 +36,7 @@ public sealed class ProgressTests
     }
 
     [Fact]
-    public void A_probe_begins_behind_match_or_behind_the_snapshot()
+    public void Probing_starts_after_the_match_index_or_after_a_delivered_snapshot()
     {
         Progress replicate = Replicate(1, 5);
         replicate.BecomeProbe();
@@ -53,7 +53,7 @@ public sealed class ProgressTests
     }
 
     [Fact]
-    public void The_window_is_freed_up_to_what_was_acknowledged()
+    public void The_inflight_window_is_freed_up_to_the_acknowledged_index()
     {
         var window = new Inflights(10, 0);
         for (ulong i = 0; i < 10; i++)
@@ -78,7 +78,7 @@ public sealed class ProgressTests
     [InlineData(8, 406, 4)]
     [InlineData(15, 408, 5)]
     [InlineData(15, 0, 15)]
-    public void The_window_is_full_by_number_or_softly_by_bytes(int size, ulong bytes, int expected)
+    public void The_inflight_window_is_full_at_its_message_limit_or_once_it_reaches_its_byte_limit(int size, ulong bytes, int expected)
     {
         var window = new Inflights(size, bytes);
         ulong i = 0;

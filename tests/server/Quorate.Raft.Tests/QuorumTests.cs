@@ -2,7 +2,7 @@ using Quorate.Raft.Quorum;
 
 namespace Quorate.Raft.Tests;
 
-/// <summary>Spec 08 §19.1 and §19.2: Q01 to Q27, V01 to V22.</summary>
+/// <summary>Tests quorums for commit indexes and votes (spec 08 §19.1 and §19.2, Q01 to Q27, V01 to V22).</summary>
 public sealed class QuorumTests
 {
     [Theory]
@@ -31,7 +31,7 @@ public sealed class QuorumTests
     [InlineData("1,2,3", "1,4,5", "100,100,99,99,98", 99)]
     [InlineData("1,2,3", "2,3,4", "100,_,_,101", 0)]
     [InlineData("1,2,3", "2,3,4", "100,99,_,101", 99)]
-    public void The_committed_index_is_what_a_majority_of_each_half_has(string left, string right, string matches, ulong expected)
+    public void The_commit_index_needs_a_majority_of_both_voter_sets(string left, string right, string matches, ulong expected)
     {
         Dictionary<ulong, ulong> match = [];
         foreach ((string word, int i) in matches.Split(',').Select((word, i) => (word, i)))
@@ -71,7 +71,7 @@ public sealed class QuorumTests
     [InlineData("1,2,3", "2,3,4", "yyn_", VoteResult.Pending)]
     [InlineData("1,2,3", "2,3,4", "yyny", VoteResult.Won)]
     [InlineData("1,2,3", "2,3,4", "yynn", VoteResult.Lost)]
-    public void A_vote_is_won_when_both_halves_win(string left, string right, string answers, VoteResult expected)
+    public void An_election_needs_a_majority_of_both_voter_sets(string left, string right, string answers, VoteResult expected)
     {
         Dictionary<ulong, bool> votes = [];
         for (int i = 0; i < answers.Length; i++)
@@ -86,7 +86,7 @@ public sealed class QuorumTests
     }
 
     [Fact]
-    public void The_committed_index_of_random_sets_is_what_counting_finds()
+    public void The_commit_index_of_random_configurations_matches_a_brute_force_count()
     {
         var random = new Random(1);
         for (int i = 0; i < 100_000; i++)

@@ -1,8 +1,8 @@
 namespace Quorate.Raft.Tests;
 
 /// <summary>
-/// Spec 08 §19.5 and §8.9: the log in memory, and what an acknowledgement of the disk says about it. L01 to L03, L09, L19 to L28,
-/// L36, L37.
+/// Tests the in-memory log, and how completed disk writes advance its durable index (spec 08 §19.5 and §8.9). The scenarios are
+/// L01 to L03, L09, L19 to L28, L36 and L37.
 /// </summary>
 public sealed class RaftLogTests
 {
@@ -14,7 +14,7 @@ public sealed class RaftLogTests
     [InlineData("1,2,3", 2, 3, false)]
     [InlineData("1,2,3", 3, 3, true)]
     [InlineData("1,2,3", 4, 3, true)]
-    public void Up_to_date_is_judged_by_term_and_then_by_index(string terms, ulong index, ulong term, bool expected) =>
+    public void Logs_are_compared_by_last_term_and_then_by_last_index(string terms, ulong index, ulong term, bool expected) =>
         Assert.Equal(expected, Log(terms).IsUpToDate(index, term));
 
     [Theory]
@@ -24,7 +24,7 @@ public sealed class RaftLogTests
     [InlineData("2@2", "1,2,3")]
     [InlineData("2@4 3@4", "1,4,4")]
     [InlineData("1@1 2@2 3@4", "1,2,4")]
-    public void A_merge_replaces_from_the_first_conflict_and_never_truncates_what_agrees(string entries, string expected)
+    public void Merging_entries_truncates_from_the_first_conflict_and_keeps_matching_entries(string entries, string expected)
     {
         RaftLog log = Log("1,2,3");
         log.Merge(Entries(entries));
@@ -41,7 +41,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void Commit_never_falls_and_never_passes_the_end()
+    public void The_commit_index_never_decreases_and_never_exceeds_the_last_index()
     {
         RaftLog log = Log("1,2,3");
         log.CommitTo(2);
@@ -52,7 +52,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void Terms_are_known_from_the_compacted_entry_on()
+    public void Terms_are_available_from_the_compacted_index_to_the_last_index()
     {
         RaftLog log = Log(string.Join(',', Enumerable.Repeat(1, 1000)));
         log.CommitTo(1000);
@@ -69,7 +69,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_slice_holds_at_least_one_entry_and_else_no_more_than_its_size()
+    public void A_slice_respects_its_size_limit_but_has_at_least_one_entry()
     {
         RaftLog log = Log(string.Join(',', Enumerable.Repeat(1, 100)));
         ulong size = (ulong)RaftWire.SizeOf(log[50]);
@@ -82,9 +82,9 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_late_acknowledgement_does_not_make_a_rewritten_entry_durable()
+    public void A_late_disk_write_does_not_mark_an_overwritten_entry_as_durable()
     {
-        // D05: 12@1 on its way to the disk is overwritten by 12@2 and again by 12@3.
+        // D05: While entry 2 of term 1 is being written, it is overwritten in term 2 and again in term 3.
         RaftLog log = Log("1");
         log.Append(new Entry(1, 2, EntryType.Normal, default));
         ulong first = log.DequeueUnsent().AppendId;
@@ -100,7 +100,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_late_acknowledgement_says_nothing_about_the_log_behind_a_received_snapshot()
+    public void A_disk_write_from_before_a_snapshot_does_not_mark_later_entries_as_durable()
     {
         RaftLog log = Log("1,1");
         log.Merge(Entries("3@1 4@1 5@1"));
@@ -119,7 +119,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void Entries_are_handed_out_for_applying_while_less_than_the_limit_is_being_applied()
+    public void Committed_entries_are_returned_only_while_the_unapplied_bytes_are_below_the_limit()
     {
         RaftLog log = Log("1,1,1,1,1");
         ulong size = (ulong)RaftWire.SizeOf(log[1]);
@@ -136,7 +136,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_log_with_a_gap_or_with_falling_terms_is_refused()
+    public void A_log_with_a_gap_or_with_decreasing_terms_is_rejected()
     {
         Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, Entries("1@1 3@1")));
         Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, Entries("1@2 2@1")));

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Quorate.Raft.Tests;
 
-/// <summary>Golden bytes of spec 08 §3.4, captured from etcd 3.5.30 and 3.7.1.</summary>
+/// <summary>Tests the wire format against bytes that were captured from etcd 3.5.30 and 3.7.1 (spec 08 §3.4).</summary>
 public sealed class RaftWireTests
 {
     private const ulong A = 0xea973838add34d5d;
@@ -53,7 +53,7 @@ public sealed class RaftWireTests
 
     [Theory]
     [MemberData(nameof(Captured))]
-    public void Messages_are_written_and_read_as_etcd_3_5_does(string hex, Message message)
+    public void Messages_are_encoded_and_decoded_as_in_etcd_3_5(string hex, Message message)
     {
         Assert.Equal(hex, Convert.ToHexStringLower(RaftWire.Encode(message)));
         Assert.Equal(message.ToString(), RaftWire.DecodeMessage(Convert.FromHexString(hex)).ToString());
@@ -72,11 +72,11 @@ public sealed class RaftWireTests
         "AppResp a7b45cbbac90eade->b787aafe627a8d29 term=3 index=999/0 commit=0 reject hint=15")]
     [InlineData("080d10a99aea93e6dfeac3b7011899a3f1d1f3e682999c012002",
         "TransferLeader 9c320b373a3c5199->b787aafe627a8d29 term=2 index=0/0 commit=0")]
-    public void Messages_of_3_7_with_absent_fields_are_read(string hex, string expected) =>
+    public void Messages_of_etcd_3_7_with_absent_fields_are_decoded(string hex, string expected) =>
         Assert.Equal(expected, RaftWire.DecodeMessage(Convert.FromHexString(hex)).ToString());
 
     [Fact]
-    public void A_member_of_a_new_cluster_is_added_with_etcds_bytes()
+    public void The_configuration_change_that_adds_an_initial_member_is_encoded_as_in_etcd()
     {
         byte[] context = Encoding.ASCII.GetBytes(
             """{"id":875735807356254801,"peerURLs":["http://127.0.0.1:21647"],"name":"C"}""");
@@ -88,7 +88,7 @@ public sealed class RaftWireTests
     }
 
     [Fact]
-    public void Lists_of_ids_are_written_unpacked_and_read_in_both_forms()
+    public void Lists_of_ids_are_encoded_unpacked_and_decoded_packed_or_unpacked()
     {
         var state = new ConfState
         {
@@ -104,7 +104,7 @@ public sealed class RaftWireTests
     }
 
     [Fact]
-    public void Snapshots_and_hard_states_come_back()
+    public void Snapshots_hard_states_and_configuration_changes_round_trip()
     {
         var snapshot = new Snapshot(new SnapshotMetadata(300, 7, new ConfState { Voters = [9] }), new byte[] { 1, 2, 3 });
         Snapshot read = RaftWire.DecodeSnapshot(RaftWire.Encode(snapshot));
@@ -120,7 +120,7 @@ public sealed class RaftWireTests
     }
 
     [Fact]
-    public void Any_bytes_are_read_or_refused_and_nothing_else()
+    public void Decoding_corrupt_messages_throws_only_FormatException()
     {
         var random = new Random(3);
         byte[] valid = RaftWire.Encode(new Message

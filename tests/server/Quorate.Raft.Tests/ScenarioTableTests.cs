@@ -5,20 +5,20 @@ using System.Text.RegularExpressions;
 namespace Quorate.Raft.Tests;
 
 /// <summary>
-/// Scenarios.md says which test has which scenario of spec 08 §19. It is made from the numbers that the tests name, and must hold
-/// them all. With QUORATE_CONVERSATIONS set to a directory, it is written there anew.
+/// Scenarios.md maps each scenario of spec 08 §19 to the test that covers it. It is generated from the scenario numbers in the
+/// comments of the tests, and must list every scenario. To regenerate it, set QUORATE_CONVERSATIONS to the directory to write it
+/// to.
 /// </summary>
 public sealed partial class ScenarioTableTests
 {
     private static readonly (char Letter, int Count)[] s_catalogue =
     [
         ('Q', 27), ('V', 22), ('E', 47), ('P', 20), ('L', 42), ('R', 40), ('F', 9), ('G', 12), ('S', 20), ('C', 37), ('T', 14),
-            ('I', 14),
-        ('D', 16), ('W', 12),
+        ('I', 14), ('D', 16), ('W', 12),
     ];
 
     [Fact]
-    public void Every_scenario_has_a_test_or_a_reason()
+    public void Every_scenario_of_the_spec_has_a_test_or_a_reason_why_not()
     {
         var places = new SortedDictionary<string, SortedSet<string>>(StringComparer.Ordinal);
         string table = "";
@@ -46,7 +46,7 @@ public sealed partial class ScenarioTableTests
 
         string[] rows = [.. s_catalogue.SelectMany(group =>
             Enumerable.Range(1, group.Count).Select(number => Row(group.Letter, number)))];
-        var made = new StringBuilder("# Scenarios of spec 08 §19 and the tests that have them\n\n| scenario | test |\n|---|---|\n");
+        var made = new StringBuilder("# Scenarios of spec 08 §19 and their tests\n\n| scenario | test |\n|---|---|\n");
         foreach (string row in rows)
         {
             made.Append(CultureInfo.InvariantCulture,

@@ -186,7 +186,10 @@ internal sealed partial class Conversation
         }
     }
 
-    /// <summary>All nodes anew; also a node whose id there is already begins a new scene.</summary>
+    /// <summary>
+    /// Removes all nodes and messages to start a new scenario. The command "nodes" does this, and so does "node" with an id that
+    /// already exists.
+    /// </summary>
     private void Clear()
     {
         _nodes.Clear();

@@ -4,8 +4,9 @@ using Quorate.Raft.Tests.Network;
 namespace Quorate.Raft.Tests.Conversations;
 
 /// <summary>
-/// Runs a script: lines that begin with '>' are inputs, the lines after each are the reaction, lines that begin with '#' are
-/// remarks. Messages wait until they are delivered; disks and appliers are at once, unless they are told to be slow.
+/// Runs a script against a cluster of Raft nodes. A line that begins with '>' is a command, the lines after it are the expected
+/// output, and a line that begins with '#' is a comment. Messages are queued until a command delivers them. Disk writes and
+/// applies finish at once, unless a command makes them slow.
 /// </summary>
 internal sealed partial class Conversation
 {
@@ -17,7 +18,7 @@ internal sealed partial class Conversation
     private readonly List<string> _reaction = [];
     private bool _quiet;
 
-    /// <summary>The script with the reactions that really came.</summary>
+    /// <summary>Returns the script with the actual output in place of the expected output.</summary>
     public static string Run(string script)
     {
         var conversation = new Conversation();
@@ -58,7 +59,7 @@ internal sealed partial class Conversation
         return _reaction;
     }
 
-    /// <summary>All nodes do what there is to do; what they send waits.</summary>
+    /// <summary>Lets every node process its pending work. The messages that they send are only queued.</summary>
     private void Settle()
     {
         foreach (TestNode node in _nodes.Values)

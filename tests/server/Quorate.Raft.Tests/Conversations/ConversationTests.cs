@@ -1,8 +1,8 @@
 namespace Quorate.Raft.Tests.Conversations;
 
 /// <summary>
-/// The scenarios of spec 08 §19 as conversations: a script of inputs and the reaction to each. To see what a changed core says
-/// instead, run with QUORATE_CONVERSATIONS set to a directory, into which the transcripts are then written; and read them well.
+/// Runs the scenarios of spec 08 §19, which are scripts of commands with their expected output. To update the scripts after a
+/// change to Raft, set QUORATE_CONVERSATIONS to a directory. The actual transcripts are written there; review every difference.
 /// </summary>
 public sealed class ConversationTests
 {
@@ -14,7 +14,7 @@ public sealed class ConversationTests
 
     [Theory]
     [MemberData(nameof(Scripts))]
-    public void Goes_as_written(string name)
+    public void The_script_produces_its_recorded_output(string name)
     {
         using Stream stream = typeof(ConversationTests).Assembly.GetManifestResourceStream(name)!;
         using var reader = new StreamReader(stream);

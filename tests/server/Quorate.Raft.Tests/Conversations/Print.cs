@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Quorate.Raft.Tests.Conversations;
 
-/// <summary>How a conversation writes messages, entries and work down.</summary>
+/// <summary>Formats messages, log entries and disk writes for a transcript.</summary>
 internal static class Print
 {
     public static string Message(Message message)

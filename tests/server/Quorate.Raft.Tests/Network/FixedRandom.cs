@@ -1,6 +1,6 @@
 namespace Quorate.Raft.Tests.Network;
 
-/// <summary>Election timeouts as a script wants them.</summary>
+/// <summary>Returns a fixed value, so that a script can choose the election timeouts.</summary>
 public sealed class FixedRandom : Random
 {
     public int Value { get; set; }

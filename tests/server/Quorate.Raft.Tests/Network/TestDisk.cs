@@ -1,6 +1,6 @@
 namespace Quorate.Raft.Tests.Network;
 
-/// <summary>What a node finds again after a crash: everything of the appends that were acknowledged, and nothing else.</summary>
+/// <summary>The state of a node that survives a crash: exactly the writes that were completed.</summary>
 public sealed class TestDisk
 {
     public HardState HardState { get; set; }
@@ -23,7 +23,7 @@ public sealed class TestDisk
     {
         if (append.Snapshot is { } snapshot)
         {
-            // What stood behind it is no part of the log any more, even where it continues.
+            // A received snapshot replaces the whole log, including entries after its index.
             Snapshot = snapshot;
             Entries.Clear();
         }
@@ -46,7 +46,7 @@ public sealed class TestDisk
         }
     }
 
-    /// <summary>A snapshot of the own state replaces the entries before it.</summary>
+    /// <summary>Stores a local snapshot and removes the entries that it covers.</summary>
     public void Compact(Snapshot snapshot)
     {
         Entries.RemoveRange(0, (int)(snapshot.Metadata.Index - Snapshot.Metadata.Index));

@@ -5,14 +5,15 @@ using Quorate.Raft.Quorum;
 namespace Quorate.Raft.Tests.Network;
 
 /// <summary>
-/// A host for one core: a disk that may be slow, a state machine that remembers a hash of what it applied, and the way out.
+/// Hosts one <see cref="RaftNode"/> with a disk that can be slow, a state machine that hashes the applied entries, and a callback
+/// for outgoing messages.
 /// </summary>
 public sealed class TestNode
 {
     private readonly Func<RaftOptions> _options;
     private readonly Queue<Append> _writing = [];
 
-    /// <summary>Entries, and snapshots to be installed before what follows them.</summary>
+    /// <summary>The entries to apply and the snapshots to install, in order.</summary>
     private readonly Queue<(Entry Entry, Snapshot? Snapshot)> _applying = [];
 
     public TestNode(ulong id, Func<RaftOptions> options, TestDisk disk)
@@ -31,15 +32,16 @@ public sealed class TestNode
 
     public bool IsUp { get; private set; }
 
-    /// <summary>Appends and entries wait until <see cref="Persist"/> and <see cref="Apply"/> are called.</summary>
+    /// <summary>If true, disk writes stay pending until <see cref="Persist"/> is called.</summary>
     public bool SlowDisk { get; set; }
 
+    /// <summary>If true, committed entries stay pending until <see cref="Apply"/> is called.</summary>
     public bool SlowApply { get; set; }
 
-    /// <summary>Changes that would leave no voter are passed over, as a host does that checks what it applies.</summary>
+    /// <summary>If true, configuration changes that would leave no voter are skipped, as in a real member.</summary>
     public bool RefusesImpossibleChanges { get; init; }
 
-    /// <summary>No snapshot can be had at the moment.</summary>
+    /// <summary>If true, the node cannot provide a snapshot for a follower.</summary>
     public bool NoSnapshot { get; set; }
 
     public int Writing => _writing.Count;
@@ -68,7 +70,7 @@ public sealed class TestNode
         var log = new RaftLog(snapshot.Index, snapshot.Term, Disk.Entries);
         Raft = new RaftNode(_options(), Disk.HardState, log, snapshot.ConfState)
         {
-            // Of the present state: one from before a member was added would be of no use to that member.
+            // The snapshot has the current state. A snapshot from before a member was added would be useless to that member.
             SnapshotSource = () => NoSnapshot || Applied == 0 ? null : TakeSnapshot(),
         };
         Install(Disk.Snapshot);
@@ -77,7 +79,7 @@ public sealed class TestNode
 
     public void Crash() => IsUp = false;
 
-    /// <summary>Does all work that the core hands out, but for what a slow disk or applier holds up.</summary>
+    /// <summary>Processes all pending work of the Raft node, except what a slow disk or a slow applier delays.</summary>
     public void Work()
     {
         DoWaiting();
@@ -123,7 +125,7 @@ public sealed class TestNode
         }
     }
 
-    /// <summary>The oldest append becomes durable.</summary>
+    /// <summary>Completes the oldest pending disk write.</summary>
     public void Persist()
     {
         Append append = _writing.Dequeue();
@@ -163,11 +165,11 @@ public sealed class TestNode
         Raft.Applied(entry.Index);
     }
 
-    /// <summary>Makes a snapshot of the state, and forgets the log up to an index.</summary>
+    /// <summary>Takes a snapshot of the state machine, and compacts the log up to an index.</summary>
     public void Compact(ulong keepFrom)
     {
-        // Not while a received snapshot, which goes further, is on its way to the disk, and not before the commit index is
-        // durable there: a restart would find it behind the snapshot.
+        // Skip the compaction while a newer received snapshot is still being written, or while the commit index on disk is too
+        // low. Otherwise a restart would find a commit index below the snapshot's index.
         if (Raft.LogEntries.TermAt(Applied) is not { } term || Disk.TermAt(Applied) != term
             || Applied <= Disk.Snapshot.Metadata.Index || Disk.HardState.Commit < Applied)
         {
@@ -182,7 +184,7 @@ public sealed class TestNode
     {
         try
         {
-            // A joint configuration is left once: that is the leader's to see to.
+            // A change that leaves a joint configuration is not checked, because the leader must propose it only once.
             if (RefusesImpossibleChanges && !change.LeavesJoint)
             {
                 Configuration.From(Raft.ConfState).Apply(change);
@@ -219,7 +221,7 @@ public sealed class TestNode
     {
         foreach (Message message in messages)
         {
-            // Through the wire format, as between processes.
+            // Encode and decode each message, as the transport between processes does.
             Send(this, RaftWire.DecodeMessage(RaftWire.Encode(message)));
         }
     }

@@ -3,7 +3,10 @@ using Quorate.Raft.Tests.Network;
 
 namespace Quorate.Raft.Tests.Properties;
 
-/// <summary>What must hold at all times over the whole run, crashed nodes included (spec 08 §20.4).</summary>
+/// <summary>
+/// Checks the safety invariants over a whole run, including nodes that have crashed. N1, N2 and so on are their numbers in
+/// spec 08 §20.4.
+/// </summary>
 internal sealed class Invariants
 {
     private readonly Dictionary<ulong, ulong> _leaders = [];
@@ -22,7 +25,7 @@ internal sealed class Invariants
     {
         if (_applied.TryGetValue(entry.Index, out var first))
         {
-            // N5, N10: the same entry at each index everywhere, and the same configuration after it.
+            // N5, N10: Every node applies the same entry at an index, and has the same configuration after it.
             Assert.True(first.Hash == node.Hash, $"node {node.Id} applied another entry at {entry.Index}@{entry.Term}");
             Assert.True(first.Configuration.Equals(node.Raft.ConfState),
                 $"configurations differ at {entry.Index}: {first.Configuration} and {node.Raft.ConfState}");
@@ -36,7 +39,7 @@ internal sealed class Invariants
 
     public void Installed(TestNode node, Snapshot snapshot)
     {
-        // N13: what a snapshot holds is what the entries up to it gave.
+        // N13: A snapshot has the state that results from applying the entries up to its index.
         Assert.True(_applied.TryGetValue(snapshot.Metadata.Index, out var first), "a snapshot of what nobody applied");
         Assert.Equal(first.Hash, BinaryPrimitives.ReadUInt64LittleEndian(snapshot.Data.Span));
         Assert.Equal(first.Entry.Term, snapshot.Metadata.Term);
@@ -53,7 +56,7 @@ internal sealed class Invariants
     }
 
     /// <summary>
-    /// N9: no promise leaves before what it promises is durable; N12: a heartbeat commits no more than the member has.
+    /// Checks N9: a node sends a vote or an acknowledgement only after the state that it depends on is durable.
     /// </summary>
     public void Sent(TestNode node, Message message)
     {
@@ -117,7 +120,7 @@ internal sealed class Invariants
         Committed = Math.Max(Committed, log.Committed);
     }
 
-    /// <summary>N3: the same index and term mean the same entry and the same log before it.</summary>
+    /// <summary>Checks N3: two logs with the same term at an index are identical up to that index.</summary>
     private void CheckMatching(RaftLog log)
     {
         ulong? hash = log.CompactedIndex == 0 ? 0
@@ -141,11 +144,11 @@ internal sealed class Invariants
 
     private void CheckLeader(TestNode node, RaftNode raft, RaftLog log)
     {
-        // N1
+        // N1: Each term has at most one leader.
         Assert.True(_leaders.TryAdd(raft.Term, node.Id) || _leaders[raft.Term] == node.Id,
             $"term {raft.Term} has two leaders: {_leaders[raft.Term]} and {node.Id}");
 
-        // N4
+        // N4: A leader has all entries that were committed in earlier terms.
         for (ulong index = Math.Max(log.FirstIndex, 1); index <= Math.Min(_highestApplied, log.LastIndex); index++)
         {
             Entry applied = _applied[index].Entry;

@@ -3,8 +3,9 @@ using Quorate.Raft.Tests.Network;
 namespace Quorate.Raft.Tests.Properties;
 
 /// <summary>
-/// A cluster of cores under one seed: messages are lost, doubled and reordered, disks and appliers are slow, nodes crash and lose
-/// what was not durable, the configuration changes. After every step the invariants of spec 08 §20.4 are looked at.
+/// A cluster of Raft nodes with faults that are generated from a seed. Messages are lost, duplicated and reordered, disks and
+/// appliers are slow, nodes crash and lose unsynced data, and the configuration changes. The invariants of spec 08 §20.4 are
+/// checked after every step.
 /// </summary>
 internal sealed class RandomCluster
 {
@@ -58,9 +59,9 @@ internal sealed class RandomCluster
     }
 
     /// <summary>
-    /// All faults end, all nodes are up: the cluster has to come to rest with equal logs (spec 08 §20.5). False for the stall
-    /// that changes at apply time can lead to (B-12): who has the longest log knows that it votes no more, the others do not know
-    /// it yet.
+    /// Ends all faults and restarts all nodes. The cluster must then converge on equal logs (spec 08 §20.5). Returns false for a
+    /// known stall, which exists because configuration changes take effect when they are applied (B-12): the node with the
+    /// longest log knows that it is no longer a voter, and the others do not know it yet.
     /// </summary>
     public bool Heal()
     {
@@ -82,7 +83,7 @@ internal sealed class RandomCluster
             {
                 if (node.IsUp && node.Raft.Role == RaftRole.Leader && !node.Raft.ConfState.Contains(node.Id))
                 {
-                    // As etcd's host does a second after it applied its own removal (B-44).
+                    // An etcd member also stops one second after it has applied its own removal (B-44).
                     node.Crash();
                 }
 
@@ -310,7 +311,7 @@ internal sealed class RandomCluster
         Report(message, failed: !arrives);
     }
 
-    /// <summary>The transport of a snapshot tells the sender how it went, sooner or later.</summary>
+    /// <summary>Reports to the sender of a snapshot whether it was delivered, as the transport does.</summary>
     private void Report(Message message, bool failed)
     {
         if (message.Type == MessageType.Snap && _nodes[message.From] is { IsUp: true } sender)

@@ -1,10 +1,10 @@
 namespace Quorate.Raft.Tests.Properties;
 
-/// <summary>Random schedules of everything that can go wrong around the core.</summary>
+/// <summary>Runs clusters of Raft nodes under random schedules of faults.</summary>
 public sealed class RandomScheduleTests
 {
     [Fact]
-    public void All_invariants_hold_under_random_faults_and_the_cluster_comes_to_rest_afterwards()
+    public void Invariants_hold_under_random_faults_and_the_cluster_converges_afterwards()
     {
         int first = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_FIRST_SEED"), out int seed) ? seed : 1;
         int count = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_SEEDS"), out int seeds) ? seeds : 60;
@@ -27,7 +27,7 @@ public sealed class RandomScheduleTests
             reads += cluster.Reads;
         }
 
-        // A schedule under which nothing happens would prove nothing.
+        // Make sure that the clusters made progress, because otherwise the invariants would hold trivially.
         Assert.True(committed > 100 * (ulong)count, $"only {committed} entries were committed");
         Assert.True(stalls <= 1 + (count / 10), $"{stalls} clusters came to a standstill");
         Assert.True(reads > 5 * count, $"only {reads} reads were answered");

@@ -4,13 +4,13 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.Auth.Tests;
 
-public sealed class AppliedRightsTests
+public sealed class AppliedPermissionsTests
 {
     private static readonly byte[][] s_keyA = [[.. "a"u8]];
 
     private readonly AuthStore _store = TestStore.Create();
 
-    public AppliedRightsTests()
+    public AppliedPermissionsTests()
     {
         _store.RoleAdd(new AuthRoleAddRequest { Name = "root" });
         Add("root", "root");
@@ -24,30 +24,30 @@ public sealed class AppliedRightsTests
         _store.Enable();
     }
 
-    /// <summary>Seen at 3.5.16 and 3.5.30, with a web token from before the last change of the users.</summary>
+    /// <summary>Observed in etcd 3.5.16 and 3.5.30, with a JWT that was issued before the last change to the users.</summary>
     [Fact]
-    public void An_old_word_of_root_ends_leases()
+    public void Root_revokes_a_lease_with_an_outdated_token()
     {
-        InternalRaftRequest revoke = By("root", _store.Revision - 1);
+        InternalRaftRequest revoke = RequestFrom("root", _store.Revision - 1);
         revoke.LeaseRevoke = new LeaseRevokeRequest { ID = 7 };
 
         _store.CheckApplied(revoke, _ => s_keyA);
     }
 
-    /// <summary>Seen at 3.5.30.</summary>
+    /// <summary>Observed in etcd 3.5.30.</summary>
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(2)]
-    public void A_put_needs_the_same_rights_at_any_depth_of_a_transaction(int depth)
+    public void A_put_needs_the_same_permissions_at_any_depth_of_a_transaction(int depth)
     {
-        Assert.Equal("allowed", Judge(Put(new PutRequest { Lease = 7 }, depth), []));
-        Assert.Equal("etcdserver: permission denied", Judge(Put(new PutRequest { Lease = 7 }, depth), s_keyA));
-        Assert.Equal("etcdserver: permission denied", Judge(Put(new PutRequest { PrevKv = true }, depth), []));
+        Assert.Equal("allowed", Authorize(Put(new PutRequest { Lease = 7 }, depth), []));
+        Assert.Equal("etcdserver: permission denied", Authorize(Put(new PutRequest { Lease = 7 }, depth), s_keyA));
+        Assert.Equal("etcdserver: permission denied", Authorize(Put(new PutRequest { PrevKv = true }, depth), []));
     }
 
     [Fact]
-    public void A_lease_with_keys_is_revoked_in_nobodys_name_only_where_that_is_an_expiry()
+    public void Revoking_a_lease_with_keys_needs_a_user_unless_anonymous_expiry_is_allowed()
     {
         var revoke = new InternalRaftRequest
         {
@@ -55,20 +55,20 @@ public sealed class AppliedRightsTests
             LeaseRevoke = new LeaseRevokeRequest { ID = 7 }
         };
 
-        Assert.Equal("allowed", Judge(revoke, []));
-        Assert.Equal("etcdserver: user name is empty", Judge(revoke, s_keyA));
-        Assert.Equal("allowed", Judge(revoke, s_keyA, endsLeasesWithoutUser: true));
+        Assert.Equal("allowed", Authorize(revoke, []));
+        Assert.Equal("etcdserver: user name is empty", Authorize(revoke, s_keyA));
+        Assert.Equal("allowed", Authorize(revoke, s_keyA, endsLeasesWithoutUser: true));
     }
 
     [Fact]
-    public void What_the_server_proposes_by_itself_is_roots_while_auth_is_on()
+    public void Internal_proposals_run_as_root_while_auth_is_enabled()
     {
         Assert.Equal(new RequestHeader { Username = "root", AuthRevision = _store.Revision }, _store.HeaderOfRoot());
         _store.Disable();
         Assert.Null(_store.HeaderOfRoot());
     }
 
-    private string Judge(InternalRaftRequest request, byte[][] keysOfLease, bool endsLeasesWithoutUser = false)
+    private string Authorize(InternalRaftRequest request, byte[][] keysOfLease, bool endsLeasesWithoutUser = false)
     {
         try
         {
@@ -84,7 +84,7 @@ public sealed class AppliedRightsTests
     private InternalRaftRequest Put(PutRequest put, int depth)
     {
         put.Key = ByteString.CopyFromUtf8("b");
-        InternalRaftRequest request = By("u", _store.Revision);
+        InternalRaftRequest request = RequestFrom("u", _store.Revision);
         if (depth == 0)
         {
             request.Put = put;
@@ -100,7 +100,7 @@ public sealed class AppliedRightsTests
         return request;
     }
 
-    private static InternalRaftRequest By(string user, ulong revision) =>
+    private static InternalRaftRequest RequestFrom(string user, ulong revision) =>
         new() { Header = new RequestHeader { Username = user, AuthRevision = revision } };
 
     private void Add(string user, string role)
