@@ -10,6 +10,7 @@ public sealed class OldClientTests
     /// does not allow.
     /// </summary>
     [Theory]
+    [Interop]
     [InlineData("3.4")]
     [InlineData("3.5")]
     public async Task The_server_accepts_an_endpoint_with_a_scheme_from_old_etcdctl_versions(string version)

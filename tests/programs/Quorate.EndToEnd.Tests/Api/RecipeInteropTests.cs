@@ -15,6 +15,7 @@ namespace Quorate.EndToEnd.Tests.Api;
 public sealed class RecipeInteropTests
 {
     [Fact]
+    [Interop]
     public async Task The_lock_service_and_etcdctl_lock_exclude_each_other()
     {
         string go = Programs.Go("3.5", "etcdctl");
@@ -41,6 +42,7 @@ public sealed class RecipeInteropTests
     }
 
     [Fact]
+    [Interop]
     public async Task The_election_service_and_etcdctl_elect_share_one_leader()
     {
         string go = Programs.Go("3.5", "etcdctl");

@@ -45,6 +45,7 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     }
 
     [Theory]
+    [Interop]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Each_user_gets_the_same_authorization_result_as_from_Go_etcd(bool hasWebTokens)

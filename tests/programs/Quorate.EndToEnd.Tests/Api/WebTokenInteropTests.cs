@@ -9,6 +9,7 @@ namespace Quorate.EndToEnd.Tests.Api;
 public sealed class WebTokenInteropTests
 {
     [Theory]
+    [Interop]
     [InlineData("ES256")]
     [InlineData("PS384")]
     public async Task Quorate_and_Go_etcd_accept_JWTs_issued_by_each_other(string method)

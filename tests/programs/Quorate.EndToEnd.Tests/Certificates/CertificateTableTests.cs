@@ -45,7 +45,7 @@ public sealed class CertificateTableTests : IDisposable
 
     [Theory]
     [InlineData("")]
-    [InlineData("next")]
+    [InlineData("next", Traits = [Needs.Key, Needs.Interop])]
     public Task Etcdctl_accepts_only_valid_server_certificates(string version)
     {
         string program = version.Length == 0 ? Programs.Etcdctl : Programs.Go(version, "etcdctl");
@@ -101,7 +101,7 @@ public sealed class CertificateTableTests : IDisposable
 
     [Theory]
     [InlineData("")]
-    [InlineData("next")]
+    [InlineData("next", Traits = [Needs.Key, Needs.Interop])]
     public Task A_member_accepts_only_valid_certificates_from_the_peers_that_it_dials(
         string version) => CompareAsync(async probes =>
     {
@@ -116,7 +116,7 @@ public sealed class CertificateTableTests : IDisposable
 
     [Theory]
     [InlineData("")]
-    [InlineData("next")]
+    [InlineData("next", Traits = [Needs.Key, Needs.Interop])]
     public async Task A_member_accepts_only_valid_client_certificates_on_its_client_and_peer_ports(string version)
     {
         await using RunningProgram member = StartMember(version, $"one=https://{_host.Address}:2380");
@@ -143,6 +143,7 @@ public sealed class CertificateTableTests : IDisposable
     /// In TLS 1.3 the rejection reaches the client after the handshake, where it is easily mistaken for a lost connection.
     /// </summary>
     [Fact]
+    [Interop]
     public async Task A_member_logs_that_a_peer_rejected_its_certificate()
     {
         string cluster = $"one=https://{_host.Address}:2380", second = $"https://{_host.Address}:3380",

@@ -14,8 +14,8 @@ public sealed class ClientFailoverTests
 
     [Theory]
     [InlineData("")]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
+    [InlineData("3.4", Traits = [Needs.Key, Needs.Interop])]
+    [InlineData("3.5", Traits = [Needs.Key, Needs.Interop])]
     public async Task Watches_caches_leases_and_locks_survive_member_crashes(string version)
     {
         string program = version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd");

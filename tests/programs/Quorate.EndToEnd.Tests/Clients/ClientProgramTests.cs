@@ -5,6 +5,7 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// <summary>
 /// Runs a script for each third-party client library. It must print the same against Quorate as against Go etcd.
 /// </summary>
+[Interop]
 public sealed class ClientProgramTests
 {
     private const string Python = "/usr/bin/python3";
@@ -36,11 +37,11 @@ public sealed class ClientProgramTests
         try
         {
             Command found = await Command.RunAsync(program, check);
-            Assert.SkipUnless(found.ExitCode == 0, $"{what} is not installed");
+            Needs.Require(found.ExitCode == 0, $"{what} is not installed");
         }
         catch (System.ComponentModel.Win32Exception)
         {
-            Assert.Skip($"{program} is not installed");
+            Needs.Require(false, $"{program} is not installed");
         }
     }
 

@@ -10,6 +10,7 @@ namespace Quorate.EndToEnd.Tests.Clients;
 public sealed class ConsoleTests
 {
     [Fact]
+    [Interop]
     public async Task The_console_adds_promotes_and_removes_members()
     {
         await NeedBrowserAsync();
@@ -26,6 +27,7 @@ public sealed class ConsoleTests
     }
 
     [Fact]
+    [Interop]
     public async Task The_console_shows_keys_watches_leases_and_load_and_never_renders_stored_data_as_HTML()
     {
         await NeedBrowserAsync();
@@ -36,6 +38,7 @@ public sealed class ConsoleTests
     }
 
     [Fact]
+    [Interop]
     public async Task The_console_is_subject_to_the_permissions_of_the_logged_in_user()
     {
         await NeedBrowserAsync();
@@ -65,6 +68,7 @@ public sealed class ConsoleTests
     }
 
     [Fact]
+    [Interop]
     public async Task The_console_loads_a_million_keys_incrementally()
     {
         const int Count = 1_000_000, InTransaction = 100, AtOnce = 16;
@@ -88,6 +92,7 @@ public sealed class ConsoleTests
     }
 
     [Fact]
+    [Interop]
     public async Task A_read_only_console_is_served_to_clients_with_a_certificate()
     {
         await NeedBrowserAsync();
@@ -113,6 +118,7 @@ public sealed class ConsoleTests
     }
 
     [Fact]
+    [Interop]
     public async Task The_console_works_against_Go_etcd_if_CORS_allows_it()
     {
         await NeedBrowserAsync();
@@ -154,12 +160,12 @@ public sealed class ConsoleTests
         try
         {
             Command found = await Command.RunAsync("node", ["-e", "require('playwright-core')"]);
-            Assert.SkipUnless(found.ExitCode == 0 && File.Exists("/usr/bin/chromium"),
+            Needs.Require(found.ExitCode == 0 && File.Exists("/usr/bin/chromium"),
                 "playwright-core of npm or Chromium is not installed");
         }
         catch (System.ComponentModel.Win32Exception)
         {
-            Assert.Skip("node is not installed");
+            Needs.Require(false, "node is not installed");
         }
     }
 }

@@ -33,6 +33,7 @@ public sealed class GatewayTests
 
     /// <summary>An argument error must have the same text, output stream and exit code as in Go etcd.</summary>
     [Theory]
+    [Interop]
     [InlineData("gateway start --endpoints foo")]
     [InlineData("gateway start --endpoints foo:bar")]
     [InlineData("gateway start --listen-addr foo")]

@@ -32,6 +32,7 @@ public sealed partial class GrpcProxyTests
 
     /// <summary>Runs the same commands through each proxy, each time against a new cluster.</summary>
     [Fact]
+    [Interop]
     public async Task Etcdctl_prints_the_same_through_the_Quorate_proxy_as_through_the_Go_proxy()
     {
         string go = Programs.Go("3.5", "etcd"), ctl = Programs.Go("3.5", "etcdctl");

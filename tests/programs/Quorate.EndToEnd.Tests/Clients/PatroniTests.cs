@@ -8,15 +8,16 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// <summary>
 /// Runs Debian's Patroni, which manages PostgreSQL with leases, transactions and watches over the JSON gateway.
 /// </summary>
+[Interop]
 public sealed class PatroniTests
 {
     [Fact]
     public async Task Patroni_acquires_the_leader_key_and_releases_it_on_shutdown()
     {
         string? postgres = Directory.Exists("/usr/lib/postgresql") ? Directory.GetDirectories("/usr/lib/postgresql").Max() : null;
-        Assert.SkipWhen(postgres is null || !File.Exists("/usr/bin/patroni"),
+        Needs.Require(postgres is not null && File.Exists("/usr/bin/patroni"),
             "Debian's patroni and postgresql are not installed");
-        Assert.SkipUnless(Environment.UserName == "root", "PostgreSQL runs as its own user: only root can start it so");
+        Needs.Require(Environment.UserName == "root", "PostgreSQL runs as its own user: only root can start it so");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string address = cluster.Members[0].Host.Address;
         string directory = Directory.CreateTempSubdirectory("quorate-patroni-").FullName;

@@ -8,6 +8,7 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// <summary>
 /// Debian's Prometheus scrapes a cluster, and runs the queries of etcd's public alerts and dashboard (spec 06 §15.6).
 /// </summary>
+[Interop]
 public sealed class PrometheusTests
 {
     private const string Program = "/usr/bin/prometheus";
@@ -46,7 +47,7 @@ public sealed class PrometheusTests
     [Fact]
     public async Task The_queries_of_the_etcd_alerts_and_dashboard_return_values()
     {
-        Assert.SkipUnless(File.Exists(Program), "Debian's prometheus is not installed");
+        Needs.Require(File.Exists(Program), "Debian's prometheus is not installed");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             "--metrics=extensive");
         string directory = Directory.CreateTempSubdirectory("quorate-prometheus-").FullName;

@@ -7,6 +7,7 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// Debian's nginx and haproxy in front of three members: Go's etcdctl, curl and nghttp work through them, also with the largest
 /// requests, and continue to work when a member dies.
 /// </summary>
+[Interop]
 public sealed class ReverseProxyTests : IDisposable
 {
     /// <summary>A value size in bytes just below the request limit of 1.5 MiB.</summary>
@@ -19,7 +20,7 @@ public sealed class ReverseProxyTests : IDisposable
     [Fact]
     public async Task Clients_work_through_nginx()
     {
-        Assert.SkipUnless(File.Exists("/usr/sbin/nginx"), "Debian's nginx is not installed");
+        Needs.Require(File.Exists("/usr/sbin/nginx"), "Debian's nginx is not installed");
         await TryAsync((address, members) => RunningProgram.Start("/usr/sbin/nginx", ["-p", _folder, "-e", "stderr", "-c",
             Write("nginx.conf", $$"""
                 daemon off;
@@ -51,7 +52,7 @@ public sealed class ReverseProxyTests : IDisposable
     [Fact]
     public async Task Clients_work_through_haproxy()
     {
-        Assert.SkipUnless(File.Exists("/usr/sbin/haproxy"), "Debian's haproxy is not installed");
+        Needs.Require(File.Exists("/usr/sbin/haproxy"), "Debian's haproxy is not installed");
         string Servers(string[] members, string protocol) => string.Concat(members.Select((member, index) =>
             $"\n    server m{index} {member} {protocol} check inter 500"));
         await TryAsync((address, members) => RunningProgram.Start("/usr/sbin/haproxy", ["-f",
@@ -80,7 +81,7 @@ public sealed class ReverseProxyTests : IDisposable
     [Fact]
     public async Task Curl_and_nghttp_work_with_HTTP2()
     {
-        Assert.SkipUnless(File.Exists("/usr/bin/curl") && File.Exists("/usr/bin/nghttp"), "curl or nghttp is not installed");
+        Needs.Require(File.Exists("/usr/bin/curl") && File.Exists("/usr/bin/nghttp"), "curl or nghttp is not installed");
         string address = Host.Loopback().Address, url = $"https://{address}:2379", peers = $"http://{address}:2380";
         await using RunningProgram member = RunningProgram.Start(Programs.Etcd,
         [
@@ -106,7 +107,7 @@ public sealed class ReverseProxyTests : IDisposable
 
     private async Task TryAsync(Func<string, string[], RunningProgram> start)
     {
-        Assert.SkipUnless(File.Exists("/usr/bin/curl"), "curl is not installed");
+        Needs.Require(File.Exists("/usr/bin/curl"), "curl is not installed");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         string address = Host.Loopback().Address;
         await using RunningProgram proxy = start(address,

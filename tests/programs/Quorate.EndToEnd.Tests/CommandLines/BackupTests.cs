@@ -11,8 +11,8 @@ public sealed class BackupTests : IDisposable
 
     [Theory]
     [InlineData("")]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
+    [InlineData("3.4", Traits = [Needs.Key, Needs.Interop])]
+    [InlineData("3.5", Traits = [Needs.Key, Needs.Interop])]
     public async Task A_backup_continues_across_a_restart_a_compaction_and_a_restore_of_the_cluster(string version)
     {
         await using TestCluster cluster = await TestCluster.StartAsync([version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd")]);

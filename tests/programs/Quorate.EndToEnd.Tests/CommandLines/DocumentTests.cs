@@ -21,10 +21,11 @@ public sealed partial class DocumentTests : IAsyncDisposable
     }
 
     [Theory]
+    [Interop]
     [InlineData("docs/configuring.md", 3)]
     public async Task The_commands_in_the_documentation_work_as_written(string page, int count)
     {
-        Assert.SkipUnless(File.Exists("/usr/bin/openssl"), "openssl is not at hand");
+        Needs.Require(File.Exists("/usr/bin/openssl"), "openssl is not at hand");
         string[] blocks = [.. BlocksOf(await File.ReadAllTextAsync(OperatorFilesTests.InRepository(page))).Select(block =>
             block.Replace("127.0.0.1", _host.Address, StringComparison.Ordinal))];
         Assert.Equal(count, blocks.Length);

@@ -21,6 +21,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
 
     /// <summary>With stdin, stdout or stderr closed, etcdctl behaves like Go's etcdctl.</summary>
     [Theory]
+    [Interop]
     [InlineData("put closed <&-", 128, "Error: put command needs 1 argument and input from stdin or 2 arguments")]
     [InlineData("put empty < /dev/null", 128, "Error: put command needs 1 argument and input from stdin or 2 arguments")]
     [InlineData("txn <&-", 3, "Error: EOF")]
@@ -31,11 +32,9 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     [InlineData("put closed 1 <&- >&- 2>&-", 0, "")]
     public async Task Closed_standard_streams_are_treated_as_empty(string line, int code, string error)
     {
-        string?[] programs = [null, Environment.GetEnvironmentVariable("QUORATE_GO_ETCD") is { Length: > 0 }
-            ? Programs.Go("3.5", "etcdctl") : null];
-        foreach (string? program in programs.Distinct())
+        foreach (string program in (string[])[Programs.Etcdctl, Programs.Go("3.5", "etcdctl")])
         {
-            Command command = await member.TypeAsync($"timeout 30 \"{program ?? Programs.Etcdctl}\" {line}");
+            Command command = await member.TypeAsync($"timeout 30 \"{program}\" {line}");
             Assert.Equal(code, command.ExitCode);
             Assert.Equal(error, command.Error.Split('\n').LastOrDefault(text => text.Length > 0 && text[0] != '{') ?? "");
         }

@@ -18,11 +18,12 @@ public sealed partial class MigrationPageTests : IDisposable
     public void Dispose() => _certified.Dispose();
 
     [Theory]
+    [Interop]
     [InlineData("3.5", false)]
     [InlineData("3.4", true)]
     public async Task The_commands_of_the_migration_guide_migrate_a_cluster(string version, bool isWayBack)
     {
-        Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
+        Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         string go = Programs.Go(version, "etcd");
         (string old, string now) = isWayBack ? (Programs.Etcd, go) : (go, Programs.Etcd);
         await using NamespaceNetwork network = _network = await NamespaceNetwork.CreateAsync();

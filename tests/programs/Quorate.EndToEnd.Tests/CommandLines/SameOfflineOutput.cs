@@ -42,6 +42,7 @@ public sealed partial class SameOfflineOutput
     ];
 
     [Fact]
+    [Interop]
     public async Task Etcdutl_produces_the_same_output_and_files_as_the_etcdutl_of_Go_etcd()
     {
         string go = Programs.Go("3.5", "etcdutl");

@@ -13,6 +13,7 @@ public sealed partial class SameOutput
     private static readonly string[] s_files = ["cluster", "keys", "txn", "lease", "watch-lock-check", "flags", "auth"];
 
     [Fact]
+    [Interop]
     public async Task Etcdctl_prints_the_same_as_the_etcdctl_of_Go_etcd_against_either_server()
     {
         string goServer = Programs.Go("3.5", "etcd"), goCtl = Programs.Go("3.5", "etcdctl");

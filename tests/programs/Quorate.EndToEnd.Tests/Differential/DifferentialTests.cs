@@ -10,6 +10,7 @@ namespace Quorate.EndToEnd.Tests.Differential;
 /// QUORATE_FIRST_SEED sets the first seed, QUORATE_SEEDS the number of seeds, and QUORATE_STEPS the requests per seed.
 /// QUORATE_TRACE names a file that receives all requests and responses.
 /// </summary>
+[Interop]
 public sealed class DifferentialTests(ITestOutputHelper output)
 {
     [Theory]

@@ -31,6 +31,7 @@ public sealed class RecordingTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Interop]
     public async Task The_recorder_writes_the_responses_of_Go_etcd_to_a_readable_file()
     {
         const int Few = 100;

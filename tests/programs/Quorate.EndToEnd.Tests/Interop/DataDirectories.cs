@@ -12,6 +12,7 @@ namespace Quorate.EndToEnd.Tests.Interop;
 /// <summary>
 /// Go etcd and Quorate take turns running on one data directory, and each must find all data that the other wrote.
 /// </summary>
+[Interop]
 public sealed partial class DataDirectories
 {
     private const string UsesStoredIndex = "loaded the stored key index";

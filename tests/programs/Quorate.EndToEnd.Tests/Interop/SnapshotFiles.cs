@@ -3,6 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Interop;
 
 /// <summary>Exchanges database and snapshot files between Quorate and Go etcd, in both directions (spec 05 §13, 07).</summary>
+[Interop]
 public sealed class SnapshotFiles
 {
     [Fact]

@@ -11,6 +11,7 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 /// A Go etcd member proposes transactions with a put and a delete of an empty range (range_end is not above key). Quorate
 /// must make the same permission decisions when it applies them (spec 03 §6.6).
 /// </summary>
+[Interop]
 public sealed class EmptyRangeTests
 {
     private const int Users = 24;

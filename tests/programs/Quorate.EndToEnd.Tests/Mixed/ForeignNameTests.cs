@@ -3,6 +3,7 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
+[Interop]
 public sealed class ForeignNameTests
 {
     /// <summary>A Latin-1 terminal sends such names, and etcd up to 3.6 accepts them.</summary>

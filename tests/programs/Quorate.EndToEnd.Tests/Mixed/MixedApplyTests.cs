@@ -8,6 +8,7 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 /// requests. Every 2,500 requests use a new cluster and the next seed, starting at QUORATE_FIRST_SEED. A few seeds crash Go
 /// etcd itself: if a transaction deletes a key and puts it again, a compaction at that revision loses the transaction.
 /// </summary>
+[Interop]
 public sealed class MixedApplyTests(ITestOutputHelper output)
 {
     private const int DefaultSeed = 736599958;

@@ -5,6 +5,7 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>A Quorate member joins a Go etcd cluster, or the reverse, then becomes its leader and is removed.</summary>
+[Interop]
 public sealed class MixedClusterTests
 {
     public static TheoryData<string, bool, bool, bool> Joins()

@@ -3,6 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>Leadership moves between Quorate and Go etcd through transfers, crashes and partitions while clients write.</summary>
+[Interop]
 public sealed class MixedLeadershipTests
 {
     private const int Transfers = 10;
@@ -43,7 +44,7 @@ public sealed class MixedLeadershipTests
     [InlineData("3.5")]
     public async Task A_mixed_cluster_stays_linearizable_when_a_leader_or_follower_is_partitioned(string version)
     {
-        Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
+        Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         string go = Programs.Go(version, "etcd");
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
         var hosts = new List<Host>();

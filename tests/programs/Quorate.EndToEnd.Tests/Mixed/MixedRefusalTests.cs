@@ -3,6 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>A member that cannot join a Go etcd cluster logs the reason and the remedy.</summary>
+[Interop]
 public sealed class MixedRefusalTests
 {
     [Fact]

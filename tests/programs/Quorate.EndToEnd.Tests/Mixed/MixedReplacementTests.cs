@@ -7,6 +7,7 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 /// <summary>
 /// A cluster under load migrates from Go etcd to Quorate and back, one member at a time, with default timeouts and checks.
 /// </summary>
+[Interop]
 public sealed class MixedReplacementTests
 {
     private const int Writers = 8;

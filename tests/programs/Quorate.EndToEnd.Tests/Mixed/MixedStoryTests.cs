@@ -7,6 +7,7 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 /// Adds and removes a member in a mixed cluster with mutual TLS and auth: a Quorate member with Go's etcdctl, and a Go etcd
 /// member with Quorate's etcdctl.
 /// </summary>
+[Interop]
 public sealed partial class MixedStoryTests : IDisposable
 {
     private readonly CertifiedMembers _certified = new();
@@ -18,7 +19,7 @@ public sealed partial class MixedStoryTests : IDisposable
     [InlineData("3.5")]
     public async Task Either_etcdctl_adds_and_removes_a_member_of_a_mixed_cluster_with_TLS_and_auth(string version)
     {
-        Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
+        Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         string go = Programs.Go(version, "etcd");
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
         var members = new List<ClusterMember>();

@@ -99,9 +99,10 @@ public sealed class LifecycleTests
     }
 
     [Fact]
+    [Interop]
     public async Task An_embedded_server_leaves_signal_handling_to_its_host_program()
     {
-        Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
+        Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
 
         // The sample uses the default ports, which are free in a separate network namespace.
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();

@@ -27,6 +27,7 @@ public sealed class SameRefusals
     ];
 
     [Fact]
+    [Interop]
     public async Task Invalid_settings_are_rejected_with_the_same_error_as_in_Go_etcd()
     {
         string go = Programs.Go("3.5", "etcd");

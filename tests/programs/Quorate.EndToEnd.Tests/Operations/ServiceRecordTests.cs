@@ -10,12 +10,13 @@ public sealed class ServiceRecordTests
     private const string NameServer = "/usr/sbin/dnsmasq";
 
     [Theory]
+    [Interop]
     [InlineData("http", "")]
     [InlineData("https", "blue")]
     public async Task Members_and_clients_discover_the_cluster_through_SRV_records(string scheme, string service)
     {
-        Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
-        Assert.SkipUnless(File.Exists(NameServer), "dnsmasq is not at hand");
+        Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
+        Needs.Require(File.Exists(NameServer), "dnsmasq is not at hand");
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
         using var authority = new TestAuthority(folder.FullName);
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();

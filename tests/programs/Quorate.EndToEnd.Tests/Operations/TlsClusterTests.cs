@@ -21,6 +21,7 @@ public sealed class TlsClusterTests : IDisposable
     }
 
     [Fact]
+    [Interop]
     public async Task Quorate_and_Go_etcd_members_authenticate_each_other_with_mutual_TLS()
     {
         string go = Programs.Go("3.5", "etcd");
@@ -70,6 +71,7 @@ public sealed class TlsClusterTests : IDisposable
     }
 
     [Fact]
+    [Interop]
     public async Task Quorate_and_Go_etcd_members_form_a_cluster_with_auto_TLS()
     {
         string go = Programs.Go("3.5", "etcd");
@@ -99,7 +101,7 @@ public sealed class TlsClusterTests : IDisposable
     [Theory]
     [InlineData("TLS1.2", "")]
     [InlineData("TLS1.3", "")]
-    [InlineData("TLS1.2", "next")]
+    [InlineData("TLS1.2", "next", Traits = [Needs.Key, Needs.Interop])]
     public async Task A_member_logs_that_a_peer_rejects_its_certificate_name(string protocol, string version)
     {
         await using var cluster = new TestCluster();

@@ -6,7 +6,7 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>What a member has in the buckets of its database, by a snapshot that it streams.</summary>
+/// <summary>The contents of a member's database buckets, read from a snapshot.</summary>
 public sealed class BucketContents
 {
     private readonly Dictionary<string, Dictionary<string, string>> _buckets = [];
@@ -14,10 +14,10 @@ public sealed class BucketContents
     /// <summary>The pairs of a bucket, in hexadecimal.</summary>
     public Dictionary<string, string> this[byte[] bucket] => _buckets[Convert.ToHexString(bucket)];
 
-    /// <summary>The last entry of the log whose effects are in it.</summary>
+    /// <summary>The index of the last log entry that the database includes.</summary>
     public string Index => this[Buckets.Meta][Convert.ToHexString(MetaKeys.ConsistentIndex)];
 
-    /// <summary>The revision of the last compaction that was asked for, and of the last that was done.</summary>
+    /// <summary>The revisions of the last scheduled and the last finished compaction.</summary>
     public (string? Scheduled, string? Finished) Compactions => (
         this[Buckets.Meta].GetValueOrDefault(Convert.ToHexString("scheduledCompactRev"u8)),
         this[Buckets.Meta].GetValueOrDefault(Convert.ToHexString("finishedCompactRev"u8)));

@@ -27,7 +27,7 @@ public sealed class ClusterMember : IAsyncDisposable
 
     public string DataDirectory => Path.Combine(_dataDirectory, "data");
 
-    /// <summary>Flags added to those of the story.</summary>
+    /// <summary>Flags to pass after the standard ones.</summary>
     public List<string> ExtraArguments { get; } = [];
 
     /// <summary>Environment variables of the next start.</summary>
@@ -35,7 +35,7 @@ public sealed class ClusterMember : IAsyncDisposable
 
     public string PeerEntry => $"{Name}={Host.PeerUrl}";
 
-    /// <summary>Starts the member with the founding story's flags.</summary>
+    /// <summary>Starts the member with the flags that the README uses.</summary>
     public void Start(string initialCluster, string state = "new")
     {
         Program = RunningProgram.Start(Executable,

@@ -2,10 +2,10 @@ using System.Diagnostics;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>What a command that ran to its end left: its exit code, standard output and standard error.</summary>
+/// <summary>The exit code, standard output and standard error of a finished command.</summary>
 public sealed record Command(int ExitCode, string Output, string Error)
 {
-    /// <summary>Runs a program to its end.</summary>
+    /// <summary>Runs a program and waits until it exits.</summary>
     /// <param name="input">Its standard input.</param>
     public static async Task<Command> RunAsync(string path, IEnumerable<string> arguments, string input = "",
         IReadOnlyDictionary<string, string>? environment = null, int seconds = 60)
@@ -27,7 +27,7 @@ public sealed record Command(int ExitCode, string Output, string Error)
         }
         catch (IOException)
         {
-            // The program ended without reading what it was given.
+            // The program exited without reading its input.
         }
 
         using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(seconds));
@@ -44,7 +44,7 @@ public sealed record Command(int ExitCode, string Output, string Error)
         return new Command(process.ExitCode, await output, await error);
     }
 
-    /// <summary>Runs a program that must succeed, and gives its standard output.</summary>
+    /// <summary>Runs a program that must succeed, and returns its standard output.</summary>
     public static async Task<string> OutputAsync(string path, IEnumerable<string> arguments, string input = "",
         IReadOnlyDictionary<string, string>? environment = null)
     {

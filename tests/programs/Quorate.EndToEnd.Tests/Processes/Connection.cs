@@ -5,13 +5,13 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// A bare gRPC connection to one member, from its own host: what the test asserts does not lean on the client library.
+/// A plain gRPC connection to one member, so that assertions do not depend on the client library.
 /// </summary>
 public sealed class Connection : IDisposable
 {
     private readonly GrpcChannel _channel;
 
-    /// <param name="through">Puts something between the clients and the connection.</param>
+    /// <param name="through">Wraps the call invoker, for example with an interceptor.</param>
     public Connection(ClusterMember member, Func<CallInvoker, CallInvoker>? through = null)
     {
         var handler = new SocketsHttpHandler { ConnectTimeout = TimeSpan.FromSeconds(1), EnableMultipleHttp2Connections = false };

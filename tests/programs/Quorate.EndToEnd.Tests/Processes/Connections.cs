@@ -1,6 +1,6 @@
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>The connections of one client, to members that come and go.</summary>
+/// <summary>A cache of connections, one for each member.</summary>
 public sealed class Connections : IDisposable
 {
     private readonly Dictionary<ClusterMember, Connection> _byMember = [];

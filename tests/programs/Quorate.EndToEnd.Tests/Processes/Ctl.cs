@@ -1,9 +1,9 @@
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>A command line client, ours or Go's, aimed at some endpoints.</summary>
+/// <summary>Runs the etcdctl of Quorate or of Go etcd against some endpoints.</summary>
 /// <param name="Program">The path of etcdctl.</param>
 /// <param name="Endpoints">Client URLs, separated by commas.</param>
-/// <param name="NetworkNamespace">Where it runs.</param>
+/// <param name="NetworkNamespace">The network namespace to run in; null for that of the tests.</param>
 public sealed record Ctl(string Program, string Endpoints, string? NetworkNamespace = null)
 {
     /// <summary>Flags of every command: certificates, a user.</summary>
@@ -24,7 +24,7 @@ public sealed record Ctl(string Program, string Endpoints, string? NetworkNamesp
             : Command.RunAsync("ip", ["netns", "exec", NetworkNamespace, Program, .. words], input);
     }
 
-    /// <summary>Runs a command that must succeed; gives its standard output.</summary>
+    /// <summary>Runs a command that must succeed, and returns its standard output.</summary>
     public async Task<string> RunAsync(params string[] arguments)
     {
         Command command = await TryAsync(arguments);
@@ -33,7 +33,7 @@ public sealed record Ctl(string Program, string Endpoints, string? NetworkNamesp
         return command.Output;
     }
 
-    /// <summary>Runs a command again and again until it succeeds with an output that fits.</summary>
+    /// <summary>Retries a command until it succeeds and its output satisfies the condition.</summary>
     public async Task<string> UntilAsync(Func<string, bool> fits, params string[] arguments)
     {
         Command last = new(-1, "", "");

@@ -2,13 +2,11 @@ using Grpc.Core;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Waits for what another process brings about, by asking again until it is so.</summary>
+/// <summary>Polls for a state of another process.</summary>
 public static class Eventually
 {
-    /// <summary>
-    /// Asks until the condition holds; fails with what <paramref name="told"/> says when it does not within the time.
-    /// </summary>
-    public static async Task HoldsAsync(Func<Task<bool>> condition, Func<string> told, int seconds = 60)
+    /// <summary>Polls until the condition holds. After the timeout it fails with the given description.</summary>
+    public static async Task HoldsAsync(Func<Task<bool>> condition, Func<string> describe, int seconds = 60)
     {
         long deadline = Environment.TickCount64 + (seconds * 1000L);
         while (true)
@@ -18,12 +16,12 @@ public static class Eventually
                 return;
             }
 
-            Assert.True(Environment.TickCount64 < deadline, $"after {seconds} s still not so: {told()}");
+            Assert.True(Environment.TickCount64 < deadline, $"after {seconds} s the condition is still false: {describe()}");
             await Task.Delay(50);
         }
     }
 
-    /// <summary>Repeats a call, which gets its deadline, for as long as the cluster is unavailable.</summary>
+    /// <summary>Retries a call, with a new deadline each time, while the cluster is unavailable.</summary>
     public static async Task<T> AnswerAsync<T>(Func<DateTime, AsyncUnaryCall<T>> call)
     {
         (T Answer, RpcException? Error) last = default;

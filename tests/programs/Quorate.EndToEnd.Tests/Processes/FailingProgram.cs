@@ -1,6 +1,6 @@
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>A script that runs a program under strace, which tampers with one kind of system call.</summary>
+/// <summary>A script that runs a program under strace, which injects a fault into one system call.</summary>
 public sealed class FailingProgram : IDisposable
 {
     private const string Strace = "/usr/bin/strace";
@@ -11,7 +11,7 @@ public sealed class FailingProgram : IDisposable
     /// <param name="file">If given, only calls on this file count.</param>
     public FailingProgram(string program, string fault, string? file = null)
     {
-        Assert.SkipUnless(File.Exists(Strace), "strace is not installed");
+        Needs.Require(File.Exists(Strace), "strace is not installed");
         _files = Directory.CreateTempSubdirectory("quorate-strace-");
 
         // With -D, the program keeps the process id of the script.

@@ -19,7 +19,7 @@ public sealed class LiveLeases : IAsyncDisposable
 
     private LiveLeases(Func<IReadOnlyList<ClusterMember>> members) => _members = members;
 
-    /// <param name="members">The members there are now; asked at every renewal.</param>
+    /// <param name="members">Returns the current members; called for every renewal.</param>
     public static async Task<LiveLeases> GrantAsync(Func<IReadOnlyList<ClusterMember>> members, int count)
     {
         var leases = new LiveLeases(members);
@@ -68,7 +68,7 @@ public sealed class LiveLeases : IAsyncDisposable
             }
             catch (Exception error) when (error is RpcException or OperationCanceledException)
             {
-                // The member went, or the test ends: on with the next one.
+                // The member has stopped, or the test is ending. Try the next member.
             }
         }
     }

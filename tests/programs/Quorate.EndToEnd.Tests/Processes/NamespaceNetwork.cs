@@ -1,8 +1,8 @@
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// A network of the test's own: one network namespace that stands for the switch, and one for each host, with the address asked
-/// for. Needs root; all of it is gone when the test ends.
+/// A private network: one network namespace acts as the switch, and each host has another one. It needs root, and is deleted when
+/// the test ends.
 /// </summary>
 public sealed class NamespaceNetwork : IAsyncDisposable
 {
@@ -42,19 +42,19 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     }
 
     /// <summary>
-    /// Takes a host's cable out at the switch, or puts it back. Programs on the host continue reaching each other.
+    /// Disconnects a host from the switch, or reconnects it. Programs on the same host can still reach each other.
     /// </summary>
     public Task SetLinkAsync(Host host, bool up) =>
         IpAsync("-n", Switch, "link", "set", $"p{_namespaces.IndexOf(host.NetworkNamespace!)}", up ? "up" : "down");
 
-    /// <summary>Starts a name server at the switch, which programs that are started from now on ask.</summary>
+    /// <summary>Starts a DNS server on the switch. Programs that start afterwards use it.</summary>
     /// <param name="dnsmasq">The path of the program.</param>
     /// <param name="records">Flags of dnsmasq(8).</param>
     public async Task<RunningProgram> ServeNamesAsync(string dnsmasq, IEnumerable<string> records)
     {
         foreach (string name in _namespaces)
         {
-            // "ip netns exec" shows these files in the place of those in /etc.
+            // "ip netns exec" mounts these files over those in /etc.
             Directory.CreateDirectory(FilesOf(name));
             await File.WriteAllTextAsync(Path.Combine(FilesOf(name), "resolv.conf"), $"nameserver {SwitchAddress}\n");
         }

@@ -6,7 +6,7 @@ using System.Runtime.InteropServices;
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// Connections of the test itself that begin in a network namespace: a client on that host, whatever its cable does.
+/// Opens sockets inside a host's network namespace, so that the test reaches the host even while it is disconnected.
 /// </summary>
 internal static partial class NamespaceSockets
 {
@@ -29,7 +29,7 @@ internal static partial class NamespaceSockets
         }
     }
 
-    /// <summary>A socket stays in the namespace of the thread that made it; so that is a thread of its own, which ends.</summary>
+    /// <summary>A socket keeps the namespace of the thread that created it, so a temporary thread creates it.</summary>
     private static Task<Socket> SocketInAsync(string name)
     {
         var made = new TaskCompletionSource<Socket>(TaskCreationOptions.RunContinuationsAsynchronously);

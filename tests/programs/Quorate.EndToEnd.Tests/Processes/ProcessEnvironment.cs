@@ -12,7 +12,7 @@ public static class ProcessEnvironment
             start.Environment.Remove(name);
         }
 
-        // etcdctl 3.4 would speak the second version of the API by itself on some systems.
+        // etcdctl 3.4 defaults to the v2 API on some systems.
         start.Environment["ETCDCTL_API"] = "3";
         foreach ((string name, string value) in additions ?? new Dictionary<string, string>())
         {

@@ -2,7 +2,7 @@ using System.Reflection;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Where the programs are: ours (published, or as built beside the tests) and Go's, where they are at hand.</summary>
+/// <summary>Finds the executables of Quorate (published, or built with the tests) and of Go etcd.</summary>
 public static class Programs
 {
     public static string Etcd => Ours("etcd");
@@ -11,15 +11,13 @@ public static class Programs
 
     public static string Etcdutl => Ours("etcdutl");
 
-    /// <summary>
-    /// Go etcd's program of a minor version, such as "3.5". The test is skipped, with the reason, where it is missing.
-    /// </summary>
+    /// <summary>Returns the path of a program of Go etcd. The version is "3.4", "3.5" or "next".</summary>
     public static string Go(string version, string name)
     {
         string? root = Environment.GetEnvironmentVariable("QUORATE_GO_ETCD");
-        Assert.SkipWhen(string.IsNullOrEmpty(root), "QUORATE_GO_ETCD does not name a directory with Go etcd");
+        Needs.Require(!string.IsNullOrEmpty(root), "QUORATE_GO_ETCD does not name a directory with Go etcd");
         string path = Path.Combine(root!, version, name);
-        Assert.SkipUnless(File.Exists(path), $"Go etcd is not at hand: {path}");
+        Needs.Require(File.Exists(path), $"Go etcd is missing: {path}");
         return path;
     }
 
@@ -37,11 +35,11 @@ public static class Programs
     /// <summary>A program of the samples, as it was built beside the tests.</summary>
     public static string Sample(string name) => Built("samples", name);
 
-    private static string Built(string room, string name)
+    private static string Built(string folder, string name)
     {
         string configuration = typeof(Programs).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
             .Single(attribute => attribute.Key == "Configuration").Value!;
-        return Path.Combine(Root, room, name, "bin", configuration, "net10.0", name);
+        return Path.Combine(Root, folder, name, "bin", configuration, "net10.0", name);
     }
 
     /// <summary>The folder of the repository.</summary>

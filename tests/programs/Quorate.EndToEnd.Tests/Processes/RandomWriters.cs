@@ -64,7 +64,7 @@ public sealed class RandomWriters : IAsyncDisposable
             }
             catch (RpcException)
             {
-                // What came of it, the history of the store tells.
+                // The outcome is unknown. The store's history will show it.
                 await Task.Delay(5);
             }
         }

@@ -9,7 +9,7 @@ using Quorate.Simulation.Histories;
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// Clients that write, delete and read a few keys, each through one member, and record what they were told, so that the whole can
+/// Clients that write, delete and read a few keys, each through one member, and record the responses, so that the history can
 /// be checked for linearizability.
 /// </summary>
 public sealed class RecordedClients : IAsyncDisposable
@@ -17,7 +17,7 @@ public sealed class RecordedClients : IAsyncDisposable
     private const string Prefix = "recorded/";
     private const int Keys = 5;
 
-    /// <summary>A client thinks between two calls; otherwise the clients take the machine from the members.</summary>
+    /// <summary>Clients pause between calls, so that they leave processor time for the members.</summary>
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(3);
 
     private readonly CancellationTokenSource _stop = new();
@@ -28,7 +28,7 @@ public sealed class RecordedClients : IAsyncDisposable
     private readonly string _prefix;
     private int _answered;
 
-    /// <param name="members">The members there are now; asked at every call.</param>
+    /// <param name="members">Returns the current members; called for every request.</param>
     public RecordedClients(Func<IReadOnlyList<ClusterMember>> members, int clients = 6, string prefix = Prefix)
     {
         _prefix = prefix;
@@ -45,7 +45,7 @@ public sealed class RecordedClients : IAsyncDisposable
     }
 
     /// <summary>
-    /// Ends the clients, and compares what they were told with what the store went through, as a member has it.
+    /// Stops the clients, and compares their responses with the history that a member has stored.
     /// </summary>
     public async Task AssertLinearizableAsync(ClusterMember member)
     {
@@ -54,7 +54,7 @@ public sealed class RecordedClients : IAsyncDisposable
         TestContext.Current.TestOutputHelper?.WriteLine($"{count} operations of {_clients.Length} clients are linearizable");
     }
 
-    /// <summary>Asserts that the changes explain every answer to the clients, which have ended. Returns their calls.</summary>
+    /// <summary>Asserts that the stored changes explain every response of the stopped clients. Returns their calls.</summary>
     public int AssertExplainedBy(IReadOnlyList<StoredChange> changes)
     {
         Operation[] operations = [.. _operations.OrderBy(operation => operation.Begun)];
@@ -70,7 +70,7 @@ public sealed class RecordedClients : IAsyncDisposable
         await Task.WhenAll(_clients);
     }
 
-    /// <summary>Every change of the clients' keys, by a watch from the first revision up to a mark.</summary>
+    /// <summary>Reads every change of the clients' keys with a watch, from the first revision up to a marker key.</summary>
     private static async Task<List<StoredChange>> ChangesAsync(ClusterMember member)
     {
         using var connection = new Connection(member);
@@ -140,7 +140,7 @@ public sealed class RecordedClients : IAsyncDisposable
             }
             catch (RpcException)
             {
-                // What came of it is open. Another call cannot tell either, so the record says so.
+                // The outcome is unknown, and is recorded as such.
             }
 
             _operations.Enqueue(operation);

@@ -8,8 +8,7 @@ using Quorate.Simulation.Histories;
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// A watch of everything that continues through one member after another, each time from where it ended, as clients do. It records
-/// what it was told.
+/// Watches all keys and records the events. After a disconnection it resumes at the next member, as clients do.
 /// </summary>
 public sealed class RecordedWatch : IAsyncDisposable
 {
@@ -20,8 +19,8 @@ public sealed class RecordedWatch : IAsyncDisposable
     private long _next;
     private int _member;
 
-    /// <param name="members">The members there are now; asked whenever the watch begins again.</param>
-    /// <param name="first">The first revision that it wants.</param>
+    /// <param name="members">Returns the current members; called for every reconnection.</param>
+    /// <param name="first">The start revision.</param>
     public RecordedWatch(Func<IReadOnlyList<ClusterMember>> members, long first, int member)
     {
         _members = members;
@@ -33,7 +32,7 @@ public sealed class RecordedWatch : IAsyncDisposable
     /// <summary>The events with their values. Read it after <see cref="UntilAsync"/>.</summary>
     public IReadOnlyList<StoredChange> Changes => _events;
 
-    /// <summary>Waits until it has a revision, and gives all that it was told, in that order.</summary>
+    /// <summary>Waits until a revision has arrived, and returns all events in order.</summary>
     public async Task<IReadOnlyList<(long Revision, string Key)>> UntilAsync(long revision)
     {
         await Eventually.HoldsAsync(() => Task.FromResult(Interlocked.Read(ref _next) > revision),
@@ -60,7 +59,7 @@ public sealed class RecordedWatch : IAsyncDisposable
             }
             catch (RpcException)
             {
-                // The member went, or the test ends: on with the next one.
+                // The member has stopped, or the test is ending. Try the next member.
             }
         }
     }

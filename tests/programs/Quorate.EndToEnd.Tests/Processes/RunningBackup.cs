@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>"etcdutl backup run" as a process that is started again and again, and the other commands on its folder.</summary>
+/// <summary>Starts and restarts "etcdutl backup run", and runs the other backup commands on its folder.</summary>
 /// <param name="source">Flags that say where the cluster is.</param>
 public sealed class RunningBackup(string folder, params string[] source) : IAsyncDisposable
 {
@@ -12,7 +12,7 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
 
     public RunningProgram? Program { get; private set; }
 
-    /// <summary>All that it said, in all its runs.</summary>
+    /// <summary>The output of all runs.</summary>
     public string Output => string.Join('\n', _outputs.Append(Program?.Output ?? ""));
 
     public void Start(params string[] options)
@@ -24,7 +24,7 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
     public Task<Command> RunAsync(string command, params string[] options) =>
         Command.RunAsync(Programs.Etcdutl, ["backup", command, folder, .. options]);
 
-    /// <summary>What can be restored: for each part of the backup the first and the last revision.</summary>
+    /// <summary>Returns the first and the last restorable revision of each part of the backup.</summary>
     public async Task<IReadOnlyList<(long From, long To)>> ListAsync()
     {
         Command listed = await RunAsync("list", "--write-out=json");
@@ -40,12 +40,12 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
             () => $"revision {revision} is not in the backup, which has {string.Join(", ", parts)}:\n{Output}");
     }
 
-    /// <summary>Waits until it has noted something after a time.</summary>
+    /// <summary>Waits until the backup has recorded a later time than the given one.</summary>
     public Task HasAsync(DateTime time) => Eventually.HoldsAsync(async () =>
         JsonDocument.Parse((await RunAsync("list", "--write-out=json")).Output).RootElement.EnumerateArray().Last()
             .GetProperty("to").GetDateTime() >= time, () => $"nothing since {time:O}:\n{Output}");
 
-    /// <summary>Waits until it says something.</summary>
+    /// <summary>Waits until the output contains a text.</summary>
     public Task SaysAsync(string text) => Eventually.HoldsAsync(() =>
         Task.FromResult(Program!.Output.Contains(text, StringComparison.Ordinal)), () => $"no \"{text}\" in:\n{Output}");
 

@@ -63,7 +63,7 @@ public sealed partial class RunningProgram : IAsyncDisposable
         return program;
     }
 
-    /// <summary>SIGKILL, and waits until the process is gone.</summary>
+    /// <summary>Sends SIGKILL, and waits until the process has exited.</summary>
     public async Task KillAsync()
     {
         if (!_process.HasExited)
@@ -82,7 +82,7 @@ public sealed partial class RunningProgram : IAsyncDisposable
         }
     }
 
-    /// <summary>SIGTERM, and the exit code.</summary>
+    /// <summary>Sends SIGTERM, and returns the exit code.</summary>
     public async Task<int> StopAsync()
     {
         const int Terminate = 15;
@@ -90,7 +90,7 @@ public sealed partial class RunningProgram : IAsyncDisposable
         return await ExitAsync();
     }
 
-    /// <summary>Waits for the end that the program comes to by itself.</summary>
+    /// <summary>Waits until the program exits by itself.</summary>
     public async Task<int> ExitAsync(int seconds = 60)
     {
         using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(seconds));

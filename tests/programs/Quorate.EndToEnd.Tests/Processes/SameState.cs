@@ -6,11 +6,11 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>What every member must have in common, whoever made it: asked of each one by itself.</summary>
+/// <summary>Compares the state of Quorate and Go members by querying each one separately.</summary>
 public static class SameState
 {
     /// <summary>
-    /// Makes something of every kind, so that the comparison has something to compare. Authentication stays off.
+    /// Creates state of every kind for the comparison. Authentication stays off.
     /// </summary>
     public static async Task MakeAsync(ClusterMember member)
     {
@@ -31,7 +31,7 @@ public static class SameState
             deadline: deadline);
     }
 
-    /// <summary>Raises an alarm in the name of nobody, and waits until all members say the same of everything.</summary>
+    /// <summary>Raises an alarm for no real member, and waits until all members report the same state.</summary>
     public static async Task AssertAsync(TestCluster cluster)
     {
         ClusterMember[] members = [.. cluster.Members];

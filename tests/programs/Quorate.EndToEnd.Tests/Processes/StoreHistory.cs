@@ -8,14 +8,14 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Every change of a store, and from them its keys at any revision, by rules of its own.</summary>
+/// <summary>An independent model that replays the changes of a store to find its keys at any revision.</summary>
 public sealed class StoreHistory
 {
     private readonly List<Event> _events = [];
 
     public long Revision => _events.Count > 0 ? _events[^1].Kv.ModRevision : 1;
 
-    /// <summary>All changes up to now, as a member tells them from the first one on.</summary>
+    /// <summary>Reads all changes from a member, from the first revision on.</summary>
     public static async Task<StoreHistory> ReadAsync(ClusterMember member)
     {
         using var connection = new Connection(member);

@@ -66,7 +66,7 @@ public sealed class TestCluster : IAsyncDisposable
     public async Task AssertEqualHashesAsync()
     {
         Connection[] connections = [.. Members.Select(member => new Connection(member))];
-        string told = "";
+        string observed = "";
         await Eventually.HoldsAsync(async () =>
             {
                 try
@@ -79,23 +79,23 @@ public sealed class TestCluster : IAsyncDisposable
                         hashes.Add((response.Hash, response.CompactRevision, response.Header.Revision));
                     }
 
-                    told = string.Join(", ", hashes);
+                    observed = string.Join(", ", hashes);
                     return hashes.Distinct().Count() == 1;
                 }
                 catch (RpcException error)
                 {
-                    told = error.Status.ToString();
+                    observed = error.Status.ToString();
                     return false;
                 }
             },
-            () => $"hashes differ: {told}");
+            () => $"hashes differ: {observed}");
         foreach (Connection connection in connections)
         {
             connection.Dispose();
         }
     }
 
-    /// <summary>The member that leads, by its own word.</summary>
+    /// <summary>Returns the member that reports itself as the leader.</summary>
     public async Task<ClusterMember> LeaderAsync()
     {
         ClusterMember? leader = null;

@@ -26,7 +26,7 @@ public sealed class WriteLoad : IAsyncDisposable
 
     public string Prefix { get; }
 
-    /// <summary>The members that are written through; they may be changed under way.</summary>
+    /// <summary>The members that receive the puts. The list may change while the writers run.</summary>
     public ClusterMember[] Members
     {
         get => Volatile.Read(ref _members);
@@ -37,11 +37,11 @@ public sealed class WriteLoad : IAsyncDisposable
     public ConcurrentDictionary<string, string> Acknowledged { get; } = new();
 
     /// <summary>
-    /// The longest time in milliseconds that any one writer had to wait for its next acknowledgement, tries that failed included.
+    /// The longest time in milliseconds that any one writer had to wait for its next acknowledgement, including failed attempts.
     /// </summary>
     public long LongestPause => Interlocked.Read(ref _longestPause);
 
-    /// <summary>Forgets the pauses so far.</summary>
+    /// <summary>Resets the longest pause.</summary>
     public void StartMeasuringPauses()
     {
         Interlocked.Exchange(ref _measuredSince, Environment.TickCount64);

@@ -15,9 +15,10 @@ namespace Quorate.EndToEnd.Tests.Safety;
 public sealed class ChaosTests
 {
     [Fact]
+    [Interop]
     public async Task The_client_history_stays_linearizable_under_random_faults()
     {
-        Assert.SkipUnless(NamespaceNetwork.IsPossible && File.Exists("/usr/sbin/nft"),
+        Needs.Require(NamespaceNetwork.IsPossible && File.Exists("/usr/sbin/nft"),
             "network namespaces need root, iproute2 and nftables");
         int seconds = Number("QUORATE_CHAOS_SECONDS", 60), seed = Number("QUORATE_CHAOS_SEED", Random.Shared.Next(1_000_000));
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();

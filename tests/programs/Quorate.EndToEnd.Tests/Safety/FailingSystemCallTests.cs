@@ -6,6 +6,7 @@ namespace Quorate.EndToEnd.Tests.Safety;
 /// Injects failures into system calls that the simulator does not cover: mmap, sockets, child processes, and the calls of a
 /// restore. The first call of each kind fails, then the second, and so on up to QUORATE_FAILING_CALLS (1 by default).
 /// </summary>
+[Interop]
 public sealed class FailingSystemCallTests(ITestOutputHelper output)
 {
     [Fact]

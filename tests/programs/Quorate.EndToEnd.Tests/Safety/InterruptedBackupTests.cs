@@ -23,9 +23,10 @@ public sealed class InterruptedBackupTests : IAsyncDisposable
     }
 
     [Fact]
+    [Interop]
     public async Task An_interrupted_backup_still_restores_any_revision_exactly()
     {
-        Assert.SkipUnless(NamespaceNetwork.IsPossible, "a small disk can only be mounted by root");
+        Needs.Require(NamespaceNetwork.IsPossible, "a small disk can only be mounted by root");
         Directory.CreateDirectory(Disk);
         await Command.OutputAsync("mount", ["-t", "tmpfs", "-o", "size=96m,mode=0700", "quorate-backup", Disk]);
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],

@@ -43,6 +43,7 @@ public sealed class LargeSnapshotTests
     }
 
     [Theory]
+    [Interop]
     [InlineData("3.4")]
     [InlineData("3.5")]
     public async Task A_Go_etcd_member_receives_the_whole_database_in_one_snapshot(string version)

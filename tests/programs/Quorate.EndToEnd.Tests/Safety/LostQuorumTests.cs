@@ -77,6 +77,7 @@ public sealed class LostQuorumTests
 
     /// <summary>Go etcd must be able to start on the directory that Quorate's etcdutl recovers.</summary>
     [Theory]
+    [Interop]
     [InlineData("3.5")]
     [InlineData("next")]
     public async Task Etcdutl_checks_and_recovers_data_directories_of_Go_etcd(string version)

@@ -81,7 +81,7 @@ public sealed class TwoHistoriesTests
 
     [Theory]
     [InlineData("")]
-    [InlineData("next")]
+    [InlineData("next", Traits = [Needs.Key, Needs.Interop])]
     public async Task A_member_that_has_missed_a_restore_does_not_undo_it(string tool)
     {
         string restore = tool.Length == 0 ? Programs.Etcdutl : Programs.Go(tool, "etcdutl");
@@ -173,6 +173,7 @@ public sealed class TwoHistoriesTests
 
     /// <summary>etcd 3.5 stores no client URLs in the database, and leaves a newer storage version in it.</summary>
     [Fact]
+    [Interop]
     public async Task A_restored_cluster_keeps_one_history_ID_through_a_rolling_upgrade_from_etcd_3_5()
     {
         string go = Programs.Go("3.5", "etcd");
@@ -199,6 +200,7 @@ public sealed class TwoHistoriesTests
 
     /// <summary>A restore by etcdctl 3.4 leaves the old members in the database, where they look like started members.</summary>
     [Fact]
+    [Interop]
     public async Task A_cluster_starts_from_a_snapshot_restored_by_etcdctl_3_4()
     {
         string restore = Programs.Go("3.4", "etcdctl");

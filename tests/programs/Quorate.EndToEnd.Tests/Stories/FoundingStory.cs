@@ -13,9 +13,10 @@ public sealed partial class FoundingStory
     private static readonly string[] s_addresses = ["192.168.10.109", "192.168.10.110", "192.168.10.114", "192.168.10.117"];
 
     [Fact]
+    [Interop]
     public async Task A_fourth_member_is_added_and_removed_on_fixed_addresses_with_the_expected_IDs()
     {
-        Assert.SkipUnless(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
+        Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
         var hosts = new List<Host>();
         foreach (string address in s_addresses)
@@ -32,6 +33,7 @@ public sealed partial class FoundingStory
         await RunAsync(Host.Loopbacks(4), null, Programs.Etcdctl, null, null);
 
     [Theory]
+    [Interop]
     [InlineData("3.4")]
     [InlineData("3.5")]
     public async Task A_fourth_member_is_added_and_removed_with_the_etcdctl_of_Go_etcd(string version) =>

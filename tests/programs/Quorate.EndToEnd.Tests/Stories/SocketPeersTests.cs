@@ -23,7 +23,7 @@ public sealed class SocketPeersTests
 
     [Theory]
     [InlineData("")]
-    [InlineData("next")]
+    [InlineData("next", Traits = [Needs.Key, Needs.Interop])]
     public async Task Members_replicate_over_Unix_sockets_with_TLS(string version)
     {
         string other = version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd");

@@ -30,7 +30,7 @@ internal sealed class ControlPlane : IAsyncDisposable
     public static string Find(string program)
     {
         string? folder = Environment.GetEnvironmentVariable("QUORATE_KUBERNETES");
-        Assert.SkipWhen(string.IsNullOrEmpty(folder), "QUORATE_KUBERNETES does not name a folder with Kubernetes' programs");
+        Needs.Require(!string.IsNullOrEmpty(folder), "QUORATE_KUBERNETES does not name a folder with Kubernetes' programs");
         return Path.Combine(folder!, program);
     }
 

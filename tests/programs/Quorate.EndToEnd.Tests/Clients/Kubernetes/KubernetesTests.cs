@@ -8,6 +8,7 @@ namespace Quorate.EndToEnd.Tests.Clients.Kubernetes;
 /// replaced, and a backup is restored. No data may be lost, and the API server's watch cache must agree with the store.
 /// QUORATE_PODS sets the number of pods.
 /// </summary>
+[Interop]
 public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
 {
     private const int DefaultPods = 1000;
