@@ -78,7 +78,7 @@ public sealed class ProgressTests
     [InlineData(8, 406, 4)]
     [InlineData(15, 408, 5)]
     [InlineData(15, 0, 15)]
-    public void The_inflight_window_is_full_at_its_message_limit_or_once_it_reaches_its_byte_limit(int size, ulong bytes, int expected)
+    public void The_inflight_window_is_full_at_its_message_limit_or_its_byte_limit(int size, ulong bytes, int expected)
     {
         var window = new Inflights(size, bytes);
         ulong i = 0;

@@ -5,15 +5,20 @@ using Quorate.Simulation.Runs;
 
 const string Usage = """
     usage:
-      --seeds N [--first-seed S]       a batch of seeds; without a first seed it is drawn, and printed
-      --minutes M [--first-seed S]     as many seeds as there is time for
-      --seed S [--only F,F] [--for SECONDS] [--trace] [--picture FILE.svg] [--twice]
-                                       one seed, with some of its faults only, with a line for each event, as a picture
+      --seeds N [--first-seed S]       Run N seeds. The default first seed is random, and is printed.
+      --minutes M [--first-seed S]     Run seeds for M minutes.
+      --seed S                         Run one seed, with these options:
+          --only F,F                   Inject only the faults with these numbers, or "none".
+          --for SECONDS                Inject faults for this many virtual seconds.
+          --trace                      Print one line per event.
+          --picture FILE.svg           Draw the run as a timeline.
+          --twice                      Run the seed twice, and check that both runs are identical.
       --calls [--minutes M] [--first-seed S]
-                                       lets each call of a member's file system fail once, in each way; with M as many as there is time for
-      --call NUMBER,FAILURE [--trace]  one of these
-      --bugs all|NAME,NAME [--seeds N] plants bugs, and tells after how many seeds each was found
-      --bug NAME with any of the first  plants one bug
+                                       Make each file system call of a member fail once, in each possible way.
+                                       With --minutes, try a random selection for M minutes.
+      --call NUMBER,FAILURE [--trace]  Make one file system call fail.
+      --bugs all|NAME,NAME [--seeds N] Plant each bug in turn, and print after how many seeds it was found.
+      --bug NAME                       Plant one bug. Combine it with --seeds, --minutes, --seed, --calls or --call.
     """;
 
 var words = new Queue<string>(args);

@@ -4,7 +4,7 @@ using Quorate.Simulation.Runs;
 namespace Quorate.Simulation.Bugs;
 
 /// <summary>
-/// The other side of <see cref="BugHunt"/>: runs seeds with one bug after another, and says each time what comes of it.
+/// The child process of <see cref="BugHunt"/>. It runs seeds with each bug planted in turn, and prints the results.
 /// </summary>
 internal static class BugTrap
 {
@@ -18,8 +18,8 @@ internal static class BugTrap
             for (int seed = first; seed < first + seeds && found is null; seed++)
             {
                 Console.WriteLine($"seed {seed}");
-                found = KnownBug.All.Single(each => each.Bug == bug).IsOfCores
-                    ? FailureOfCores(seed)
+                found = KnownBug.All.Single(each => each.Bug == bug).NeedsBareRaft
+                    ? FailureOfBareRaft(seed)
                     : Shrinker.Failure(new RunOptions(seed));
             }
 
@@ -29,7 +29,7 @@ internal static class BugTrap
         return 0;
     }
 
-    private static string? FailureOfCores(int seed)
+    private static string? FailureOfBareRaft(int seed)
     {
         try
         {

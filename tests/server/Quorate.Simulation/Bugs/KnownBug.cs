@@ -4,11 +4,12 @@ namespace Quorate.Simulation.Bugs;
 /// <param name="Rows">
 /// The historic bugs of etcd that it reproduces, by their numbers in spec 08 §21; empty if etcd never had it.
 /// </param>
-/// <param name="Text">What goes wrong.</param>
-/// <param name="IsOfCores">
-/// Only the cores without their members can show it: it needs joint configurations or messages that no member sends.
+/// <param name="Text">A description of the wrong behaviour.</param>
+/// <param name="NeedsBareRaft">
+/// True if only a cluster of bare Raft nodes can reveal the bug, because it needs joint configurations or messages that real
+/// members never send.
 /// </param>
-internal sealed record KnownBug(Bug Bug, string Rows, string Text, bool IsOfCores = false)
+internal sealed record KnownBug(Bug Bug, string Rows, string Text, bool NeedsBareRaft = false)
 {
     public static readonly IReadOnlyList<KnownBug> All =
     [
@@ -39,7 +40,7 @@ internal sealed record KnownBug(Bug Bug, string Rows, string Text, bool IsOfCore
         new(Bug.LearnersCount, "", "learners count towards the majority"),
         new(Bug.RemovedLeaderCounts, "", "a removed leader counts its own copy"),
         new(Bug.MatchingTailIsCut, "", "an append that a follower already has removes the entries after it"),
-        new(Bug.WholeLogIsAcknowledged, "", "a follower acknowledges entries that the leader did not send", IsOfCores: true),
+        new(Bug.WholeLogIsAcknowledged, "", "a follower acknowledges entries that the leader did not send", NeedsBareRaft: true),
         new(Bug.HeartbeatCommitsAnything, "", "a heartbeat commits entries that the follower may not have"),
         new(Bug.StaysInProbe, "B-15", "a follower stays in the probe state after it has caught up"),
         new(Bug.FullWindowNeverDrains, "B-16", "lost appends fill the send window of a follower permanently"),
@@ -47,24 +48,24 @@ internal sealed record KnownBug(Bug Bug, string Rows, string Text, bool IsOfCore
         new(Bug.SnapshotReplacesNewerState, "", "an old snapshot replaces a newer state"),
         new(Bug.LogWaitsForSnapshots, "", "the leader keeps its log in memory until each member has its snapshot"),
         new(Bug.LateAnswerOfDiskCounts, "",
-            "a late acknowledgement of the disk marks an entry as durable that has been replaced", IsOfCores: true),
+            "a late acknowledgement of the disk marks an entry as durable that has been replaced", NeedsBareRaft: true),
         new(Bug.ChangeCountsAtAppend, "", "a change of members takes effect when it is proposed"),
         new(Bug.SecondChangeIsTaken, "B-01", "a new leader accepts a change while an earlier one is not applied"),
-        new(Bug.JointStateIsLeftTwice, "B-18", "a joint configuration is left twice", IsOfCores: true),
+        new(Bug.JointStateIsLeftTwice, "B-18", "a joint configuration is left twice", NeedsBareRaft: true),
         new(Bug.PromotionIsNotStored, "B-14", "the promotion of a learner is not stored in the database"),
         new(Bug.PromotesWhoNeverStarted, "B-13", "a learner is promoted although it never started"),
         new(Bug.PromotesDeadLearner, "", "a learner is promoted although it has died"),
-        new(Bug.StrangerRemovesMember, "", "a member believes any web server that says that it was removed"),
+        new(Bug.StrangerRemovesMember, "", "a member stops when a foreign web server claims that it was removed"),
         new(Bug.RemovedMemberStays, "B-44", "a removed member does not stop"),
         new(Bug.RemovedMemberLeavesAtOnce, "", "a removed member stops before a majority of the others knows of the removal"),
         new(Bug.LeaderWritesBehindItsRemoval, "",
             "a leader appends entries after its own removal, so it cannot vote for the others"),
         new(Bug.ChangesAreCheckedBeforeTheyWait, "", "queued changes are not checked again before they are proposed"),
-        new(Bug.RemovalIsToldEarly, "", "a member learns of its removal before the leader has synced that it is committed"),
+        new(Bug.RemovalIsToldEarly, "", "a member learns of its removal before the leader has synced the commit index"),
         new(Bug.ReadsWithoutQuorum, "", "a leader answers reads without confirming that it still leads"),
         new(Bug.ReadsBeforeFirstCommit, "B-19", "a new leader answers reads before it knows what is committed"),
         new(Bug.AnyEchoConfirmsReads, "B-20",
-            "a response to an earlier round of heartbeats confirms a later read", IsOfCores: true),
+            "a response to an earlier round of heartbeats confirms a later read", NeedsBareRaft: true),
         new(Bug.LastMemberReadsTooEarly, "",
             "the last member reads locally before it has applied what the removed one has acknowledged"),
         new(Bug.ReadsMissWhatIsBeingCommitted, "B-46", "a read does not see the batch that is being committed to the database"),
@@ -84,7 +85,8 @@ internal sealed record KnownBug(Bug Bug, string Rows, string Text, bool IsOfCore
         new(Bug.PagesAreReusedTooEarly, "", "pages are overwritten while a reader uses them"),
         new(Bug.MetaIsWrittenBeforePages, "", "a commit refers to pages that are not on disk yet"),
         new(Bug.AuthIsNotReloaded, "B-27", "users and roles are not loaded from an installed snapshot"),
-        new(Bug.ProposerIgnoresOldPatches, "", "a transaction is proposed that older patches judge differently"),
+        new(Bug.ProposerIgnoresOldPatches, "",
+            "a member proposes a transaction that older patch releases of etcd authorize differently"),
         new(Bug.TransactionsStopHalfway, "B-28", "a transaction fails after it has changed something"),
         new(Bug.RevisionFallsAfterCompaction, "B-29", "the revision goes back after the last deletion is compacted"),
         new(Bug.CompactionTakesItsTombstone, "B-30", "a compaction removes the deletion at its own revision"),

@@ -7,8 +7,8 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Simulation.Clients;
 
 /// <summary>
-/// Changes users, roles and their rights, switches the asking for them on and off, and writes as a user who may write some keys
-/// only. All members must judge alike, at the same place of the log.
+/// Changes users, roles and permissions, enables and disables auth, and writes as a user with limited permissions. All members
+/// must make the same authorization decision for each log entry.
 /// </summary>
 internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
 {
@@ -17,7 +17,7 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
 
     private readonly Caller _caller = new(cluster, random);
 
-    /// <summary>The first changes, as cases of <see cref="Draw"/>: they create both users and turn auth on.</summary>
+    /// <summary>The first requests, as case numbers of <see cref="Draw"/>. They create both users and enable auth.</summary>
     private readonly Queue<int> _setup = new([0, 1, 2, 3, 4, 5, 6, 6, 6, 9]);
     private int _writes;
 
@@ -70,7 +70,7 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
         await _caller.Propose<IMessage>(_caller.Pick() ?? member, request, Guest);
     }
 
-    /// <summary>Lets root grant a short lease, with a key that the guest may or may not write.</summary>
+    /// <summary>Grants a short lease as root, and attaches a key that the guest may or may not be allowed to write.</summary>
     private async Task<long> GrantLeaseAsync(IMember member)
     {
         PutRequest put = PutOf($"guest/{random.Next(8)}");

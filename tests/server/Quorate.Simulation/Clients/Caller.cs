@@ -8,28 +8,25 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Clients;
 
 /// <summary>
-/// Calls a member as its services do; a call has a time limit of its own, since a machine that crashes answers nothing.
+/// Calls a member as the gRPC services do. Each call has its own timeout, because a crashed machine never responds.
 /// </summary>
 internal sealed class Caller(ClusterOfMachines cluster, Random random)
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(8);
+    public static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(8);
 
-    private static readonly string[] s_refusals =
-    [
-        EtcdErrors.Compacted.Message, EtcdErrors.FutureRevision.Message, EtcdErrors.PermissionDenied.Message,
-            EtcdErrors.AuthOldRevision.Message,
-        EtcdErrors.UserNameEmpty.Message, EtcdErrors.LeaseNotFound.Message,
-    ];
-
-    /// <summary>Errors that a client of a cluster with faults must live with; what happened is not known then.</summary>
+    /// <summary>Whether a client must expect this error during faults. The request may or may not have taken effect.</summary>
     public static bool IsExpected(Exception error) =>
         error is EtcdException or TimeoutException or OperationCanceledException or IOException or ObjectDisposedException
             or SimulatedCrashException;
 
-    /// <summary>Errors that say that nothing was done.</summary>
-    public static bool IsRefusal(Exception error) => error is EtcdException && s_refusals.Contains(error.Message);
+    /// <summary>Whether this error guarantees that the request had no effect.</summary>
+    public static bool IsRefusal(Exception error) => error is EtcdException
+    {
+        Kind: EtcdErrorKind.Compacted or EtcdErrorKind.FutureRevision or EtcdErrorKind.PermissionDenied
+            or EtcdErrorKind.AuthOldRevision or EtcdErrorKind.UserNameEmpty or EtcdErrorKind.LeaseNotFound,
+    };
 
-    /// <summary>A member that is up, any of them; null if none is.</summary>
+    /// <summary>Returns a random member that serves clients; null if there is none.</summary>
     public IMember? Pick()
     {
         Machine[] up = [.. cluster.Machines.Where(machine => machine.IsServing)];
@@ -38,7 +35,7 @@ internal sealed class Caller(ClusterOfMachines cluster, Random random)
 
     public Task Sleep(TimeSpan time) => Task.Delay(time, cluster.Clock);
 
-    /// <summary>Proposes in the name of a user, where the cluster asks for one.</summary>
+    /// <summary>Proposes a request. If auth is enabled, the request is made as the given user.</summary>
     public async Task<T> Propose<T>(IMember member, InternalRaftRequest request, string user = "root")
         where T : IMessage
     {
@@ -47,18 +44,19 @@ internal sealed class Caller(ClusterOfMachines cluster, Random random)
             request.Header = new RequestHeader { Username = user, AuthRevision = member.Auth.Revision };
         }
 
-        using var limit = new CancellationTokenSource(Patience, cluster.Clock);
-        return (T)await member.ProposeAsync(request, limit.Token).AsTask().WaitAsync(Patience, cluster.Clock);
+        using var limit = new CancellationTokenSource(CallTimeout, cluster.Clock);
+        return (T)await member.ProposeAsync(request, limit.Token).AsTask().WaitAsync(CallTimeout, cluster.Clock);
     }
 
     public async Task<RangeResponse> Read(IMember member, RangeRequest request)
     {
         if (!request.Serializable)
         {
-            // N14: what anybody applied before the read began is applied here when it may read.
+            // N14: After the read barrier, this member must have applied every entry that any member had applied before the read
+            // began.
             ulong applied = cluster.Invariants.HighestApplied;
-            using var limit = new CancellationTokenSource(Patience, cluster.Clock);
-            await member.ReadBarrierAsync(limit.Token).AsTask().WaitAsync(Patience, cluster.Clock);
+            using var limit = new CancellationTokenSource(CallTimeout, cluster.Clock);
+            await member.ReadBarrierAsync(limit.Token).AsTask().WaitAsync(CallTimeout, cluster.Clock);
             Truth.Expect(member.AppliedIndex >= applied,
                 $"{member.Id:x} reads at entry {member.AppliedIndex} where {applied} was applied before");
         }

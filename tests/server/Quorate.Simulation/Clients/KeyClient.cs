@@ -6,7 +6,7 @@ using Quorate.Simulation.Histories;
 
 namespace Quorate.Simulation.Clients;
 
-/// <summary>Puts, deletes, compares and reads keys, one call after another, and writes down what it was told.</summary>
+/// <summary>Sends random puts, deletions, transactions and reads, one at a time, and records each response.</summary>
 internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random random)
 {
     private readonly Caller _caller = new(cluster, random);
@@ -26,7 +26,7 @@ internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random ra
 
     public Task CallAsync(IMember member) => CallAsync(member, (OperationKind)random.Next(7));
 
-    /// <summary>Writes, whatever else there is to do.</summary>
+    /// <summary>Sends a put instead of a random kind of request.</summary>
     public Task WriteAsync(IMember member) => CallAsync(member, OperationKind.Put);
 
     private async Task CallAsync(IMember member, OperationKind kind)
@@ -130,7 +130,8 @@ internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random ra
         };
         if (operation.SecondKey is { } second)
         {
-            // A read of an old revision between the two: where it is compacted, neither may be done.
+            // The transaction reads an old revision between its two puts. If that revision is compacted, neither put may take
+            // effect.
             txn.Success.Add(new RequestOp
             {
                 RequestRange = new RangeRequest { Key = ByteString.CopyFromUtf8(operation.Key), Revision = operation.AtRevision },

@@ -6,8 +6,8 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Simulation.Clients;
 
 /// <summary>
-/// Grants a lease, hangs a key on it, keeps it alive for a while and lets it go. While the lease was kept alive its key may not
-/// go; when it was not, the key must (spec 08 §20.4, N18).
+/// Grants a lease, attaches a key, renews the lease for a while and then lets it expire. The key must exist as long as the lease
+/// is renewed, and must be deleted afterwards (spec 08 §20.4, N18).
 /// </summary>
 internal sealed class LeaseClient(ClusterOfMachines cluster, int number, Random random)
 {
@@ -58,7 +58,7 @@ internal sealed class LeaseClient(ClusterOfMachines cluster, int number, Random 
         int renewals = random.Next(12);
         for (int i = 0; i < renewals && !cluster.IsEnding; i++)
         {
-            // Some come too late, and may find one that was the leader when it still was time.
+            // Some renewals are late on purpose. They go to the leader with the oldest term, which may already be deposed.
             bool isLate = random.Next(6) == 0;
             await _caller.Sleep(isLate ? lease.Ttl * (0.8 + (1.5 * random.NextDouble())) : lease.Ttl / 3);
             if ((isLate ? cluster.Machines.Where(machine => machine is { IsServing: true, Member.IsLeader: true })
@@ -68,13 +68,13 @@ internal sealed class LeaseClient(ClusterOfMachines cluster, int number, Random 
             }
 
             asked = cluster.Scheduler.Now;
-            using var limit = new CancellationTokenSource(Caller.Patience, cluster.Clock);
-            if (await next.RenewLeaseAsync(lease.Id, limit.Token).WaitAsync(Caller.Patience, cluster.Clock) == 0)
+            using var limit = new CancellationTokenSource(Caller.CallTimeout, cluster.Clock);
+            if (await next.RenewLeaseAsync(lease.Id, limit.Token).WaitAsync(Caller.CallTimeout, cluster.Clock) == 0)
             {
                 return;
             }
 
-            // It counts from the moment at which it was asked for: earlier than that the leader did not renew it.
+            // The TTL counts from when the request was sent, because the leader cannot have renewed the lease earlier.
             lease.KeptUntil = asked + lease.Ttl;
         }
     }

@@ -1,6 +1,6 @@
 namespace Quorate.Simulation.Clients;
 
-/// <summary>What a client knows of a lease of its own.</summary>
+/// <summary>A client's record of one of its leases.</summary>
 public sealed class LeaseHistory
 {
     public required long Id { get; init; }
@@ -9,9 +9,9 @@ public sealed class LeaseHistory
 
     public TimeSpan Ttl { get; set; }
 
-    /// <summary>Of the put that hung the key on it; 0 if that was not acknowledged.</summary>
+    /// <summary>The revision of the put that attached the key; 0 if the put was not acknowledged.</summary>
     public long PutRevision { get; set; }
 
-    /// <summary>Virtual time until which the last acknowledged renewal keeps it.</summary>
+    /// <summary>The virtual time until which the last acknowledged renewal keeps the lease alive.</summary>
     public TimeSpan KeptUntil { get; set; }
 }

@@ -11,8 +11,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Simulation.Clients;
 
 /// <summary>
-/// Takes a snapshot of a member's database as a client does, reads it slowly while writing continues, and looks whether it is whole
-/// and is the history at its revision.
+/// Takes a snapshot of a member's database as a client does, and reads it slowly while writes continue. Checks that the snapshot
+/// is intact and matches the history at its revision.
 /// </summary>
 internal static class SnapshotReader
 {
@@ -24,7 +24,7 @@ internal static class SnapshotReader
         await cluster.Clock.PauseAsync(slowly, cancellation);
         if (machine.Incarnation != incarnation)
         {
-            // The reader was in the process that ended.
+            // The member has crashed in the meantime, which also ends the snapshot.
             return;
         }
 

@@ -6,8 +6,8 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Simulation.Clients;
 
 /// <summary>
-/// Watches everything, at one member after another, each time from where it left off: what it is told must be the history,
-/// without a gap, once and in order (spec 08 §20.4, N17).
+/// Watches all keys on one member after another, and resumes each watch where the previous one ended. The events must match the
+/// history exactly, in order and without gaps or duplicates (spec 08 §20.4, N17).
 /// </summary>
 internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
 {
@@ -30,15 +30,15 @@ internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
             {
                 await WatchAsync(up[random.Next(up.Length)], TimeSpan.FromMilliseconds(random.Next(100, 5000)));
             }
-            catch (EtcdException error) when (error.Message == EtcdErrors.ServerStopped.Message)
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.ServerStopped)
             {
-                // The member has just ended; another one continues.
+                // The member has just stopped. Retry with another one.
                 await Task.Delay(TimeSpan.FromMilliseconds(10), cluster.Clock);
             }
         }
     }
 
-    /// <summary>Whether everything up to a revision was told.</summary>
+    /// <summary>Whether the client has received all events up to a revision.</summary>
     public bool HasSeen(long revision) => _next > revision;
 
     private async Task WatchAsync(Machine machine, TimeSpan time)
@@ -56,7 +56,7 @@ internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
         {
             if (random.Next(5) == 0)
             {
-                // Before what waits is read: nothing of that may be promised yet.
+                // Request progress before reading the queued events. The notification must not overtake them.
                 stream.RequestProgress();
             }
 
@@ -65,7 +65,7 @@ internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
             {
                 if (output.Canceled)
                 {
-                    // Compacted: a client continues from there.
+                    // The revision was compacted. Resume at the compaction revision, as a real client does.
                     Truth.Expect(output.CompactRevision > _next && output.CompactRevision <= cluster.Compacted,
                         $"machine {machine.Number} ended a watch at {_next}: {output}");
                     _next = output.CompactRevision;
@@ -76,7 +76,7 @@ internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
                 Take(machine, output);
             }
 
-            // Now and then a client takes nothing for so long that its stream is full.
+            // Sometimes the client stops reading for so long that the queue of its stream fills up.
             await Task.Delay(TimeSpan.FromMilliseconds(random.Next(40) == 0 ? random.Next(3000, 10_000) : random.Next(5, 100)),
                 cluster.Clock);
         }

@@ -7,15 +7,13 @@ using Quorate.Simulation.Time;
 
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>A whole cluster with its clients, in one thread and under virtual time.</summary>
+/// <summary>A whole cluster with its clients, which runs on one thread in virtual time.</summary>
 public sealed class ClusterOfMachines
 {
     private readonly List<Machine> _machines = [];
     private readonly Dictionary<string, long> _seen = [];
 
-    /// <summary>
-    /// Ids of those whose address somebody else has now: members that have not heard of it may still name them.
-    /// </summary>
+    /// <summary>The ids of removed members whose address was reused. A member that lags behind may still list them.</summary>
     private readonly HashSet<ulong?> _formerMembers = [];
 
     public ClusterOfMachines(Settings settings, Random random, TextWriter? trace, Timeline? timeline = null)
@@ -36,7 +34,7 @@ public sealed class ClusterOfMachines
 
     public Scheduler Scheduler { get; }
 
-    /// <summary>Of the clients.</summary>
+    /// <summary>The clock of the clients.</summary>
     public VirtualClock Clock { get; }
 
     public SimulatedNetwork Network { get; }
@@ -50,7 +48,7 @@ public sealed class ClusterOfMachines
     /// <summary>Called when the disk of a machine is damaged beyond use.</summary>
     public Action<Machine>? Lost { get; set; }
 
-    /// <summary>All that ever were, in the order of their numbers.</summary>
+    /// <summary>All machines, including those that were removed, in the order of their numbers.</summary>
     public IReadOnlyList<Machine> Machines => _machines;
 
     public List<Operation> Operations { get; } = [];
@@ -61,7 +59,7 @@ public sealed class ClusterOfMachines
 
     public long Unanswered { get; set; }
 
-    /// <summary>Clients begin nothing new.</summary>
+    /// <summary>If true, clients send no new requests.</summary>
     public bool IsEnding { get; set; }
 
     public bool HasEnded { get; set; }
@@ -69,11 +67,12 @@ public sealed class ClusterOfMachines
     /// <summary>The highest revision that was compacted, or may have been.</summary>
     public long Compacted { get; set; }
 
-    /// <summary>What went wrong outside of a call of the scheduler, in a client's or a member's task.</summary>
+    /// <summary>The first exception of a background task of a client or a member.</summary>
     public Exception? Failure { get; private set; }
 
     /// <param name="reusesAddress">
-    /// A machine that has the address of a removed one, if there is one; others may not have heard of that yet.
+    /// If true, the new machine takes the address of a removed one, if there is any. Other members may not have applied that
+    /// removal yet.
     /// </param>
     public Machine AddMachine(bool reusesAddress = false)
     {
@@ -91,17 +90,17 @@ public sealed class ClusterOfMachines
     }
 
     /// <summary>
-    /// Starts machines that are members without having been started: whoever added them was not told that it worked, and asks who
-    /// is there.
+    /// Starts machines that were added to the cluster although the request to add them failed or timed out. Like an operator, it
+    /// finds them in the member list.
     /// </summary>
-    public async Task StartForgottenAsync()
+    public async Task StartAddedMachinesAsync()
     {
         while (!HasEnded)
         {
             await Task.Delay(TimeSpan.FromSeconds(1), Clock);
-            if (_machines.Any(machine => machine.IsForgotten) && await AskWhoIsThereAsync() is { } view)
+            if (_machines.Any(machine => machine.NeedsMemberList) && await GetMembershipAsync() is { } view)
             {
-                foreach (Machine machine in _machines.Where(machine => machine.IsForgotten).ToArray())
+                foreach (Machine machine in _machines.Where(machine => machine.NeedsMemberList).ToArray())
                 {
                     if (view.Sorted.FirstOrDefault(member =>
                         member.PeerUrls.Contains(machine.Url) && !_formerMembers.Contains(member.Id)) is { } forgotten)
@@ -114,26 +113,26 @@ public sealed class ClusterOfMachines
     }
 
     /// <summary>
-    /// The members as a majority knows them. If there is none, because it takes the forgotten ones to have one, all others tell
-    /// what they know.
+    /// Returns the member list after a linearizable read. If that fails, perhaps because the quorum needs the machines that were
+    /// not started, it returns the list of the member that has applied the most entries.
     /// </summary>
-    private async Task<ClusterView?> AskWhoIsThereAsync()
+    private async Task<ClusterView?> GetMembershipAsync()
     {
         if (_machines.FirstOrDefault(machine => machine.IsServing && machine.Member!.LeaderId != 0)?.Member is { } member)
         {
             try
             {
-                using var limit = new CancellationTokenSource(Caller.Patience, Clock);
-                await member.ReadBarrierAsync(limit.Token).AsTask().WaitAsync(Caller.Patience, Clock);
+                using var limit = new CancellationTokenSource(Caller.CallTimeout, Clock);
+                await member.ReadBarrierAsync(limit.Token).AsTask().WaitAsync(Caller.CallTimeout, Clock);
                 return member.Cluster;
             }
             catch (Exception error) when (Caller.IsExpected(error))
             {
-                // A learner continues to name a leader that is none any more.
+                // A learner can still report a leader that has stepped down.
             }
         }
 
-        return _machines.All(machine => machine.IsGone || machine.IsForgotten || machine is { IsUp: true, Member: not null })
+        return _machines.All(machine => machine.IsGone || machine.NeedsMemberList || machine is { IsUp: true, Member: not null })
             ? _machines.Where(machine => machine is { IsUp: true, Member: not null })
             .MaxBy(machine => machine.Member!.AppliedIndex)?.Member!.Cluster
             : null;
@@ -143,10 +142,12 @@ public sealed class ClusterOfMachines
 
     public void Saw(string key, long revision) => _seen[key] = revision;
 
-    /// <summary>A revision to compare a key with: mostly the newest that a client knows.</summary>
+    /// <summary>
+    /// Returns a revision for a comparison in a transaction: usually the key's latest revision that a client saw.
+    /// </summary>
     public long LastSeen(string key, Random random) => random.Next(5) == 0 ? 0 : _seen.GetValueOrDefault(key);
 
-    /// <summary>Lets an activity continue by itself; its failure is that of the run.</summary>
+    /// <summary>Starts a background task. If it throws, the run fails.</summary>
     public async void Begin(Func<Task> activity)
     {
         try
@@ -161,7 +162,7 @@ public sealed class ClusterOfMachines
 
     public void Fail(Exception error) => Failure ??= error;
 
-    /// <summary>Goes on for a while; throws what went wrong.</summary>
+    /// <summary>Advances virtual time. Throws if a background task has failed.</summary>
     public void Run(TimeSpan time)
     {
         TimeSpan end = Scheduler.Now + time;
@@ -176,7 +177,7 @@ public sealed class ClusterOfMachines
         }
     }
 
-    /// <summary>Goes on until something holds; false if it does not after a time.</summary>
+    /// <summary>Advances virtual time until a condition holds. Returns false after the timeout.</summary>
     public bool RunUntil(Func<bool> condition, TimeSpan atMost)
     {
         TimeSpan end = Scheduler.Now + atMost;

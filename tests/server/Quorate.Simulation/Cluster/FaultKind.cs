@@ -1,12 +1,12 @@
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>What can go wrong, and what an operator does meanwhile.</summary>
+/// <summary>The faults that the simulator injects, and the operations that it performs during them.</summary>
 public enum FaultKind
 {
-    /// <summary>Messages are lost, doubled, late, or break their connection with garbage.</summary>
+    /// <summary>Messages are lost, duplicated, delayed or corrupted. Corruption breaks the connection.</summary>
     Links,
 
-    /// <summary>Machines in two groups do not hear each other.</summary>
+    /// <summary>The machines are split into two groups that cannot reach each other.</summary>
     Partition,
 
     /// <summary>One direction of some links is cut.</summary>
@@ -21,10 +21,10 @@ public enum FaultKind
     /// <summary>All machines lose power at once.</summary>
     PowerLossOfAll,
 
-    /// <summary>A process ends; all that it wrote stays.</summary>
+    /// <summary>A process is killed. All its writes survive, even unsynced ones.</summary>
     Kill,
 
-    /// <summary>A process stands still for a while.</summary>
+    /// <summary>A process is suspended for a while.</summary>
     Pause,
 
     /// <summary>Syncs take long, sometimes longer than every timeout.</summary>
@@ -36,36 +36,34 @@ public enum FaultKind
     /// <summary>A machine loses its disk, and is started again with its flags.</summary>
     WipedDisk,
 
-    /// <summary>Where no member runs, a web server answers the members' requests with "you were removed".</summary>
+    /// <summary>A foreign web server at an unused peer address responds to members that they were removed.</summary>
     Stranger,
 
     /// <summary>All members but one are removed, and new ones are added.</summary>
     ShrinkAndGrow,
 
-    /// <summary>A disk, a process or its links answer nothing any more, without failing, until all faults end.</summary>
+    /// <summary>A disk, a process or its network links stop responding without an error, until all faults end.</summary>
     Hang,
 
     /// <summary>Entries are applied late.</summary>
     SlowApplier,
 
-    /// <summary>Whoever writes a line to the log waits.</summary>
+    /// <summary>The log output blocks, so that each loop that logs a message stalls.</summary>
     StuckLogSink,
 
-    /// <summary>There is no space left for a while.</summary>
+    /// <summary>The disk is full for a while.</summary>
     FullDisk,
 
     /// <summary>An operation on the disk fails.</summary>
     FailedWrite,
 
     /// <summary>
-    /// A write went to the wrong place, or a bit is flipped, in a file of one machine: it must notice, and takes what it needs
-    /// from the others, or is replaced.
+    /// A file of one machine is corrupted, for example by a flipped bit or a misdirected write. The member must detect this, and
+    /// either recover from its peers or be replaced.
     /// </summary>
     DamagedFile,
 
-    /// <summary>
-    /// A machine falls behind, is brought up to date, and falls behind again before it has taken in what it was sent.
-    /// </summary>
+    /// <summary>A machine lags behind, is sent the missing data, and is cut off again before it has applied that data.</summary>
     LagTwice,
 
     /// <summary>The wall clock of a machine is set to another time.</summary>
@@ -77,7 +75,7 @@ public enum FaultKind
 
     RemoveMember,
 
-    /// <summary>A learner is added that never starts; to promote it would endanger the quorum.</summary>
+    /// <summary>A learner is added that never starts. Promoting it would endanger the quorum.</summary>
     AddDeadLearner,
 
     /// <summary>Several members are added at the same moment, none of which ever starts.</summary>

@@ -4,8 +4,8 @@ using static Quorate.Raft.Verification.Invariant;
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// What must hold at every moment over the whole run, crashed incarnations included (spec 08 §20.4, by its numbers there). The
-/// cores are looked at after each step; what they promised is taken from their messages.
+/// Checks the safety invariants over a whole run, including processes that have crashed. N1, N2 and so on are their numbers in
+/// spec 08 §20.4. Each Raft node is inspected after each step, and its votes and acknowledgements are taken from its messages.
 /// </summary>
 public sealed class Invariants(ClusterOfMachines cluster)
 {
@@ -15,29 +15,32 @@ public sealed class Invariants(ClusterOfMachines cluster)
     private readonly Dictionary<(ulong Index, ulong Term), (ulong Hash, ulong TermBefore)> _entries = [];
     private readonly Dictionary<ulong, ConfState> _configurations = [];
     private readonly Dictionary<(ulong Member, ulong Term), ulong> _votes = [];
-    private readonly Dictionary<ulong, (ulong Term, ulong Index)> _promised = [];
+    private readonly Dictionary<ulong, (ulong Term, ulong Index)> _acknowledged = [];
     private readonly HashSet<ulong> _removed = [];
-    private readonly Dictionary<int, LastLook> _lastLooks = [];
+    private readonly Dictionary<int, PreviousState> _previousStates = [];
 
     public int Elections => _leaders.Count;
 
-    /// <summary>The highest index that any member has applied: what was acknowledged is not above it.</summary>
+    /// <summary>The highest index that any member has applied. No acknowledged write has a higher index.</summary>
     public ulong HighestApplied { get; private set; }
 
-    /// <summary>The highest index at which any member has had a change of the configuration in its log.</summary>
+    /// <summary>The highest index at which any member has had a configuration change in its log.</summary>
     public ulong LastChange { get; private set; }
 
     /// <summary>Whether some member has applied the removal of a member.</summary>
     public bool WasRemoved(ulong id) =>
         _removed.Contains(id) || cluster.Machines.Any(machine => machine.Member?.Cluster.Removed.Contains(id) == true);
 
-    /// <summary>A machine that has lost its disk has forgotten its promises, so it must not give new ones.</summary>
+    /// <summary>
+    /// A member that has lost its disk has forgotten its votes and acknowledgements, so it must not send new ones.
+    /// </summary>
     public static void SentWithoutData(Message message) =>
         Require(message.Reject || message.Type is not (MessageType.VoteResp or MessageType.AppResp),
             $"{message.From:x} has lost its disk, and sends {message.Type} under its old id");
 
     /// <summary>
-    /// N8: a member gives one vote in a term, whatever happens to it meanwhile. Acknowledged appends are kept for its next start.
+    /// N8: A member votes only once per term, even across crashes. Also records the acknowledged appends, which are checked at
+    /// the member's next start.
     /// </summary>
     public void Sent(Message message)
     {
@@ -49,19 +52,19 @@ public sealed class Invariants(ClusterOfMachines cluster)
         }
         else if (message.Type == MessageType.AppResp && !message.Reject)
         {
-            (ulong term, ulong index) = _promised.GetValueOrDefault(message.From);
-            _promised[message.From] = (Math.Max(term, message.Term), message.Term > term ? message.Index
+            (ulong term, ulong index) = _acknowledged.GetValueOrDefault(message.From);
+            _acknowledged[message.From] = (Math.Max(term, message.Term), message.Term > term ? message.Index
                 : Math.Max(index, message.Index));
         }
     }
 
-    /// <summary>Looks at a member between two of its steps.</summary>
-    public void Look(Machine machine, RaftNode core)
+    /// <summary>Checks a member between two of its steps.</summary>
+    public void Check(Machine machine, RaftNode core)
     {
-        if (!_lastLooks.TryGetValue(machine.Number, out LastLook? last) || last.Core != core)
+        if (!_previousStates.TryGetValue(machine.Number, out PreviousState? last) || last.Core != core)
         {
-            _lastLooks[machine.Number] = last = new LastLook(core);
-            CheckPromise(core);
+            _previousStates[machine.Number] = last = new PreviousState(core);
+            CheckAcknowledged(core);
         }
 
         RaftLog log = core.LogEntries;
@@ -90,17 +93,17 @@ public sealed class Invariants(ClusterOfMachines cluster)
         last.Take(core);
     }
 
-    /// <summary>N9: what a member acknowledged is there when it starts again.</summary>
-    private void CheckPromise(RaftNode core)
+    /// <summary>N9: After a restart, a member still has the term and the entries that it acknowledged.</summary>
+    private void CheckAcknowledged(RaftNode core)
     {
-        (ulong term, ulong index) = _promised.GetValueOrDefault(core.Id);
+        (ulong term, ulong index) = _acknowledged.GetValueOrDefault(core.Id);
         Require(core.Term >= term, $"{core.Id:x} answered in term {term} and starts again in term {core.Term}");
         Require(core.Term > term || core.LogEntries.LastIndex >= index,
             $"{core.Id:x} acknowledged entry {index} and starts again with {core.LogEntries.LastIndex}");
     }
 
-    /// <summary>N3: an index and a term mean one entry, and one term of the entry before it.</summary>
-    private void CheckEntries(RaftNode core, LastLook last)
+    /// <summary>N3: An index and a term determine the entry, and the term of the entry before it.</summary>
+    private void CheckEntries(RaftNode core, PreviousState last)
     {
         RaftLog log = core.LogEntries;
         for (ulong index = log.LastIndex; index > log.CompactedIndex; index--)
@@ -119,8 +122,10 @@ public sealed class Invariants(ClusterOfMachines cluster)
         }
     }
 
-    /// <summary>N5, N7: all agree on what is committed, and a leader commits only with a majority that has it durable.</summary>
-    private void CheckCommitted(RaftNode core, LastLook last)
+    /// <summary>
+    /// N5, N7: All members commit the same entries, and a leader commits only entries that a majority has on disk.
+    /// </summary>
+    private void CheckCommitted(RaftNode core, PreviousState last)
     {
         RaftLog log = core.LogEntries;
         if (log.Committed == last.Committed)
@@ -144,7 +149,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
         ulong own = log.TermAt(log.Committed) ?? core.Term;
         Require(own == core.Term, $"leader {core.Id:x} of term {core.Term} commits {log.Committed}@{own} by counting");
 
-        // Changes that were applied in the same step may have taken members out, and then brought others in.
+        // Configuration changes that were applied in the same step may have removed some voters and then added others.
         ulong[] kept = [.. last.Configuration.Voters.Intersect(core.ConfState.Voters)];
         Require(IsDurable(core.ConfState, core.Term, log.Committed, own)
             || IsDurable(last.Configuration, core.Term, log.Committed, own)
@@ -157,14 +162,14 @@ public sealed class Invariants(ClusterOfMachines cluster)
         bool Has(ulong voter) => cluster.Machines.Any(machine => machine.Core is { } core && core.Id == voter
             && (core.LogEntries.Durable >= index
                 ? core.LogEntries.CompactedIndex >= index || core.LogEntries.TermAt(index) == term
-                // Its core may not have been told yet what its disk has.
-                : _promised.GetValueOrDefault(voter) is var (inTerm, upTo) && inTerm == leading && upTo >= index));
+                // The write may be durable although the Raft node has not been notified yet.
+                : _acknowledged.GetValueOrDefault(voter) is var (inTerm, upTo) && inTerm == leading && upTo >= index));
         bool Agrees(IReadOnlyList<ulong> voters) => voters.Count == 0 || voters.Count(Has) > voters.Count / 2;
         return Agrees(configuration.Voters) && Agrees(configuration.VotersOutgoing);
     }
 
-    /// <summary>N10: who has applied the same entries has the same configuration.</summary>
-    private void CheckConfiguration(RaftNode core, LastLook last)
+    /// <summary>N10: Members that have applied the same entries have the same configuration.</summary>
+    private void CheckConfiguration(RaftNode core, PreviousState last)
     {
         ulong applied = core.LogEntries.Applied;
         if (applied != last.Applied && core.LogEntries.PendingSnapshot is null)
@@ -175,8 +180,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
         }
     }
 
-    /// <summary>N1, N2, N4, N10, N12.</summary>
-    private void CheckLeader(RaftNode core, LastLook last)
+    /// <summary>Checks the invariants N1, N2, N4, N10 and N12 on a leader.</summary>
+    private void CheckLeader(RaftNode core, PreviousState last)
     {
         RaftLog log = core.LogEntries;
         bool isNew = !last.Leads || last.Term != core.Term;
@@ -203,7 +208,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
         }
     }
 
-    /// <summary>A leader takes a change of the configuration only when it has applied those before it.</summary>
+    /// <summary>A leader accepts a configuration change only after it has applied the previous ones.</summary>
     private static void CheckPendingChanges(RaftNode core)
     {
         RaftLog log = core.LogEntries;
@@ -218,7 +223,10 @@ public sealed class Invariants(ClusterOfMachines cluster)
         }
     }
 
-    /// <summary>Who has not taken in what is committed may count on members that are none any more (spec 08 §5.2).</summary>
+    /// <summary>
+    /// A candidate must have applied all committed configuration changes and snapshots. Otherwise it could count the votes of
+    /// removed members (spec 08 §5.2).
+    /// </summary>
     private static void CheckCandidate(RaftNode core)
     {
         RaftLog log = core.LogEntries;
@@ -230,11 +238,11 @@ public sealed class Invariants(ClusterOfMachines cluster)
         }
     }
 
-    private sealed class LastLook(RaftNode core)
+    private sealed class PreviousState(RaftNode core)
     {
         public RaftNode Core => core;
 
-        /// <summary>Terms of entries that were compared.</summary>
+        /// <summary>The terms of the entries that were already checked, by index.</summary>
         public Dictionary<ulong, ulong> Terms { get; } = [];
 
         public ulong Term { get; private set; }

@@ -4,7 +4,7 @@ using Quorate.Simulation.Runs;
 
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>What can happen to a machine.</summary>
+/// <summary>The faults that can be injected into a machine.</summary>
 public sealed partial class Machine
 {
     private const int LastWrite = 4096;
@@ -13,7 +13,7 @@ public sealed partial class Machine
 
     private readonly Dictionary<string, TimeSpan> _heldUntil = [];
 
-    /// <summary>When the slow disk finishes the present work of each loop.</summary>
+    /// <summary>For each loop, the time at which the slow disk finishes its current write.</summary>
     private readonly Dictionary<string, TimeSpan> _busyUntil = [];
 
     private TimeSpan _pausedUntil;
@@ -25,13 +25,13 @@ public sealed partial class Machine
     private string _running = "";
     private bool _isDamaged;
 
-    /// <summary>Nobody starts it again before this is taken back.</summary>
+    /// <summary>While this is true, the machine is not restarted.</summary>
     public bool StaysDown { get; set; }
 
-    /// <summary>It has lost its disk. Whatever runs on it now is no member, and must not act as one.</summary>
+    /// <summary>Whether the machine has lost its disk. Its process must then not act as the former member.</summary>
     public bool IsWiped { get; private set; }
 
-    /// <summary>What is asked of the disk is never done, and never refused.</summary>
+    /// <summary>Whether disk operations hang: they neither complete nor fail.</summary>
     public bool HasHungDisk { get; private set; }
 
     private TimeSpan Now => _cluster.Scheduler.Now;
@@ -42,7 +42,7 @@ public sealed partial class Machine
 
     private bool IsHeldUp => HasHungDisk || IsSlow || Now < _sinkStuckUntil || _heldUntil.Count > 0;
 
-    /// <summary>Ends the incarnation; what becomes of its unsynced writes is drawn.</summary>
+    /// <summary>Ends the process. The argument selects which unsynced writes are lost.</summary>
     public void Crash(CrashLoss loss)
     {
         if (IsUp)
@@ -58,21 +58,21 @@ public sealed partial class Machine
         }
     }
 
-    /// <summary>The power goes in the middle of one of the next operations on the disk.</summary>
+    /// <summary>Schedules a power loss in the middle of one of the next disk operations.</summary>
     public void CrashAfter(int operations, CrashLoss loss)
     {
         _lossAtWrite = loss;
         _disk.CrashAfter(operations);
     }
 
-    /// <summary>Stands still; what comes meanwhile waits.</summary>
+    /// <summary>Suspends the process. Incoming messages are queued until it resumes.</summary>
     public void Pause(TimeSpan time)
     {
         _pausedUntil = Now + time;
         _cluster.Scheduler.At(_pausedUntil, Wake);
     }
 
-    /// <summary>For a while, each sync takes between two times.</summary>
+    /// <summary>For a while, each sync takes a random time within the given bounds.</summary>
     public void SlowDisk(TimeSpan least, TimeSpan most, TimeSpan time)
     {
         _syncTime = (least, most);
@@ -92,21 +92,24 @@ public sealed partial class Machine
         StartIfDown();
     }
 
-    /// <summary>Turns the machine off for good.</summary>
+    /// <summary>Turns the machine off permanently.</summary>
     public void Retire()
     {
         Crash(CrashLoss.None);
         IsGone = true;
     }
 
-    /// <summary>One of the member's loops does not get on for a while.</summary>
+    /// <summary>Blocks one of the member's loops for a while.</summary>
     public void Hold(string loop, TimeSpan time)
     {
         _heldUntil[loop] = Now + time;
         _cluster.Scheduler.At(Now + time, Wake);
     }
 
-    /// <summary>Something of the machine stops, for longer than any limit in the program, and tells nobody.</summary>
+    /// <summary>
+    /// Makes the disk, the process or the network hang without an error, for longer than any timeout of the server.
+    /// </summary>
+    /// <returns>The name of the part that hangs.</returns>
     /// <returns>What hangs.</returns>
     public string Hang(Random random)
     {
@@ -124,37 +127,37 @@ public sealed partial class Machine
         }
     }
 
-    /// <summary>Whoever writes to the log waits until this is over.</summary>
+    /// <summary>For a while, each loop that logs a message blocks.</summary>
     public void StickLogSink(TimeSpan time) => _sinkStuckUntil = Now + time;
 
     public void FillDisk(long left) => _disk.Capacity = _disk.Used + left;
 
     public void FreeDisk() => _disk.Capacity = long.MaxValue;
 
-    /// <summary>One of the next operations on the disk fails.</summary>
+    /// <summary>Makes one of the next disk operations fail.</summary>
     public void FailAfter(int operations) => _disk.FailAfter(operations);
 
-    /// <summary>Calls of the file system in all incarnations, until the faults ended.</summary>
+    /// <summary>The number of file system calls of all processes on this machine, until the faults ended.</summary>
     public long Calls { get; private set; }
 
     /// <summary>The call that failed because of <see cref="FailCall"/>.</summary>
     public string? FailedCall => _disk.FailedCall;
 
-    /// <summary>Lets one call of the machine's whole life fail.</summary>
+    /// <summary>Makes one file system call fail. Calls are counted across restarts.</summary>
     public void FailCall(FailingCall call) => _disk.FailCall(call.Number, call.Failure);
 
     /// <summary>Makes the database unreadable while the machine is down.</summary>
     public void LoseDatabase() => _isDamaged = _disk.MakeUnreadable($"{Data}/member/snap/db", 0)
         && _disk.MakeUnreadable($"{Data}/member/snap/db", 4096);
 
-    /// <summary>The wall clock shows another time from now on; how fast time passes stays as it is.</summary>
+    /// <summary>Shifts the wall clock. Its rate and the monotonic clock do not change.</summary>
     public void JumpClock(TimeSpan by)
     {
         _offset += by;
         Clock.Jump(by);
     }
 
-    /// <summary>Damages a file while nobody looks; false if there is nothing that can be damaged.</summary>
+    /// <summary>Silently corrupts a file. Returns false if the chosen file is too small.</summary>
     public bool Damage(Random random)
     {
         string[] files = [.. _disk.AllFiles().Where(path => Path.GetExtension(path) is ".wal" or ".snap" or "")];
@@ -165,7 +168,7 @@ public sealed partial class Machine
             return false;
         }
 
-        // In the very last write damage may look like what a crash leaves.
+        // Leave the last write intact, because corruption there cannot be distinguished from a torn write.
         written -= LastWrite;
         _isDamaged = true;
         switch (random.Next(3))
@@ -181,7 +184,7 @@ public sealed partial class Machine
         return true;
     }
 
-    /// <summary>All is well from now on.</summary>
+    /// <summary>Ends all faults of the machine, and restarts it if it is down.</summary>
     public void Heal()
     {
         _pausedUntil = _slowUntil = _sinkStuckUntil = TimeSpan.Zero;
@@ -226,7 +229,7 @@ public sealed partial class Machine
         return true;
     }
 
-    /// <summary>What is asked of a slow disk now is done after a while, together with what comes meanwhile.</summary>
+    /// <summary>Delays a write to a slow disk. Writes that arrive during the delay complete together with it.</summary>
     private bool MaySync(string loop)
     {
         if (!_busyUntil.TryGetValue(loop, out TimeSpan done))
@@ -263,9 +266,7 @@ public sealed partial class Machine
         }
     }
 
-    /// <summary>
-    /// A process whose disk failed ends by itself, and is started again on the same machine; whose power may go soon after that.
-    /// </summary>
+    /// <summary>A process exits after a disk error and is restarted. Sometimes the machine then loses power too.</summary>
     private void EndByFault(Exception error)
     {
         if (IsUp)
@@ -275,7 +276,7 @@ public sealed partial class Machine
             _disk.Crash(CrashLoss.None);
             if (_random.Next(3) == 0)
             {
-                // While it reads what the failed operation left, or soon after.
+                // The power fails while the restart reads the state that the failed operation left, or soon after.
                 CrashAfter(_random.Next(20), CrashLoss.All);
             }
 
@@ -284,7 +285,10 @@ public sealed partial class Machine
         }
     }
 
-    /// <summary>Restarts a member that has found damage while it ran. It must find the damage again, and repair it or refuse.</summary>
+    /// <summary>
+    /// Restarts a member that has detected corruption at run time. The restart must detect it again, and either repair it or
+    /// refuse to start.
+    /// </summary>
     private void RestartDamaged(Exception error)
     {
         _cluster.Trace.Mark(Number, $"ends: {error.Message}", "✕");

@@ -9,7 +9,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>A computer with a disk and a clock, and the member that runs on it from one incarnation to the next.</summary>
+/// <summary>A computer with a disk and a clock that runs one member. Each start of its process is an incarnation.</summary>
 public sealed partial class Machine
 {
     private const string Data = "/data";
@@ -56,7 +56,7 @@ public sealed partial class Machine
 
     public IMember? Member => _member;
 
-    /// <summary>The core of the last incarnation that had one.</summary>
+    /// <summary>The Raft node of the latest incarnation that created one.</summary>
     public RaftNode? Core { get; private set; }
 
     public ulong? Id { get; private set; }
@@ -65,13 +65,13 @@ public sealed partial class Machine
 
     public bool IsUp { get; private set; }
 
-    /// <summary>It was told which cluster it belongs to.</summary>
+    /// <summary>Whether the machine was given an initial cluster.</summary>
     public bool IsKnown => _initialCluster.Count > 0;
 
-    /// <summary>It should be told, perhaps once more, which cluster it belongs to.</summary>
-    public bool IsForgotten { get; private set; } = true;
+    /// <summary>Whether the machine still needs a current member list to join the cluster.</summary>
+    public bool NeedsMemberList { get; private set; } = true;
 
-    /// <summary>Its member was removed from the cluster, or its disk is lost: it does not come back.</summary>
+    /// <summary>Whether the machine is down permanently, because its member was removed or its disk was lost.</summary>
     public bool IsGone { get; private set; }
 
     public bool IsServing => IsUp && !IsPaused && !IsWiped && _member is { IsReady: true };
@@ -80,20 +80,19 @@ public sealed partial class Machine
 
     public static int NumberOf(string url) => int.Parse(new Uri(url).Host["machine-".Length..], CultureInfo.InvariantCulture);
 
-    /// <summary>Starts as one of the first members.</summary>
-    public void Found(IReadOnlyList<Machine> all)
+    /// <summary>Starts the machine as a member of a new cluster.</summary>
+    public void StartNewCluster(IReadOnlyList<Machine> all)
     {
-        IsForgotten = false;
+        NeedsMemberList = false;
         _initialCluster = [.. all.Select(machine => (machine.Name, (IReadOnlyList<string>)[machine.Url]))];
         Start();
     }
 
     /// <summary>
-    /// Starts as one of the first members of a cluster that has the keys of another one; the power has gone once since its
-    /// directory was made.
+    /// Restores a snapshot of another cluster, simulates a power loss, and starts the machine as a member of a new cluster.
     /// </summary>
     /// <param name="bump">What the restore adds to the revision.</param>
-    public void FoundFrom(ReadOnlySpan<byte> database, IReadOnlyList<Machine> all, long bump = 0)
+    public void StartFromSnapshot(ReadOnlySpan<byte> database, IReadOnlyList<Machine> all, long bump = 0)
     {
         const string Snapshots = $"{Data}/member/snap";
         Files.CreateDurableDirectory(Snapshots);
@@ -108,18 +107,18 @@ public sealed partial class Machine
         _version = _cluster.Settings.LastVersion;
         RestoredMember.Write(Files, Snapshots, $"{Data}/member/wal", members[Number].Id, members, bump, (_, _) => { });
         _disk.Crash(CrashLoss.All);
-        Found(all);
+        StartNewCluster(all);
     }
 
-    /// <summary>Starts as a member that was added.</summary>
+    /// <summary>Starts the machine as a member that was added to an existing cluster.</summary>
     internal void Join(ClusterView cluster, ulong id)
     {
-        if (!IsForgotten || IsUp)
+        if (!NeedsMemberList || IsUp)
         {
             return;
         }
 
-        IsForgotten = false;
+        NeedsMemberList = false;
         _initialCluster =
         [
             .. cluster.Sorted.Where(member => member.Id != id).Select(member => (member.Name, member.PeerUrls)),
@@ -142,7 +141,7 @@ public sealed partial class Machine
         : $"{Number} {Id:x} up={IsUp} gone={IsGone} ready={_member.IsReady} leader={_member.LeaderId:x} term={_member.Term} "
             + $"commit={_member.CommittedIndex} applied={_member.AppliedIndex}";
 
-    /// <summary>Runs something of the member's now, or when its pause is over.</summary>
+    /// <summary>Runs an action in the member's process now, or when the process resumes if it is suspended.</summary>
     internal void Do(Action action)
     {
         if (IsUp)
@@ -152,7 +151,9 @@ public sealed partial class Machine
         }
     }
 
-    /// <summary>Like <see cref="Do"/>, after what runs now; never in another incarnation.</summary>
+    /// <summary>
+    /// Like <see cref="Do"/>, but after the current event. The action is dropped if the process ends before that.
+    /// </summary>
     internal void Post(Action action)
     {
         int incarnation = Incarnation;
@@ -221,11 +222,11 @@ public sealed partial class Machine
         }
         catch (BootstrapException error) when (_joins && Id is null)
         {
-            // Nobody could be asked who is in the cluster, or it is another one by now. It tries again, and somebody looks after
-            // it.
+            // No peer was reachable, or the membership has changed. The machine retries, and may get a new member list in the
+            // meantime.
             _cluster.Trace.Write(Number, $"cannot join: {error.Message}");
             End();
-            IsForgotten = true;
+            NeedsMemberList = true;
             _cluster.Scheduler.After(TimeSpan.FromSeconds(1), StartIfDown);
         }
     }
@@ -280,7 +281,7 @@ public sealed partial class Machine
         };
     }
 
-    /// <summary>Does what waits and what is due, and looks at what has come of it.</summary>
+    /// <summary>Runs the queued actions and the member's due work, and then checks the invariants.</summary>
     private void Wake()
     {
         if (_isBusy || !IsUp || _member is null || IsPaused)
@@ -314,11 +315,11 @@ public sealed partial class Machine
             _isBusy = false;
         }
 
-        Look();
+        Check();
         WakeLater();
     }
 
-    private void Look()
+    private void Check()
     {
         Member member = _member!;
         if (member.Failure is { } failure)
@@ -368,7 +369,7 @@ public sealed partial class Machine
 
         _cluster.Trace.Timeline?.Is(_cluster.Scheduler.Now, Number,
             Core!.Role switch { RaftRole.Leader => "leader", RaftRole.Follower => "follower", _ => "candidate" }, Core.Term);
-        _cluster.Invariants.Look(this, Core!);
+        _cluster.Invariants.Check(this, Core!);
     }
 
     private void RefuseWiped(string reason)
@@ -385,7 +386,7 @@ public sealed partial class Machine
             return;
         }
 
-        // A loop that is held up is due all the time.
+        // A blocked loop is always due, so wake the member less often.
         TimeSpan least = HasHungDisk ? TimeSpan.FromMilliseconds(50) : IsHeldUp ? TimeSpan.FromMilliseconds(5)
             : TimeSpan.FromTicks(2);
         TimeSpan wait = Clock.ToVirtual(_member!.TimeUntilDue);

@@ -11,8 +11,8 @@ internal sealed partial class Nemesis
     private static readonly TimeSpan s_longChange = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// Whether a machine may lose its disk: all members run, the others are a majority, and each of them knows that it has run.
-    /// Without that knowledge nobody could tell it from a member that starts for the first time.
+    /// Whether a machine may lose its disk: all members run, the others form a majority, and each of them knows that this member
+    /// has started before. Otherwise they could not distinguish it from a member that starts for the first time.
     /// </summary>
     public bool MayWipe(Machine machine) => MayChange && CanSpareOne() && machine.IsServing
         && cluster.Machines.Where(each => each.IsServing).All(each =>
@@ -21,7 +21,8 @@ internal sealed partial class Nemesis
             && each.Member.AppliedIndex >= cluster.Invariants.LastChange);
 
     /// <summary>
-    /// Starts a machine with its old flags on an empty disk, often while its peers are silent. Later, the operator replaces it.
+    /// Starts a machine with its old flags on an empty disk, often while it cannot reach its peers. Later, the operator replaces
+    /// it.
     /// </summary>
     public void Wipe(Machine machine, TimeSpan noticedAfter, Random random)
     {
@@ -60,29 +61,29 @@ internal sealed partial class Nemesis
         }
     }
 
-    /// <summary>Removes all other members through one that applies slowly, and adds new ones.</summary>
+    /// <summary>Removes all other members by requests to a member with a slow applier, and then adds new members.</summary>
     private async Task ShrinkAndGrowAsync(Machine machine, Random random, CancellationToken cancellation)
     {
         IMember member = machine.Member!;
         if (cluster.Machines.FirstOrDefault(each => each.IsServing && each.Member!.IsLeader) is { } leader)
         {
-            await leader.Member!.MoveLeaderAsync(member.Id, cancellation).WaitAsync(s_patience, cluster.Clock, cancellation);
+            await leader.Member!.MoveLeaderAsync(member.Id, cancellation).WaitAsync(s_timeout, cluster.Clock, cancellation);
         }
 
         while (!HasStopped && member.Cluster.Sorted.FirstOrDefault(each => each.Id != member.Id) is { } other)
         {
             machine.SlowApplier(TimeSpan.FromMilliseconds(random.Next(400)), TimeSpan.FromSeconds(3));
-            await member.RemoveMemberAsync(other.Id, cancellation).WaitAsync(s_patience, cluster.Clock, cancellation);
+            await member.RemoveMemberAsync(other.Id, cancellation).WaitAsync(s_timeout, cluster.Clock, cancellation);
         }
 
         for (int count = random.Next(1, 3); count > 0 && !HasStopped; count--)
         {
             await cluster.Clock.PauseAsync(SomeTime(6000, random), cancellation);
-            await AddAsync(member, random, cancellation).WaitAsync(s_patience, cluster.Clock, cancellation);
+            await AddAsync(member, random, cancellation).WaitAsync(s_timeout, cluster.Clock, cancellation);
         }
     }
 
-    /// <summary>A learner has run for a while and dies. Promoting it then must fail.</summary>
+    /// <summary>Kills a learner that has run for a while. Promoting it must then fail.</summary>
     private async Task PromoteDeadAsync(IMember member, Machine learner, ClusterMember added, CancellationToken cancellation)
     {
         learner.StaysDown = true;
@@ -100,7 +101,7 @@ internal sealed partial class Nemesis
         }
     }
 
-    /// <summary>Cuts a learner off as soon as its promotion is proposed, so that it becomes a voter without hearing of it.</summary>
+    /// <summary>Isolates a learner as soon as its promotion is proposed, so that it becomes a voter without knowing it.</summary>
     private void IsolateAtPromotion(Machine learner, Task promotion, Random random)
     {
         if (HasStopped || promotion.IsCompleted)

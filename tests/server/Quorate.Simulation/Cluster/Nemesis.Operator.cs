@@ -5,21 +5,23 @@ using Quorate.Simulation.Clients;
 
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>What an operator does in the middle of it all.</summary>
+/// <summary>The operations that an operator performs while the faults happen.</summary>
 internal sealed partial class Nemesis
 {
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>Machines from this number on do not exist.</summary>
+    /// <summary>Machine numbers from this value on are used for members that never start.</summary>
     private const int DeadLearner = 1000;
 
-    /// <summary>A change of the members is under way: one may count that is not there yet.</summary>
+    /// <summary>
+    /// Whether a membership change is in progress. The quorum may then include a member that has not started yet.
+    /// </summary>
     public bool IsChanging { get; private set; }
 
-    /// <summary>Nobody changes the members while it is not known yet whether one with a damaged file comes back.</summary>
-    private bool MayChange => !IsChanging && cluster.Scheduler.Now >= _looksAfterDamageUntil;
+    /// <summary>Membership changes wait until it is known whether a member with a corrupt file recovers.</summary>
+    private bool MayChange => !IsChanging && cluster.Scheduler.Now >= _noChangesUntil;
 
-    /// <summary>The members, as the one that has applied most knows them.</summary>
+    /// <summary>The membership according to the member that has applied the most entries.</summary>
     private ClusterView? Newest =>
         cluster.Machines.Where(machine => machine.IsServing).MaxBy(machine => machine.Member!.AppliedIndex)?.Member!.Cluster;
 
@@ -51,8 +53,8 @@ internal sealed partial class Nemesis
                 return true;
             case FaultKind.ChangesAtOnce when MayChange && cluster.Settings.StrictReconfiguration
                 && Newest!.Members.Values.Count(each => !each.IsLearner) is > 2 and < 7:
-                // Beside a single voter any second one is accepted, as in etcd, and one that never starts ends the quorum. Two
-                // voters can become one through a removal that has timed out, but is still in the log.
+                // With a single voter, adding a second one is always accepted, as in etcd, and the quorum is lost if it never
+                // starts. Two voters are excluded too, because a removal that timed out can still be committed and leave one.
                 Change(cancellation => AddDeadVotersAsync(random, cancellation), TimeSpan.FromMinutes(10));
                 return true;
             case FaultKind.AddDeadLearner when MayChange && member.Cluster.Members.Count < 7:
@@ -73,7 +75,7 @@ internal sealed partial class Nemesis
     }
 
     /// <summary>
-    /// The most can go wrong where some members have taken in a change and others have not, and the leader is lost just then.
+    /// Creates the riskiest situation: only some members have applied a membership change when the leader fails.
     /// </summary>
     private void DisturbChange(Random random)
     {
@@ -88,7 +90,7 @@ internal sealed partial class Nemesis
             machine.Hold("applier", 4 * timeout * random.NextDouble());
         }
 
-        // Several operators at once, each at another member: only one change may be under way.
+        // Request changes on several members at once. Only one change may be in progress at a time.
         foreach (Machine machine in cluster.Machines.Where(machine => machine.IsServing))
         {
             IMember member = machine.Member!;
@@ -156,23 +158,23 @@ internal sealed partial class Nemesis
         ulong leader = member.LeaderId, removed = leader != 0 && random.Next(2) == 0 ? leader : ids[random.Next(ids.Length)];
         if (random.Next(2) == 0)
         {
-            LoseWhoDoesNotKnow(removed, random);
+            CrashOthersAtRemoval(removed, random);
         }
 
         await member.RemoveMemberAsync(removed, cancellation);
     }
 
     /// <summary>
-    /// The moment at which most depends on the member that goes: it has applied its removal, and the others lose power before
-    /// they know that it is committed. A leader would hand over before; so what asks its successor to stand is lost.
+    /// Waits until a member has applied its own removal, and then cuts the power of all members that have not applied it.
+    /// Leadership transfers are dropped in the meantime, because a removed leader would otherwise hand over first.
     /// </summary>
-    private void LoseWhoDoesNotKnow(ulong removed, Random random)
+    private void CrashOthersAtRemoval(ulong removed, Random random)
     {
         TimeSpan end = cluster.Scheduler.Now + (3 * cluster.Settings.ElectionTimeout);
         cluster.Network.LosesHandovers = true;
-        Look();
+        Check();
 
-        void Look()
+        void Check()
         {
             if (HasStopped || cluster.Scheduler.Now >= end
                 || cluster.Machines.FirstOrDefault(machine => machine.IsUp && machine.Id == removed)?.Member is not { } member)
@@ -181,7 +183,7 @@ internal sealed partial class Nemesis
             }
             else if (!member.Cluster.Removed.Contains(removed))
             {
-                cluster.Scheduler.After(TimeSpan.FromMilliseconds(0.2), Look);
+                cluster.Scheduler.After(TimeSpan.FromMilliseconds(0.2), Check);
             }
             else
             {
@@ -196,9 +198,7 @@ internal sealed partial class Nemesis
         }
     }
 
-    /// <summary>
-    /// Several operators add members at once, which never start: the members that are there must stay a majority.
-    /// </summary>
+    /// <summary>Adds several voters at once that never start. The running members must remain a majority.</summary>
     private async Task AddDeadVotersAsync(Random random, CancellationToken cancellation)
     {
         IMember[] asked = [.. cluster.Machines.Where(machine => machine.IsServing).Select(machine => machine.Member!)];
@@ -217,37 +217,37 @@ internal sealed partial class Nemesis
         }));
         foreach (ulong id in DeadMembers())
         {
-            await RemoveForGoodAsync(id);
+            await RemoveWithRetriesAsync(id);
         }
     }
 
     private ulong[] DeadMembers() =>
         [.. Newest?.Sorted.Where(each => Machine.NumberOf(each.PeerUrls[0]) >= DeadLearner).Select(each => each.Id) ?? []];
 
-    /// <summary>A learner that nobody ever started must not become a voter; it is removed afterwards.</summary>
+    /// <summary>Adds a learner that never starts, checks that it cannot be promoted, and removes it.</summary>
     private async Task AddDeadLearnerAsync(IMember member, CancellationToken cancellation)
     {
         string url = $"http://machine-{DeadLearner + cluster.Machines.Count}:2380";
         ulong id = (await member.AddMemberAsync([url], isLearner: true, cancellation)).Id;
         try
         {
-            await member.PromoteMemberAsync(id, null, cancellation).WaitAsync(s_patience, cluster.Clock, cancellation);
+            await member.PromoteMemberAsync(id, null, cancellation).WaitAsync(s_timeout, cluster.Clock, cancellation);
             throw new SimulationFailure("a learner that never started was promoted");
         }
         catch (Exception error) when (Caller.IsExpected(error))
         {
-            await RemoveForGoodAsync(id);
+            await RemoveWithRetriesAsync(id);
         }
     }
 
-    /// <summary>In the place of a member whose disk is lost comes a new one.</summary>
+    /// <summary>Replaces a member that has lost its disk with a new member.</summary>
     private async Task ReplaceAsync(Machine lost)
     {
-        await RemoveForGoodAsync(lost.Id!.Value);
+        await RemoveWithRetriesAsync(lost.Id!.Value);
         Machine machine = cluster.AddMachine(reusesAddress: false);
-        while (machine.IsForgotten && !cluster.HasEnded)
+        while (machine.NeedsMemberList && !cluster.HasEnded)
         {
-            await InsistAsync(async member =>
+            await TryAfterPauseAsync(async member =>
             {
                 ClusterMember added = await member.AddMemberAsync([machine.Url], isLearner: false, CancellationToken.None);
                 machine.Join(member.Cluster, added.Id);
@@ -256,13 +256,14 @@ internal sealed partial class Nemesis
     }
 
     /// <summary>
-    /// Whoever added a learner that never starts may not have been told that it worked: when all is over, it has to go.
+    /// After the faults, removes the members that never start. A request to add one may have succeeded although it returned an
+    /// error.
     /// </summary>
     private async Task SweepAsync()
     {
         while (!cluster.HasEnded)
         {
-            await InsistAsync(async member =>
+            await TryAfterPauseAsync(async member =>
             {
                 if (HasStopped && member.Cluster.Sorted.FirstOrDefault(each =>
                     Machine.NumberOf(each.PeerUrls[0]) >= DeadLearner) is { } dead)
@@ -273,12 +274,12 @@ internal sealed partial class Nemesis
         }
     }
 
-    private async Task RemoveForGoodAsync(ulong id)
+    private async Task RemoveWithRetriesAsync(ulong id)
     {
         bool isRemoved = false;
         while (!isRemoved && !cluster.HasEnded)
         {
-            await InsistAsync(async member =>
+            await TryAfterPauseAsync(async member =>
             {
                 if (member.Cluster.Members.ContainsKey(id))
                 {
@@ -290,14 +291,14 @@ internal sealed partial class Nemesis
         }
     }
 
-    private async Task InsistAsync(Func<IMember, Task> step)
+    private async Task TryAfterPauseAsync(Func<IMember, Task> step)
     {
         await Task.Delay(TimeSpan.FromSeconds(1), cluster.Clock);
         if (cluster.Machines.FirstOrDefault(machine => machine.IsServing && machine.Member!.LeaderId != 0)?.Member is { } member)
         {
             try
             {
-                await step(member).WaitAsync(s_patience, cluster.Clock);
+                await step(member).WaitAsync(s_timeout, cluster.Clock);
             }
             catch (Exception error) when (Caller.IsExpected(error))
             {
@@ -306,7 +307,7 @@ internal sealed partial class Nemesis
         }
     }
 
-    private void Change(Func<CancellationToken, Task> change, TimeSpan? patience = null)
+    private void Change(Func<CancellationToken, Task> change, TimeSpan? timeout = null)
     {
         IsChanging = true;
         Try(async cancellation =>
@@ -319,15 +320,15 @@ internal sealed partial class Nemesis
             {
                 IsChanging = false;
             }
-        }, patience);
+        }, timeout);
     }
 
-    private void Try(Func<CancellationToken, Task> action, TimeSpan? patience = null) => cluster.Begin(async () =>
+    private void Try(Func<CancellationToken, Task> action, TimeSpan? timeout = null) => cluster.Begin(async () =>
     {
-        using var limit = new CancellationTokenSource(patience ?? s_patience, cluster.Clock);
+        using var limit = new CancellationTokenSource(timeout ?? s_timeout, cluster.Clock);
         try
         {
-            await action(limit.Token).WaitAsync(patience ?? s_patience, cluster.Clock);
+            await action(limit.Token).WaitAsync(timeout ?? s_timeout, cluster.Clock);
         }
         catch (Exception error) when (Caller.IsExpected(error))
         {

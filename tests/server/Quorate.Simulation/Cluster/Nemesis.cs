@@ -3,10 +3,10 @@ using Quorate.Simulation.Network;
 
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>Brings about the planned faults until it is told to stop.</summary>
+/// <summary>Injects the planned faults until <see cref="HasStopped"/> is set.</summary>
 internal sealed partial class Nemesis(ClusterOfMachines cluster)
 {
-    private TimeSpan _looksAfterDamageUntil;
+    private TimeSpan _noChangesUntil;
     private bool _hasHung;
 
     public SortedDictionary<FaultKind, long> Counts { get; } = [];
@@ -15,7 +15,7 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
 
     public void Begin(IReadOnlyList<PlannedFault> plan)
     {
-        cluster.Lost = machine => Change(cancellation => ReplaceAsync(machine), patience: TimeSpan.FromMinutes(10));
+        cluster.Lost = machine => Change(cancellation => ReplaceAsync(machine), timeout: TimeSpan.FromMinutes(10));
         cluster.Begin(SweepAsync);
         foreach (PlannedFault fault in plan)
         {
@@ -130,12 +130,12 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         }
     }
 
-    /// <summary>Whether the others can do without one machine, whatever any of them knows of the members.</summary>
+    /// <summary>Whether the cluster keeps its quorum without one machine, in the configuration of every member.</summary>
     private bool CanSpareOne() => !IsChanging && cluster.Machines.Where(each => !each.IsGone && each.IsKnown).All(each =>
         each.IsServing && !each.Core!.IsChangingConfiguration
         && each.Member!.Cluster.Sorted.Count(member => !member.IsLearner) >= 3);
 
-    /// <summary>Only where the others can do without it, since it may have to be replaced.</summary>
+    /// <summary>Corrupts a file only if the cluster can spare the machine, because it may have to be replaced.</summary>
     private bool Damage(Machine machine, Random random)
     {
         if (!CanSpareOne())
@@ -145,12 +145,14 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
 
         machine.Crash(CrashLoss.None);
         bool isDamaged = machine.Damage(random);
-        _looksAfterDamageUntil = cluster.Scheduler.Now + TimeSpan.FromSeconds(5);
+        _noChangesUntil = cluster.Scheduler.Now + TimeSpan.FromSeconds(5);
         cluster.Scheduler.After(TimeSpan.FromMilliseconds(100), machine.StartIfDown);
         return isDamaged;
     }
 
-    /// <summary>One at a time, of three or more: the others are to continue.</summary>
+    /// <summary>
+    /// Makes at most one machine per run hang, and only if at least three are serving, so that the rest can continue.
+    /// </summary>
     private bool Hang(Machine machine, Random random)
     {
         if (_hasHung || cluster.Machines.Count(each => each.IsServing) < 3)
@@ -196,11 +198,14 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         });
     }
 
-    /// <summary>Nobody hears a machine; it hears the others.</summary>
+    /// <summary>Drops all messages to a machine. Its own messages are still delivered.</summary>
     private void Isolate(Machine machine) => cluster.Machines.ToList()
         .ForEach(other => cluster.Network.Cut(other.Number, machine.Number));
 
-    /// <summary>When a leader continues that others have replaced, it may take a while until it hears of that.</summary>
+    /// <summary>
+    /// Suspends a machine and sometimes isolates it for longer, so that a deposed leader resumes without learning of the new
+    /// term.
+    /// </summary>
     private void Pause(Machine machine, Random random)
     {
         TimeSpan time = SomeTime(15_000, random);
@@ -275,12 +280,14 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
             }
         });
 
-    /// <summary>Mostly about as long as an election, so that one fault comes in the middle of what another one began.</summary>
+    /// <summary>
+    /// Returns a random duration that is usually about an election timeout, so that the effects of faults overlap.
+    /// </summary>
     private static TimeSpan SomeTime(int most, Random random) =>
         TimeSpan.FromMilliseconds(random.Next(3) == 0 ? random.Next(10, most) : random.Next(10, 2500));
 
     /// <summary>
-    /// Sometimes the leader is lost just when the machine catches up, and has not taken in yet what it was sent.
+    /// Restarts a machine later. Sometimes the leader fails just while the machine catches up and has unapplied entries.
     /// </summary>
     private void RestartLater(Machine machine, Random random) => cluster.Scheduler.After(SomeTime(10_000, random), () =>
     {
@@ -292,7 +299,7 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         }
         else if (!HasStopped && random.Next(4) == 0)
         {
-            // Or the power goes once more while it is brought up to date.
+            // In other cases, the machine loses power again while it catches up.
             cluster.Scheduler.After(TimeSpan.FromMilliseconds(random.Next(200)), () =>
             {
                 if (!HasStopped)

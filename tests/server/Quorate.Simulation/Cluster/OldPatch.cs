@@ -5,7 +5,10 @@ namespace Quorate.Simulation.Cluster;
 /// <summary>The rules of etcd before 3.4.42, 3.5.28 and 3.6.9, which every second machine below 3.7 follows.</summary>
 internal static class OldPatch
 {
-    /// <summary>In a transaction, they check neither nested ones nor the lease and prev_kv of a put (spec 04 §7.6).</summary>
+    /// <summary>
+    /// In a transaction, these versions check no permissions for nested transactions, or for the lease and prev_kv of a put
+    /// (spec 04 §7.6).
+    /// </summary>
     public static InternalRaftRequest CheckedParts(InternalRaftRequest request)
     {
         if (request.Txn is null)

@@ -1,13 +1,13 @@
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// A fault of a run. What exactly it does is drawn from its own seed, so that others can be left out without changing it.
+/// One fault of a run. Its details come from its own seed, so that leaving out other faults does not change it.
 /// </summary>
-/// <param name="Number">Its place in the plan, by which it is named on the command line.</param>
-/// <param name="At">Virtual time since the clients began.</param>
+/// <param name="Number">Its position in the plan, which identifies it on the command line.</param>
+/// <param name="At">The virtual time since the clients started.</param>
 public sealed record PlannedFault(int Number, TimeSpan At, FaultKind Kind, int Seed)
 {
-    /// <summary>Faults for the whole time of a run.</summary>
+    /// <summary>Generates the faults for a whole run.</summary>
     public static IReadOnlyList<PlannedFault> Draw(Settings settings, Random random)
     {
         FaultKind[] kinds = [.. settings.Faults.Order()];

@@ -1,11 +1,11 @@
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// What one run is like: each feature is on or off, more or less, by the seed, so that runs differ much (swarm testing).
+/// The parameters of one run. The seed enables and scales each feature separately, so that runs differ widely (swarm testing).
 /// </summary>
 public sealed record Settings
 {
-    /// <summary>Memory for entries of the log, so little that runs need more of them.</summary>
+    /// <summary>The memory limit for log entries in bytes. It is small, so that runs reach it.</summary>
     public const long EntryBytes = 64 * 1024;
 
     private static readonly Version s_newest = new(3, 7);
@@ -14,14 +14,14 @@ public sealed record Settings
 
     public required bool PreVote { get; init; }
 
-    /// <summary>At each start pre-votes may be switched the other way, as in the middle of a migration.</summary>
+    /// <summary>If true, each start of a member may invert the pre-vote setting, as during a migration.</summary>
     public required bool MixedPreVote { get; init; }
 
     public required ulong SnapshotCount { get; init; }
 
     public required ulong CatchUpEntries { get; init; }
 
-    /// <summary>Appends on their way to one member.</summary>
+    /// <summary>The maximum number of in-flight appends per follower.</summary>
     public required int Window { get; init; }
 
     /// <summary>Members refuse changes that would endanger the quorum.</summary>
@@ -33,13 +33,13 @@ public sealed record Settings
 
     public required TimeSpan ElectionTimeout { get; init; }
 
-    /// <summary>How long faults last.</summary>
+    /// <summary>The length of the phase in which faults are injected.</summary>
     public required TimeSpan Duration { get; init; }
 
     /// <summary>Mean time between two faults.</summary>
     public required TimeSpan FaultInterval { get; init; }
 
-    /// <summary>Clocks run between 1 - this and 1 + this.</summary>
+    /// <summary>The maximum deviation of a machine's clock rate from 1.</summary>
     public required double ClockDrift { get; init; }
 
     public required bool UsesAuth { get; init; }
@@ -47,7 +47,7 @@ public sealed record Settings
     public required IReadOnlySet<FaultKind> Faults { get; init; }
 
     /// <summary>
-    /// The version of etcd that members are compatible with at first; at their restarts some move to the next one.
+    /// The etcd version that members are compatible with at first. Some upgrade to the next minor version when they restart.
     /// </summary>
     public Version FirstVersion { get; init; } = s_newest;
 
@@ -76,7 +76,7 @@ public sealed record Settings
         };
     }
 
-    /// <summary>Most runs have the newest version alone, the others are in the middle of an upgrade.</summary>
+    /// <summary>Most runs use only the newest version. The others are in the middle of an upgrade.</summary>
     public static Version DrawVersion(Random random) => random.Next(5) < 3 ? s_newest
         : new Version(3, random.Next(4, s_newest.Minor));
 

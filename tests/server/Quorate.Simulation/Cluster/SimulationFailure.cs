@@ -1,6 +1,6 @@
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>Something does not hold that must always hold.</summary>
+/// <summary>An invariant or another check of the simulation was violated.</summary>
 public sealed class SimulationFailure : Exception
 {
     public SimulationFailure(string message)

@@ -7,8 +7,8 @@ using Quorate.Simulation.Time;
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// What the replicated store went through: the first machine that applies a revision says what it holds, and all others, and
-/// every replay after a crash, must agree (spec 08 §20.4, N5 and N16).
+/// The reference history of the store. The first machine that applies a revision defines its changes. All other machines, and
+/// every replay after a crash, must produce the same changes (spec 08 §20.4, N5 and N16).
 /// </summary>
 public sealed class Truth(Scheduler scheduler)
 {
@@ -18,14 +18,14 @@ public sealed class Truth(Scheduler scheduler)
 
     public int Count => _revisions.Count;
 
-    /// <summary>In the order of revisions.</summary>
+    /// <summary>All changes, in the order of their revisions.</summary>
     public IEnumerable<StoredChange> Changes => _revisions.SelectMany(pair =>
         pair.Value.Changes.Select(change => new StoredChange(pair.Key, change.Key, change.Value)));
 
-    /// <summary>What comes continues from a revision of another cluster.</summary>
-    public void GoOnFrom(long revision) => Last = revision;
+    /// <summary>Continues the history from the last revision of a restored snapshot.</summary>
+    public void ContinueFrom(long revision) => Last = revision;
 
-    /// <summary>A machine has applied a revision.</summary>
+    /// <summary>Records a revision that a machine has applied, or compares it with the recorded one.</summary>
     public void Applied(int machine, long revision, IReadOnlyList<Change> changes)
     {
         Item[] items = [.. changes.Select(change => new Item(
@@ -44,10 +44,10 @@ public sealed class Truth(Scheduler scheduler)
         Last = revision;
     }
 
-    /// <summary>When a revision was there first, in virtual time.</summary>
+    /// <summary>The virtual time at which a revision was first applied.</summary>
     public TimeSpan TimeOf(long revision) => _revisions.TryGetValue(revision, out Revision? known) ? known.Time : TimeSpan.Zero;
 
-    /// <summary>What watchers of everything must be told of a revision, in order.</summary>
+    /// <summary>The events of a revision that a watch on all keys must receive, in order.</summary>
     public IReadOnlyList<(string Key, string? Value)> EventsOf(long revision) =>
         _revisions.TryGetValue(revision, out Revision? known) ? [.. known.Changes.Select(item => (item.Key, item.Value))] : [];
 

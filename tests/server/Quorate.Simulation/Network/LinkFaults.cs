@@ -1,6 +1,6 @@
 namespace Quorate.Simulation.Network;
 
-/// <summary>What may happen to messages at present.</summary>
+/// <summary>The current probabilities and delays of message faults.</summary>
 public sealed record LinkFaults
 {
     public static readonly LinkFaults None = new();
@@ -9,13 +9,15 @@ public sealed record LinkFaults
 
     public double Duplicate { get; init; }
 
-    /// <summary>Of being held up for long, perhaps into another term.</summary>
+    /// <summary>The probability that a message is delayed for a long time, perhaps into another term.</summary>
     public double HoldUp { get; init; }
 
-    /// <summary>Of becoming garbage: the connection breaks, and what follows on it is lost for a moment.</summary>
+    /// <summary>
+    /// The probability that a message is corrupted. This breaks the connection and briefly drops further messages.
+    /// </summary>
     public double Garbage { get; init; }
 
-    /// <summary>Messages are drawn from this on: they overtake each other where it is wide.</summary>
+    /// <summary>The lower bound of the random delay. With a wide range of delays, messages overtake each other.</summary>
     public TimeSpan MinDelay { get; init; } = TimeSpan.FromMilliseconds(1);
 
     public TimeSpan MaxDelay { get; init; } = TimeSpan.FromMilliseconds(2);

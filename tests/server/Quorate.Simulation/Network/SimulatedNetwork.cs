@@ -5,7 +5,8 @@ using Quorate.Simulation.Time;
 namespace Quorate.Simulation.Network;
 
 /// <summary>
-/// Carries bytes between machines, late, twice, in another order, or not at all. Links are cut in one direction each.
+/// Carries messages between machines, and can delay, duplicate, reorder or drop them. Each direction of a link can be cut
+/// separately.
 /// </summary>
 public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timeline? timeline)
 {
@@ -31,15 +32,14 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     public void Cut(int from, int to) => _cuts.Add((from, to));
 
     /// <summary>
-    /// Nothing reaches or leaves a machine until all faults end, and who waits for its answer is not told that there will be
-    /// none.
+    /// Drops all traffic to and from a machine until all faults end. Callers get no error and have to time out.
     /// </summary>
     public void Hang(int machine) => _hung.Add(machine);
 
-    /// <summary>What asks a member to stand for election at once does not arrive.</summary>
+    /// <summary>If true, the TimeoutNow messages of leadership transfers are dropped.</summary>
     public bool LosesHandovers { get; set; }
 
-    /// <summary>Until this time, a web server answers at each address at which no member runs.</summary>
+    /// <summary>Until this time, a foreign web server responds at each address at which no member runs.</summary>
     public TimeSpan StrangersAnswerUntil { get; set; }
 
     public bool HasStranger(int machine) => scheduler.Now < StrangersAnswerUntil && !_endpoints.ContainsKey(machine);
@@ -48,7 +48,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
 
     public void HealAll() => _cuts.Clear();
 
-    /// <summary>All is well from now on; what was held up does not arrive any more.</summary>
+    /// <summary>Ends all network faults, and drops the messages that are still held up by a long delay.</summary>
     public void EndFaults()
     {
         Faults = LinkFaults.None;
@@ -67,14 +67,14 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     internal void Detach(int machine) => _endpoints.Remove(machine);
 
     /// <summary>
-    /// The transport that serves at a machine now, as seen from another one; null if it is down or cannot be reached both ways.
+    /// Returns the transport of the target machine; null if it is down or if either direction of the link is cut.
     /// </summary>
     internal SimulatedTransport? Reach(int from, int to) =>
         IsCut(from, to) || IsCut(to, from) ? null : _endpoints.GetValueOrDefault(to);
 
-    /// <param name="history">That of the sender.</param>
+    /// <param name="history">The identity of the sender's data history.</param>
     /// <param name="mayDouble">
-    /// False for a proposal: it is a request of its own each time, which no connection brings twice.
+    /// Whether the message may be duplicated. False for a proposal, which a real connection never delivers twice.
     /// </param>
     internal void Send(int from, int to, byte[] message, History? history, bool mayDouble)
     {
@@ -100,7 +100,9 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         }
     }
 
-    /// <summary>Something that takes the time of a message, once; false is told where it does not arrive.</summary>
+    /// <summary>
+    /// Runs a callback once, after the transfer time of a message. Its argument is null if the message is lost.
+    /// </summary>
     internal void Deliver(int from, int to, int bytes, Action<SimulatedTransport?> arrive)
     {
         bool lost = IsCut(from, to) || random.NextDouble() < Faults.Drop;
@@ -109,8 +111,8 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     }
 
     /// <summary>
-    /// Bytes that changed on their way are noticed by the checksums of the network, and the connection ends; whatever a codec is
-    /// given, it reads or refuses it.
+    /// Corrupts a message. As in a real network, checksums detect this and the connection breaks. The corrupt bytes are also
+    /// passed to the decoder, which must either decode them or throw FormatException.
     /// </summary>
     private void Break(int from, int to, byte[] message)
     {
@@ -127,7 +129,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         }
         catch (FormatException)
         {
-            // As it should be.
+            // Rejecting corrupt bytes is correct.
         }
 
         _brokenUntil[(from, to)] = scheduler.Now + TimeSpan.FromMilliseconds(random.Next(1, 200));
@@ -146,7 +148,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         }
     }
 
-    /// <summary>Brings something a second time in some cases, after a delay.</summary>
+    /// <summary>Sometimes delivers a message a second time, after a delay.</summary>
     internal void DeliverAgain(int from, int to, Action<SimulatedTransport?> arrive)
     {
         if (random.NextDouble() < 0.1 + (2 * Faults.Duplicate))
@@ -167,7 +169,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         }
         else if (random.Next(4) > 0)
         {
-            // Mostly in order, as a stream keeps it.
+            // Most messages keep their order, as on a TCP stream.
             at = _lastArrival.TryGetValue((from, to), out TimeSpan last) && last > at ? last : at;
             _lastArrival[(from, to)] = at;
         }

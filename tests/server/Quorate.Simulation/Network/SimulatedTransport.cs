@@ -13,10 +13,10 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Simulation.Network;
 
-/// <summary>The peer protocol of one incarnation of a machine, without its sockets.</summary>
+/// <summary>Simulates the peer protocol for one incarnation of a machine, without sockets.</summary>
 public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machine) : IPeerTransport
 {
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan s_readLimit = TimeSpan.FromSeconds(10);
 
     private readonly SimulatedNetwork _network = cluster.Network;
@@ -34,7 +34,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// A server connects to its peers again and again. They learn from that who counts on them, and say if it was removed.
+    /// Connects to all peers once a second, as a real server does. The peers notice unknown callers, and reject a member that was
+    /// removed.
     /// </summary>
     private void Connect()
     {
@@ -105,19 +106,19 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         History? history = History;
         if (_network.IsHung(machine.Number) || _network.IsHung(to) || cluster.Machines[to] is { HasHungDisk: true })
         {
-            // A sender gives a receiver up that does not get on.
-            cluster.Scheduler.After(s_patience, () =>
-                machine.Post(() => Unless(_handler, handler => handler.ReportSnapshot(message.To, failed: true))));
+            // The sender times out if the receiver makes no progress.
+            cluster.Scheduler.After(s_timeout, () =>
+                machine.Post(() => IfStarted(_handler, handler => handler.ReportSnapshot(message.To, failed: true))));
             return;
         }
 
         _network.Deliver(machine.Number, to, (int)content.Length, target =>
         {
             bool taken = target is not null && target.ReceiveSnapshot(encoded, content.ToArray(), history);
-            machine.Post(() => Unless(_handler, handler => handler.ReportSnapshot(message.To, failed: !taken)));
+            machine.Post(() => IfStarted(_handler, handler => handler.ReportSnapshot(message.To, failed: !taken)));
         });
 
-        // One whose answer was lost is sent again, and comes when the member may have gone on.
+        // A snapshot whose response was lost is sent again, and may arrive after the member has advanced.
         _network.DeliverAgain(machine.Number, to, target => target?.ReceiveSnapshot(encoded, content.ToArray(), history));
     }
 
@@ -179,7 +180,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         }
         catch (EtcdException)
         {
-            // It has just ended.
+            // The other member has just stopped.
             return false;
         }
     }
@@ -243,7 +244,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
     internal void Receive(int from, Message message, History? history)
     {
-        // A server refuses what is for another member, and what comes from a removed one (spec 08 §3.3).
+        // A server rejects messages that are addressed to another member or that come from a removed one (spec 08 §3.3).
         if (!IsStopped && _handler is { } handler && machine.Member is { } member
             && (message.To == member.Id || IsPlanted(Bug.TakesMessagesOfOthers)))
         {
@@ -258,13 +259,13 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
                 return;
             }
 
-            // Whoever calls tells where it is to be reached (X-PeerURLs, spec 04 §2).
+            // A real request includes the sender's URLs (X-PeerURLs, spec 04 §2), so the receiver can respond.
             _peers.TryAdd(message.From, from);
             machine.Do(() => handler.Receive(message));
         }
     }
 
-    /// <summary>The answer to a request for the list of members.</summary>
+    /// <summary>Returns the response to a request for the member list.</summary>
     /// <param name="asker">Null for a machine that has no id yet.</param>
     private RemoteCluster? Describe(ulong? asker)
     {
@@ -314,7 +315,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             }
             catch (SimulatedFaultException)
             {
-                // The sender is told, and sends another one.
+                // The sender gets a failure report and sends another snapshot.
             }
         });
         return taken;
@@ -361,7 +362,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         return Reach(id)?.Member ?? throw new IOException("the leader cannot be reached");
     }
 
-    private static void Unless(IPeerHandler? handler, Action<IPeerHandler> action)
+    private static void IfStarted(IPeerHandler? handler, Action<IPeerHandler> action)
     {
         if (handler is not null)
         {

@@ -2,14 +2,14 @@ using Quorate.Simulation.Runs;
 
 namespace Quorate.Simulation.Reporting;
 
-/// <summary>Runs a seed once more, to be looked at.</summary>
+/// <summary>Runs one seed again for debugging.</summary>
 internal static class Replay
 {
     private static readonly TimeSpan s_detail = TimeSpan.FromMilliseconds(1500);
 
-    /// <summary>Runs it, with a line for each event if that is wanted, and a picture; returns the number of failures.</summary>
-    /// <param name="picture">Where to write an SVG file; null for none.</param>
-    /// <param name="isTwice">Both runs must go the same way.</param>
+    /// <summary>Runs a seed, optionally with a trace and a picture. Returns the number of failures.</summary>
+    /// <param name="picture">The path of an SVG file to write; null for none.</param>
+    /// <param name="isTwice">If true, the seed is run twice, and both traces must be equal.</param>
     public static int Run(RunOptions options, string? picture, bool isTwice)
     {
         var timeline = picture is null ? null : new Timeline();
@@ -41,7 +41,7 @@ internal static class Replay
         return failure is null ? 0 : 1;
     }
 
-    /// <summary>Tells what made a seed fail: the faults that are needed for it, the last events, and how to see more.</summary>
+    /// <summary>Prints the faults that a failure needs, the last events, and the command for the full trace.</summary>
     public static void Explain(RunOptions options)
     {
         var timeline = new Timeline();

@@ -1,6 +1,6 @@
 namespace Quorate.Simulation.Reporting;
 
-/// <summary>What happened in a run, for a picture of it.</summary>
+/// <summary>Records the events of a run for <see cref="TimelinePicture"/>.</summary>
 public sealed class Timeline
 {
     private readonly Dictionary<int, string> _states = [];
@@ -11,7 +11,7 @@ public sealed class Timeline
 
     public List<Arc> Messages { get; } = [];
 
-    /// <summary>A machine is this now: down, follower, candidate or leader.</summary>
+    /// <summary>Records the state of a machine: down, follower, candidate or leader.</summary>
     public void Is(TimeSpan time, int machine, string state, ulong term)
     {
         string whole = $"{state} {term}";
@@ -22,12 +22,12 @@ public sealed class Timeline
         }
     }
 
-    /// <summary>Something that happened at a moment; to the whole cluster if the machine is -1.</summary>
+    /// <summary>An event on one machine, or in the whole cluster if the machine is -1.</summary>
     public sealed record Mark(TimeSpan Time, int Machine, string Text, string Sign);
 
-    /// <summary>From now on a machine is something else.</summary>
+    /// <summary>A change of a machine's role or term.</summary>
     public sealed record Change(TimeSpan Time, int Machine, string State, ulong Term);
 
-    /// <summary>A message on its way; lost if it has no arrival.</summary>
+    /// <summary>A message between two machines. It has no arrival time if it was lost.</summary>
     public sealed record Arc(TimeSpan Sent, int From, TimeSpan? Arrives, int To, string Text);
 }

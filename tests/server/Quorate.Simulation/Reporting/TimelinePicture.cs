@@ -5,8 +5,8 @@ using System.Text;
 namespace Quorate.Simulation.Reporting;
 
 /// <summary>
-/// Draws a run as SVG: above, who led and who was down over the whole time, with the faults; below, the last moments with every
-/// message.
+/// Draws a run as SVG. The upper part shows the role of each machine and the faults over the whole run. The lower part shows the
+/// end of the run with every message.
 /// </summary>
 public sealed class TimelinePicture(Timeline timeline, int machines, TimeSpan end, string title, string? failure)
 {
@@ -25,7 +25,7 @@ public sealed class TimelinePicture(Timeline timeline, int machines, TimeSpan en
 
     private readonly StringBuilder _svg = new();
 
-    /// <param name="detail">How much of the end is drawn with its messages.</param>
+    /// <param name="detail">The duration at the end of the run for which messages are drawn.</param>
     public string Draw(TimeSpan detail)
     {
         int overview = 60 + (machines * Lane), height = overview + 110 + (machines * Row);

@@ -2,16 +2,16 @@ using Quorate.Simulation.Time;
 
 namespace Quorate.Simulation.Reporting;
 
-/// <summary>One line for each event, and a hash over all of them by which two runs of a seed are compared.</summary>
+/// <summary>Writes one line per event, and computes a hash of all lines to compare two runs of a seed.</summary>
 public sealed class Trace(Scheduler scheduler, TextWriter? output, Timeline? timeline)
 {
     private const int Kept = 60;
     private readonly Queue<string> _last = new();
 
-    /// <summary>The lines of the members' logs are wanted too.</summary>
+    /// <summary>Whether the trace is printed. It then includes the members' log messages.</summary>
     public bool IsWritten => output is not null;
 
-    /// <summary>Takes what is to be drawn; null if nothing is.</summary>
+    /// <summary>Receives the events for a picture; null if no picture is wanted.</summary>
     public Timeline? Timeline => timeline;
 
     public ulong Hash { get; private set; } = 14695981039346656037;
@@ -21,7 +21,7 @@ public sealed class Trace(Scheduler scheduler, TextWriter? output, Timeline? tim
 
     public void Write(int machine, string line)
     {
-        // A column for each machine, as on a strip chart.
+        // Each machine has its own column.
         string text = $"{scheduler.Now.TotalSeconds,9:f4} {(machine < 0 ? "" : new string(' ', 2 * machine) + machine),-16} {line}";
         foreach (char letter in text)
         {
@@ -36,7 +36,7 @@ public sealed class Trace(Scheduler scheduler, TextWriter? output, Timeline? tim
         }
     }
 
-    /// <summary>Writes a line that belongs into the picture too.</summary>
+    /// <summary>Writes a line, and adds it to the picture too.</summary>
     public void Mark(int machine, string line, string sign = "")
     {
         Write(machine, line);

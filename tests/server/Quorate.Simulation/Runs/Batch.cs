@@ -4,12 +4,12 @@ using Quorate.Simulation.Reporting;
 
 namespace Quorate.Simulation.Runs;
 
-/// <summary>Many seeds, one after another, with what they came to.</summary>
+/// <summary>Runs many seeds in sequence and prints statistics.</summary>
 internal sealed class Batch(int first, int seeds, TimeSpan time)
 {
     private const int MostFailures = 3;
 
-    private static readonly TimeSpan s_tellEvery = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan s_reportInterval = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan s_longestRun = TimeSpan.FromMinutes(3);
 
     private readonly Stopwatch _watch = Stopwatch.StartNew();
@@ -27,7 +27,7 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
     private int _failed;
     private double _virtualSeconds;
 
-    /// <summary>Runs until the seeds or the time are at their end; returns the number of failures.</summary>
+    /// <summary>Runs until all seeds are done or the time is up. Returns the number of failures.</summary>
     public int Run()
     {
         Console.WriteLine($"first seed {first}, {(seeds == int.MaxValue ? $"as many seeds as {time.TotalSeconds} s have room for" : $"{seeds} seeds")}");
@@ -35,7 +35,7 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
         for (int seed = first; _done < seeds && _watch.Elapsed < time && _failed < MostFailures; seed++)
         {
             Run(seed);
-            if (_watch.Elapsed - told >= s_tellEvery)
+            if (_watch.Elapsed - told >= s_reportInterval)
             {
                 told = _watch.Elapsed;
                 Console.WriteLine($"{_done} seeds, {Simulated}, {_failed} failures");
@@ -84,7 +84,9 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
         (_late, _garbage) = (_late + cluster.Network.HeldUp, _garbage + cluster.Network.Garbage);
     }
 
-    /// <summary>Who turns in a circle at one moment of the virtual time can only be ended from outside.</summary>
+    /// <summary>
+    /// Exits the process. An endless loop that does not advance virtual time cannot be stopped in any other way.
+    /// </summary>
     private static void EndWith(int seed)
     {
         Console.WriteLine($"seed {seed} FAILED: it does not end");

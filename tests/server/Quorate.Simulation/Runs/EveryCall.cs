@@ -4,17 +4,17 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// Lets one call of a member's file system fail, the first, then the second, and so on to the last, in each way that it can fail.
-/// After each failure no acknowledged write is lost, no wrong answer is given, and the other members continue.
+/// Makes each file system call of one member fail, one per run, in each possible way. After each failure, no acknowledged write
+/// may be lost, no response may be wrong, and the other members must continue.
 /// </summary>
-/// <param name="seed">Decides which places are tried if there is no time for all.</param>
+/// <param name="seed">Selects the calls to try if there is not enough time for all.</param>
 internal sealed class EveryCall(int seed, TimeSpan time)
 {
     private const int MostFailures = 3;
 
     private readonly Stopwatch _watch = Stopwatch.StartNew();
 
-    /// <summary>Returns the number of findings.</summary>
+    /// <summary>Returns the number of failed runs.</summary>
     public int Run()
     {
         var whole = new SimulatedRun(new RunOptions(1, Failing: new FailingCall(0, CallFailure.InputOutput)));

@@ -3,8 +3,8 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Simulation.Runs;
 
-/// <summary>A call of the file system that fails.</summary>
-/// <param name="Number">Its number in the machine's life; 0 for none.</param>
+/// <summary>A file system call that is made to fail.</summary>
+/// <param name="Number">Its position among all calls of the machine, across restarts; 0 for none.</param>
 public sealed record FailingCall(long Number, CallFailure Failure)
 {
     /// <summary>Reads "NUMBER,FAILURE", as <see cref="ToString"/> writes it.</summary>

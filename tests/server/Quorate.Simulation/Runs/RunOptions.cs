@@ -2,18 +2,18 @@ using Quorate.Simulation.Reporting;
 
 namespace Quorate.Simulation.Runs;
 
-/// <summary>What is to be run, and what of it is wanted.</summary>
-/// <param name="Only">Numbers of the planned faults that are to happen; null for all.</param>
-/// <param name="Seconds">How long faults last; null for what the seed says.</param>
-/// <param name="Lines">Takes a line for each event.</param>
+/// <summary>The options of one run.</summary>
+/// <param name="Only">The numbers of the planned faults to inject; null for all.</param>
+/// <param name="Seconds">The length of the phase with faults; null to derive it from the seed.</param>
+/// <param name="Lines">Receives one line per event.</param>
 /// <param name="Failing">
-/// The call of one machine's file system that fails, in a life that is the same each time; null for a life by the seed.
+/// The file system call that fails in the fixed scenario of <see cref="EveryCall"/>; null for a random run.
 /// </param>
 public sealed record RunOptions(int Seed, IReadOnlySet<int>? Only = null, int? Seconds = null, TextWriter? Lines = null,
     Timeline? Timeline = null,
     FailingCall? Failing = null)
 {
-    /// <summary>The words of the command line that bring it about again.</summary>
+    /// <summary>The command-line arguments that reproduce this run.</summary>
     public string Words => $"--seed {Seed}" + (Only is null ? ""
         : $" --only {(Only.Count == 0 ? "none" : string.Join(',', Only.Order()))}")
         + (Seconds is null ? "" : $" --for {Seconds}");

@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// Looks for the fewest faults that still make a seed fail in the same way, by leaving out ever smaller parts of them (Zeller and
-/// Hildebrandt 2002), for a limited time.
+/// Searches, for a limited time, for the fewest faults that still make a seed fail in the same way. It leaves out smaller and
+/// smaller groups of faults (delta debugging, Zeller and Hildebrandt 2002).
 /// </summary>
 internal static class Shrinker
 {
@@ -47,7 +47,7 @@ internal static class Shrinker
         return Fails(shorter) ? shorter : smallest;
     }
 
-    /// <summary>What goes wrong; null if nothing does.</summary>
+    /// <summary>Runs a seed and returns its failure message; null if it passes.</summary>
     public static string? Failure(RunOptions options)
     {
         try
@@ -61,7 +61,7 @@ internal static class Shrinker
         }
     }
 
-    /// <summary>The words of a message without what names members, entries and revisions.</summary>
+    /// <summary>Returns the first words of a failure message, without ids, indexes and revisions.</summary>
     private static string KindOf(string failure) =>
         string.Join(' ', failure.Split(' ').Where(word => !word.Any(char.IsDigit)).Take(8));
 }

@@ -6,15 +6,18 @@ using Quorate.Simulation.Histories;
 
 namespace Quorate.Simulation.Runs;
 
-/// <summary>What must hold when the faults are over (spec 08 §20.5), and for the whole of what clients saw.</summary>
+/// <summary>
+/// The checks after the faults have ended (spec 08 §20.5), and the checks of all responses that clients received.
+/// </summary>
 public sealed partial class SimulatedRun
 {
-    private static readonly TimeSpan s_rest = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan s_convergenceTimeout = TimeSpan.FromSeconds(120);
 
     /// <summary>
-    /// There is one leader, everybody is up, has the same state, and is sent what comes next without being asked first.
+    /// Waits until the cluster has converged: it has one leader, all members serve and have applied the same entries, and no
+    /// follower is being probed.
     /// </summary>
-    private void CheckRest()
+    private void CheckConvergence()
     {
         bool rests = _cluster.RunUntil(() =>
         {
@@ -25,22 +28,22 @@ public sealed partial class SimulatedRun
                 && members.Count(machine => machine.Member!.IsLeader) == 1
                 && members.Single(machine => machine.Member!.IsLeader).Core!.Status().Progress.Values
                     .All(progress => progress.State == ProgressState.Replicate);
-        }, s_rest);
+        }, s_convergenceTimeout);
         Truth.Expect(rests, "after the faults the cluster does not come to rest: "
             + string.Join("; ", _cluster.Machines.Select(machine => machine.ToString())));
 
-        // The seconds are those that a removed member lingers, and that it takes to hear of it. Nobody can tell one that knows
-        // none of today's members: it was removed before anything came to it, or was cut off while all were replaced.
+        // A removed member needs time to learn of its removal and to shut down. It cannot learn of it if it knows none of the
+        // current members, because it was removed before it received any entry or was cut off while all others were replaced.
         ulong?[] current = [.. Members().Select(machine => machine.Id)];
         Truth.Expect(_cluster.RunUntil(() => !_cluster.Machines.Except(Members()).Any(machine =>
-                machine.IsUp && machine.Id is not null && CanBeTold(machine.Member)), s_rest),
+                machine.IsUp && machine.Id is not null && CanLearnOfRemoval(machine.Member)), s_convergenceTimeout),
             "a removed member continues");
 
-        bool CanBeTold(IMember? member) =>
+        bool CanLearnOfRemoval(IMember? member) =>
             member is null || (member.AppliedIndex > 0 && member.Cluster.Members.Keys.Any(id => current.Contains(id)));
     }
 
-    private void CheckEverybodyServes()
+    private void CheckAllMembersServe()
     {
         foreach (Machine machine in Members())
         {
@@ -52,13 +55,13 @@ public sealed partial class SimulatedRun
                 _cluster.RunUntil(() => call.IsCompleted || machine.IsGone, TimeSpan.FromSeconds(20));
             }
 
-            // A removal that was asked for before may be done only now. The member then lingers, and serves nobody.
+            // A removal that was requested earlier may take effect only now. That member then no longer serves clients.
             Truth.Expect(_cluster.Answered > before || machine.IsGone || !Members().Contains(machine),
                 $"after the faults machine {machine.Number} answers nobody");
         }
     }
 
-    /// <summary>N16: the same history, members, users, leases and alarms everywhere.</summary>
+    /// <summary>N16: All members have the same key history, membership, users, leases and alarms.</summary>
     private void CheckStates()
     {
         Machine[] members = Members();
@@ -101,10 +104,10 @@ public sealed partial class SimulatedRun
         Truth.Expect(keys.Count == 0, keys.FirstOrDefault() ?? "");
     }
 
-    /// <summary>N18: no lease ended while it was kept alive, and none outlives its time.</summary>
+    /// <summary>N18: No lease expired while it was renewed, and every lease expires in the end.</summary>
     private void CheckLeases()
     {
-        // All leases have ended by now, or will.
+        // The clients have stopped renewing, so all leases must expire.
         TimeSpan drift = TimeSpan.FromSeconds(10 * _cluster.Settings.ClockDrift);
         bool gone = _cluster.RunUntil(
             () => Members().All(machine => machine.Member!.Leases.Count == 0), TimeSpan.FromSeconds(60));

@@ -4,7 +4,9 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Simulation.Runs;
 
-/// <summary>Last faults of disks in a cluster that rests: all are slow, that of the leader's database hangs, or one is lost.</summary>
+/// <summary>
+/// Final disk faults in a converged cluster: all disks are slow, the leader's applier hangs, or a member loses its disk.
+/// </summary>
 public sealed partial class SimulatedRun
 {
     private static readonly TimeSpan s_untilHealed = TimeSpan.FromHours(1);
@@ -25,7 +27,7 @@ public sealed partial class SimulatedRun
         }
 
         EndFaults();
-        CheckRest();
+        CheckConvergence();
     }
 
     /// <summary>
@@ -52,7 +54,7 @@ public sealed partial class SimulatedRun
         ExpectWrite([.. members.Where(machine => machine != leader)], 60 * sync, "all disks are slow and the leader is dead");
     }
 
-    /// <summary>A leader that applies nothing ends no lease, so another member must take over.</summary>
+    /// <summary>A leader that applies no entries cannot expire leases, so another member must take over.</summary>
     private void StopApplier(Machine[] members, Machine leader)
     {
         _cluster.Trace.Mark(leader.Number, "the leader applies nothing", "!");
@@ -72,7 +74,7 @@ public sealed partial class SimulatedRun
             TimeSpan bound = TimeSpan.FromSeconds(20);
             _nemesis.Wipe(machine, noticedAfter: 2 * bound, _random);
             Truth.Expect(_cluster.RunUntil(() => machine.IsGone, bound), "a member that has lost its disk keeps running");
-            Truth.Expect(_cluster.RunUntil(() => !_nemesis.IsChanging, s_rest), "a member that has lost its disk is not replaced");
+            Truth.Expect(_cluster.RunUntil(() => !_nemesis.IsChanging, s_convergenceTimeout), "a member that has lost its disk is not replaced");
         }
     }
 

@@ -4,8 +4,8 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// Something answers nothing and does not fail either, for longer than any limit in the program. The others continue all the time,
-/// and the memory that it costs them is limited.
+/// Makes a disk, a process or its network hang without an error, for longer than any timeout of the server. The other members
+/// must keep accepting writes, and their memory use must stay bounded.
 /// </summary>
 public sealed partial class SimulatedRun
 {
@@ -45,11 +45,12 @@ public sealed partial class SimulatedRun
                     $"machine {machine.Number} holds {bytes} bytes of its log while the {what} of {hung.Number} hangs");
             }
 
-            // Half a minute of writes fills the memory many times over. The rest only has to outlast the limits.
+            // Half a minute of writes exceeds the memory limit many times. After that, write slowly until all timeouts have
+            // passed.
             _cluster.Run(_cluster.Scheduler.Now > end - TimeSpan.FromSeconds(150) ? TimeSpan.FromSeconds(1) : TimeSpan.Zero);
         }
 
         EndFaults();
-        CheckRest();
+        CheckConvergence();
     }
 }

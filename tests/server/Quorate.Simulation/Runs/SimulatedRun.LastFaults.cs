@@ -6,12 +6,12 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// When the cluster rests, one thing goes wrong that is not plainly dead, and the others must continue without it; or something is
-/// done that should disturb nobody.
+/// Injects one last fault into the converged cluster. After a failure of the leader, the others must continue without it. After a
+/// harmless operation, the leader must not change.
 /// </summary>
 public sealed partial class SimulatedRun
 {
-    private void BreakOnceMore()
+    private void InjectLastFault()
     {
         Machine[] members = Members();
         Machine leader = Leader();
@@ -44,7 +44,7 @@ public sealed partial class SimulatedRun
     }
 
     /// <summary>
-    /// Gray faults of a leader: it does not die, or not for all to see. Within some election timeouts the others take a write.
+    /// Makes the leader fail, completely or partially. The other members must accept a write within a few election timeouts.
     /// </summary>
     private void LoseLeader(Machine[] members, Machine leader)
     {
@@ -93,10 +93,10 @@ public sealed partial class SimulatedRun
         Machine[] others = [.. members.Where(machine => machine != leader && machine.IsUp)];
         ExpectWrite(others, (12 * timeout) + TimeSpan.FromSeconds(2), $"the leader {how}");
         EndFaults();
-        CheckRest();
+        CheckConvergence();
     }
 
-    /// <summary>A follower that starts again disturbs nobody: the leader stays.</summary>
+    /// <summary>Restarting a follower must not cause an election.</summary>
     private void RestartFollower(Machine follower)
     {
         _cluster.Trace.Mark(follower.Number, "a follower is started again", "!");
@@ -106,11 +106,11 @@ public sealed partial class SimulatedRun
         _cluster.Run(TimeSpan.FromMilliseconds(_random.Next(1, 3000)));
         follower.StartIfDown();
         _cluster.Run(5 * _cluster.Settings.ElectionTimeout);
-        CheckRest();
+        CheckConvergence();
         ExpectToStay(leader.Id, term, "the start of a follower");
     }
 
-    /// <summary>A member that comes somewhat later than it was announced does not cost the leader its office.</summary>
+    /// <summary>A new member that starts shortly after it was added must not cause an election.</summary>
     private void AddLateMember(Machine leader)
     {
         Machine late = _cluster.AddMachine();
@@ -118,26 +118,26 @@ public sealed partial class SimulatedRun
         Task<ClusterMember> adding = leader.Member!.AddMemberAsync([late.Url], isLearner: false, CancellationToken.None);
         if (!_cluster.RunUntil(() => adding.IsCompleted, TimeSpan.FromSeconds(10)) || !adding.IsCompletedSuccessfully)
         {
-            // It may be that the others are not connected long enough.
+            // The request can be rejected if the existing members have not been connected for long enough.
             return;
         }
 
         _cluster.Trace.Mark(late.Number, "a member comes late", "!");
         _cluster.Run(0.4 * _cluster.Settings.ElectionTimeout);
         late.Join(leader.Member!.Cluster, adding.Result.Id);
-        CheckRest();
+        CheckConvergence();
         ExpectToStay(leader.Member!.Id, term, "a new member");
     }
 
     private void ExpectToStay(ulong leader, ulong term, string what)
     {
-        // One that is removed goes, and its removal may have been asked for before.
+        // The leader may change if it was removed, which may have been requested earlier.
         IMember now = Leader().Member!;
         Truth.Expect(now.Term == term || now.Cluster.Removed.Contains(leader),
             $"{what} moved the term from {term} to {now.Term}");
     }
 
-    /// <summary>What the disks hold is what the members had in memory.</summary>
+    /// <summary>Restarts all members, to check that their disks have the state that they had in memory.</summary>
     private void RestartAll()
     {
         CheckStates();
@@ -153,6 +153,6 @@ public sealed partial class SimulatedRun
             machine.StartIfDown();
         }
 
-        CheckRest();
+        CheckConvergence();
     }
 }

@@ -8,9 +8,9 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// All that a member ever does with its disk, in one short life: a first start, writes, a compaction, a snapshot that it sends
-/// and one that it receives, a damaged database that it heals, a defragmentation, a restart, a loss of power. The other machines
-/// of the cluster are well.
+/// A fixed scenario in which one member performs every kind of disk operation: a first start, writes, a compaction, sending and
+/// receiving a snapshot, recovery from a corrupt database, a defragmentation, a restart and a power loss. No disk errors are
+/// injected on the other machines.
 /// </summary>
 public sealed partial class SimulatedRun
 {
@@ -37,7 +37,7 @@ public sealed partial class SimulatedRun
         Faults = new HashSet<FaultKind>(),
     };
 
-    /// <summary>The machine whose calls are counted, and one of which may fail.</summary>
+    /// <summary>The machine whose file system calls are counted and made to fail.</summary>
     public Machine Subject => _cluster.Machines[0];
 
     private void Live()
@@ -51,7 +51,7 @@ public sealed partial class SimulatedRun
         },
             CancellationToken.None).AsTask());
 
-        // The subject leads and sends a snapshot, then receives one.
+        // The subject becomes the leader and sends a snapshot. Then it receives one as a follower.
         Lead(Subject);
         MissWrites(_cluster.Machines[1], client);
         Lead(_cluster.Machines[1]);
@@ -78,7 +78,7 @@ public sealed partial class SimulatedRun
 
     private long Compact(IMember member) => _cluster.Compacted = Math.Max(_cluster.Compacted, member.Keyspace.Revision - 3);
 
-    /// <summary>A healthy majority must take every write, whatever happens to the subject.</summary>
+    /// <summary>The healthy majority must accept every write, whatever happens to the subject.</summary>
     private void Write(KeyClient client)
     {
         for (int count = 0; count < WritesAtOnce; count++)
@@ -97,7 +97,7 @@ public sealed partial class SimulatedRun
         }
     }
 
-    /// <summary>Keeps a machine down until it lags too far behind for the log.</summary>
+    /// <summary>Keeps a machine down until it needs a snapshot to catch up.</summary>
     private void MissWrites(Machine machine, KeyClient client)
     {
         machine.StaysDown = true;
@@ -126,7 +126,7 @@ public sealed partial class SimulatedRun
         }
     }
 
-    /// <summary>Asks the leader for something that need not come about.</summary>
+    /// <summary>Sends a request to the leader and ignores any failure.</summary>
     private void Ask(Func<IMember, Task> request)
     {
         if (_cluster.Machines.FirstOrDefault(machine => machine.IsServing && machine.Member!.IsLeader)?.Member is { } leader)

@@ -7,18 +7,20 @@ namespace Quorate.Simulation.Runs;
 
 public sealed partial class SimulatedRun
 {
-    /// <summary>Of a snapshot comes another cluster with the same history, which continues from there (spec 05 §13.3).</summary>
+    /// <summary>
+    /// Restores a snapshot into a new cluster, which must have the same history and accept writes (spec 05 §13.3).
+    /// </summary>
     private void CheckRestore()
     {
         KeyHash expected;
         using var database = new MemoryStream();
         do
         {
-            // A lease that ends meanwhile takes its keys with it.
+            // Repeat if the revision has changed, because an expiring lease can delete keys during the snapshot.
             Machine source = Leader();
             expected = source.Member!.Keyspace.HashKv(0);
             Task<BoltReadTransaction> taking = source.Member.SnapshotAsync(CancellationToken.None);
-            Truth.Expect(_cluster.RunUntil(() => taking.IsCompleted, s_rest), "nobody makes a snapshot");
+            Truth.Expect(_cluster.RunUntil(() => taking.IsCompleted, s_convergenceTimeout), "nobody makes a snapshot");
             database.SetLength(0);
             using BoltReadTransaction snapshot = taking.Result;
             snapshot.CopyTo(part => database.Write(part));
@@ -31,27 +33,27 @@ public sealed partial class SimulatedRun
             restored.AddMachine();
         }
 
-        restored.Truth.GoOnFrom(expected.Revision);
+        restored.Truth.ContinueFrom(expected.Revision);
         Machine[] right = [.. restored.Machines.Take(restored.Machines.Count == 3 && _random.Next(2) == 0 ? 2 : 3)];
         foreach (Machine machine in right)
         {
-            machine.FoundFrom(database.ToArray(), restored.Machines);
+            machine.StartFromSnapshot(database.ToArray(), restored.Machines);
         }
 
         // One member may have missed the restore, or have been restored with other options.
         Machine? wrong = restored.Machines.Except(right).SingleOrDefault();
         if (_random.Next(2) == 0)
         {
-            wrong?.FoundFrom(database.ToArray(), restored.Machines, bump: 1000);
+            wrong?.StartFromSnapshot(database.ToArray(), restored.Machines, bump: 1000);
         }
         else
         {
-            wrong?.Found(restored.Machines);
+            wrong?.StartNewCluster(restored.Machines);
         }
 
         try
         {
-            Truth.Expect(restored.RunUntil(() => right.All(machine => machine.IsServing), s_rest),
+            Truth.Expect(restored.RunUntil(() => right.All(machine => machine.IsServing), s_convergenceTimeout),
                 "a restored cluster does not come to serve");
             Truth.Expect(right.All(machine => machine.Member!.Keyspace.Revision == expected.Revision),
                 $"a restored cluster is at {string.Join(", ", right.Select(machine => machine.Member!.Keyspace.Revision))}, its origin at {expected}");
@@ -59,7 +61,7 @@ public sealed partial class SimulatedRun
             Truth.Expect(hashes.All(hash => (hash.Hash, hash.CompactRevision) == (expected.Hash, expected.CompactRevision)),
                 $"a restored cluster has {string.Join(", ", hashes)} where {expected} was");
             _ = new KeyClient(restored, 1, new Random(_random.Next())).WriteAsync(restored.Machines[0].Member!);
-            Truth.Expect(restored.RunUntil(() => restored.Answered > 0, s_rest), "a restored cluster takes no write");
+            Truth.Expect(restored.RunUntil(() => restored.Answered > 0, s_convergenceTimeout), "a restored cluster takes no write");
             Truth.Expect(wrong is null || !restored.RunUntil(() => wrong.IsServing, TimeSpan.FromSeconds(5)),
                 "a member with other data serves in a restored cluster");
         }

@@ -4,7 +4,7 @@ using Quorate.Simulation.Cluster;
 
 namespace Quorate.Simulation.Runs;
 
-/// <summary>One run: a cluster starts, lives with faults, is left in peace, and is looked at (spec 08 §20).</summary>
+/// <summary>One run: a cluster starts, runs with faults, recovers without faults, and is checked (spec 08 §20).</summary>
 public sealed partial class SimulatedRun
 {
     private readonly ClusterOfMachines _cluster;
@@ -13,7 +13,7 @@ public sealed partial class SimulatedRun
     private readonly Random _random;
     private readonly FailingCall? _failing;
 
-    /// <summary>How many clients the last faults have made; each writes values of its own.</summary>
+    /// <summary>The number of clients created for the final faults. Each needs its own number to write unique values.</summary>
     private int _lastClients;
 
     public SimulatedRun(RunOptions options)
@@ -35,18 +35,18 @@ public sealed partial class SimulatedRun
 
     public ClusterOfMachines Cluster => _cluster;
 
-    /// <summary>The faults that are to happen.</summary>
+    /// <summary>The faults to inject.</summary>
     public IReadOnlyList<PlannedFault> Plan { get; }
 
     public TimeSpan Duration { get; }
 
-    /// <summary>The faults that happened.</summary>
+    /// <summary>The number of injected faults of each kind.</summary>
     public IReadOnlyDictionary<FaultKind, long> Faults => _nemesis.Counts;
 
-    /// <summary>Throws what does not hold.</summary>
+    /// <summary>Throws if an invariant or a check is violated.</summary>
     public void Run()
     {
-        // Without a context of its own, what waits for a task continues where the task ends: on this thread.
+        // Without a synchronization context, continuations run inline when their task completes, so they stay on this thread.
         SynchronizationContext? before = SynchronizationContext.Current;
         SynchronizationContext.SetSynchronizationContext(null);
         try
@@ -56,7 +56,7 @@ public sealed partial class SimulatedRun
             {
                 StartClients();
                 _nemesis.Begin(Plan);
-                _cluster.Begin(_cluster.StartForgottenAsync);
+                _cluster.Begin(_cluster.StartAddedMachinesAsync);
                 _cluster.Run(Duration);
             }
             else
@@ -66,13 +66,13 @@ public sealed partial class SimulatedRun
             }
 
             Heal();
-            CheckRest();
-            CheckEverybodyServes();
+            CheckConvergence();
+            CheckAllMembersServe();
             if (!_nemesis.IsChanging && _failing is null)
             {
-                // What was asked for before may have been done only now.
-                CheckRest();
-                BreakOnceMore();
+                // A membership change that was requested earlier may have taken effect only now.
+                CheckConvergence();
+                InjectLastFault();
             }
 
             CheckStates();
@@ -109,7 +109,7 @@ public sealed partial class SimulatedRun
 
         foreach (Machine machine in _cluster.Machines)
         {
-            machine.Found([.. _cluster.Machines]);
+            machine.StartNewCluster([.. _cluster.Machines]);
         }
 
         Truth.Expect(_cluster.RunUntil(() => _cluster.Machines.All(machine => machine.IsServing), TimeSpan.FromSeconds(60)),
@@ -164,7 +164,7 @@ public sealed partial class SimulatedRun
         }
     }
 
-    /// <summary>Members of the newest configuration that anybody has applied.</summary>
+    /// <summary>Returns the machines of the newest configuration that any member has applied.</summary>
     private Machine[] Members()
     {
         IMember? newest = _cluster.Machines.Where(machine => machine.IsServing)

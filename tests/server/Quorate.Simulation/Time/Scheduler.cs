@@ -1,26 +1,26 @@
 namespace Quorate.Simulation.Time;
 
 /// <summary>
-/// All that happens, in the order of virtual time; what is due at the same moment goes in the order in which it was asked for.
+/// Runs events in the order of virtual time. Events with the same time run in the order in which they were scheduled.
 /// </summary>
 public sealed class Scheduler
 {
     private readonly PriorityQueue<Action, (long Ticks, long Order)> _due = new();
     private readonly int _thread = Environment.CurrentManagedThreadId;
-    private string? _foreigner;
+    private string? _otherThreadStack;
     private long _order;
 
-    /// <summary>Since the beginning of the run.</summary>
+    /// <summary>The virtual time since the start of the run.</summary>
     public TimeSpan Now { get; private set; }
 
-    /// <summary>Events so far.</summary>
+    /// <summary>The number of events that have run.</summary>
     public long Events { get; private set; }
 
     public void At(TimeSpan time, Action action)
     {
         if (Environment.CurrentManagedThreadId != _thread)
         {
-            _foreigner ??= Environment.StackTrace;
+            _otherThreadStack ??= Environment.StackTrace;
             return;
         }
 
@@ -29,7 +29,7 @@ public sealed class Scheduler
 
     public void After(TimeSpan delay, Action action) => At(Now + delay, action);
 
-    /// <summary>Goes on until a time.</summary>
+    /// <summary>Runs all events that are due up to a time.</summary>
     public void RunUntil(TimeSpan time)
     {
         while (_due.TryPeek(out _, out (long Ticks, long Order) next) && next.Ticks <= time.Ticks)
@@ -38,10 +38,10 @@ public sealed class Scheduler
             Now = TimeSpan.FromTicks(next.Ticks);
             Events++;
             action();
-            if (_foreigner is not null)
+            if (_otherThreadStack is not null)
             {
                 throw new InvalidOperationException(
-                    $"something runs on a thread of its own, so that no run is like another:\n{_foreigner}");
+                    $"something runs on a thread of its own, so that no run is like another:\n{_otherThreadStack}");
             }
         }
 

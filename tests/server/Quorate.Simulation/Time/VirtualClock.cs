@@ -1,6 +1,6 @@
 namespace Quorate.Simulation.Time;
 
-/// <summary>The clock of one machine: virtual time at a rate of its own, from an epoch of its own.</summary>
+/// <summary>The clock of one machine. It follows virtual time with its own rate and offset.</summary>
 public sealed class VirtualClock(Scheduler scheduler, double rate, TimeSpan offset) : TimeProvider
 {
     private static readonly DateTimeOffset Epoch = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
@@ -20,10 +20,10 @@ public sealed class VirtualClock(Scheduler scheduler, double rate, TimeSpan offs
 
     public override long GetTimestamp() => Local.Ticks;
 
-    /// <summary>Sets the wall clock to another time; what is measured by time stamps continues evenly.</summary>
+    /// <summary>Shifts the wall clock. The monotonic timestamps are not affected.</summary>
     public void Jump(TimeSpan by) => _jump += by;
 
-    /// <summary>How long a local time takes in virtual time.</summary>
+    /// <summary>Converts a duration on this clock to virtual time.</summary>
     public TimeSpan ToVirtual(TimeSpan local) => local / rate;
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
