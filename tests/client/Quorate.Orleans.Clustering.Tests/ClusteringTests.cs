@@ -2,9 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.TestingHost;
-using Quorate.Client;
 using Quorate.Client.Tests;
-using Quorate.Testing;
 
 namespace Quorate.Orleans.Clustering.Tests;
 
