@@ -74,7 +74,8 @@ public sealed partial class SimulatedRun
             TimeSpan bound = TimeSpan.FromSeconds(20);
             _nemesis.Wipe(machine, noticedAfter: 2 * bound, _random);
             Truth.Expect(_cluster.RunUntil(() => machine.IsGone, bound), "a member that has lost its disk keeps running");
-            Truth.Expect(_cluster.RunUntil(() => !_nemesis.IsChanging, s_convergenceTimeout), "a member that has lost its disk is not replaced");
+            Truth.Expect(_cluster.RunUntil(() => !_nemesis.IsChanging, s_convergenceTimeout),
+                "a member that has lost its disk is not replaced");
         }
     }
 

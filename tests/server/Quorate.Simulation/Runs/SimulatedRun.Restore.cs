@@ -61,7 +61,8 @@ public sealed partial class SimulatedRun
             Truth.Expect(hashes.All(hash => (hash.Hash, hash.CompactRevision) == (expected.Hash, expected.CompactRevision)),
                 $"a restored cluster has {string.Join(", ", hashes)} where {expected} was");
             _ = new KeyClient(restored, 1, new Random(_random.Next())).WriteAsync(restored.Machines[0].Member!);
-            Truth.Expect(restored.RunUntil(() => restored.Answered > 0, s_convergenceTimeout), "a restored cluster takes no write");
+            Truth.Expect(restored.RunUntil(() => restored.Answered > 0, s_convergenceTimeout),
+                "a restored cluster takes no write");
             Truth.Expect(wrong is null || !restored.RunUntil(() => wrong.IsServing, TimeSpan.FromSeconds(5)),
                 "a member with other data serves in a restored cluster");
         }
