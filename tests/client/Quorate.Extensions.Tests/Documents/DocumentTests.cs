@@ -3,6 +3,7 @@ namespace Quorate.Extensions.Tests.Documents;
 public sealed class DocumentTests
 {
     [Theory]
+    [InlineData("README.md")]
     [InlineData("docs/client.md")]
     [InlineData("docs/client-configuration.md")]
     [InlineData("docs/client-errors.md")]
