@@ -8,6 +8,7 @@ namespace Quorate.EndToEnd.Tests.Safety;
 public sealed class LargeSnapshotTests
 {
     [Theory]
+    [Interop]
     [InlineData(false)]
     [InlineData(true)]
     public async Task An_interrupted_database_transfer_resumes_if_the_receiver_still_has_the_partial_file(bool losesPart)
