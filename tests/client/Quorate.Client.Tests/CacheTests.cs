@@ -22,7 +22,7 @@ public sealed class CacheTests : MemberTests
     }
 
     /// <summary>
-    /// The revision belongs to a key outside the range, so the cache learns about it only from a progress report.
+    /// A put outside the cached range sends no event, so the cache learns the revision only from a progress notification.
     /// </summary>
     [Fact]
     public async Task Changes_outside_the_range_advance_the_revision_of_a_cache()

@@ -10,7 +10,7 @@ namespace Quorate.CommandLine.Tests;
 public sealed class AdministrationTextTests
 {
     [Fact]
-    public void Each_change_is_reported_once_even_if_names_contain_separators()
+    public void Each_changed_user_role_or_member_is_reported_once_with_special_characters_escaped()
     {
         var all = new Permission { Key = ByteString.CopyFromUtf8("a\n"), RangeEnd = ByteString.CopyFrom(0) };
         var before = new Administration { AuthRevision = 5 };

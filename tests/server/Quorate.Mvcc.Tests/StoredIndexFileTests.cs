@@ -112,7 +112,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void A_stored_index_is_ignored_if_the_database_is_older_copied_or_written_by_another_program()
+    public void The_key_index_file_is_ignored_if_the_database_predates_it_is_a_copy_or_was_changed_by_another_program()
     {
         SimulatedDisk disk = NewDisk();
         Fill(disk);

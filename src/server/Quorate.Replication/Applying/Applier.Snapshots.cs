@@ -148,7 +148,7 @@ internal sealed partial class Applier
                     "failed to open snapshot backend: failed to find database snapshot file (snap: snapshot file doesn't exist)");
             }
 
-            StateMachine.Restore(snapshot, path);
+            ReplicatedState.Restore(snapshot, path);
             _compactionBegan = null;
             _configuration = Configuration.From(metadata.ConfState);
             _applied = _snapshotIndex = metadata.Index;

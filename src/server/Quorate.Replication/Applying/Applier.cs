@@ -49,18 +49,18 @@ internal sealed partial class Applier : Worker
     private long _lastFreeze;
     private volatile bool _isApplying;
 
-    public Applier(LocalMember local, StateMachine machine, Committer committer, Bootstrapped start)
+    public Applier(MemberContext local, ReplicatedState stores, Committer committer, Bootstrapped start)
         : base("applier")
     {
-        StateMachine = machine;
+        ReplicatedState = stores;
         Committer = committer;
         committer.Applier = this;
         Inbox = local.Inbox;
         _options = local.Options;
-        _backend = machine.Backend;
-        _keyspace = machine.Keyspace;
-        _cluster = machine.Cluster;
-        _requests = machine.Requests;
+        _backend = stores.Backend;
+        _keyspace = stores.Keyspace;
+        _cluster = stores.Cluster;
+        _requests = stores.Requests;
         _history = start.History;
         _table = local.Queues.Proposals;
         _waiters = local.Queues.Waiters;
@@ -79,7 +79,7 @@ internal sealed partial class Applier : Worker
         _lastFreeze = _lastCompactStep = _time.GetTimestamp();
     }
 
-    public StateMachine StateMachine { get; }
+    public ReplicatedState ReplicatedState { get; }
 
     /// <summary>
     /// Whether the applier is applying entries or installing a snapshot. However long that takes, a restart would only repeat it.

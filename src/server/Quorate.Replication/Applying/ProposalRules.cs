@@ -11,11 +11,11 @@ namespace Quorate.Replication.Applying;
 /// Refuses requests that members of different versions would apply differently (spec 04 §7.6), before they enter the log. Where
 /// the versions' rules differ, the strictest one decides.
 /// </summary>
-internal sealed class ProposalRules(StateMachine machine)
+internal sealed class ProposalRules(ReplicatedState stores)
 {
     private static readonly IReadOnlyList<byte[]> s_noKeys = [];
 
-    private ClusterView Cluster => machine.Cluster.View;
+    private ClusterView Cluster => stores.Cluster.View;
 
     /// <summary>
     /// Returns the error for a request that members would judge differently; null if it may be proposed. This member's state may
@@ -35,8 +35,8 @@ internal sealed class ProposalRules(StateMachine machine)
 
     /// <summary>Whether a request needs these checks at all. Most do not.</summary>
     public bool MustCheck(InternalRaftRequest request) => request.Txn is { } txn
-        ? machine.Auth.IsEnabled || MustCheck(Cluster, txn)
-        : machine.Auth.IsEnabled && HasOldMembers(Cluster);
+        ? stores.Auth.IsEnabled || MustCheck(Cluster, txn)
+        : stores.Auth.IsEnabled && HasOldMembers(Cluster);
 
     /// <summary>
     /// The same for a transaction while auth is off. Up to 3.6, only the proposer checks the revisions of ranges; and before some
@@ -77,7 +77,7 @@ internal sealed class ProposalRules(StateMachine machine)
         {
             if (HasOldMembers(Cluster))
             {
-                machine.Auth.CheckApplied(request, lease => machine.Leases.Find(lease)?.Keys ?? s_noKeys);
+                stores.Auth.CheckApplied(request, lease => stores.Leases.Find(lease)?.Keys ?? s_noKeys);
             }
 
             if (request.Txn is { } txn)
@@ -86,7 +86,7 @@ internal sealed class ProposalRules(StateMachine machine)
                 if (HasOldMembers(Cluster))
                 {
                     CheckSpace(txn);
-                    machine.Keyspace.CheckRanges(txn);
+                    stores.Keyspace.CheckRanges(txn);
                 }
             }
 
@@ -100,7 +100,7 @@ internal sealed class ProposalRules(StateMachine machine)
 
     private void CheckSpace(TxnRequest txn)
     {
-        if (Quota.CostOf(txn) > 0 && machine.Alarms.All.Any(alarm => alarm.Alarm == AlarmType.Nospace))
+        if (Quota.CostOf(txn) > 0 && stores.Alarms.All.Any(alarm => alarm.Alarm == AlarmType.Nospace))
         {
             throw EtcdErrors.NoSpace;
         }
@@ -113,7 +113,7 @@ internal sealed class ProposalRules(StateMachine machine)
     /// </summary>
     private void CheckEmptyRanges(string? user, TxnRequest txn)
     {
-        AuthView view = machine.Auth.View;
+        AuthView view = stores.Auth.View;
         if (view.IsEnabled && !string.IsNullOrEmpty(user) && !view.HasRootRole(user) && HasEmptyRange(txn)
             && view.CountPermissions(user) > 1)
         {

@@ -5,7 +5,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Loop;
 
 /// <summary>Decides how much of the log stays in memory for members that lag behind. Only the member loop uses it.</summary>
-internal sealed class LogRetention(LocalMember local, RaftNode node, SnapshotSender snapshots, Backend database)
+internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotSender snapshots, Backend database)
 {
     private const ulong CompactionStep = 100;
 

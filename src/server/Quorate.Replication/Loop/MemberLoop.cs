@@ -42,7 +42,7 @@ internal sealed partial class MemberLoop : Worker
     private readonly TimeProvider _time;
     private bool _isStopped;
 
-    public MemberLoop(LocalMember local, RaftNode node, ILoopOwner owner, ReadIndexBatcher reads, WalWriter writer,
+    public MemberLoop(MemberContext local, RaftNode node, ILoopOwner owner, ReadIndexBatcher reads, WalWriter writer,
         Applier applier)
         : base("member")
     {
@@ -51,9 +51,9 @@ internal sealed partial class MemberLoop : Worker
         _reads = reads;
         _writer = writer;
         _applier = applier;
-        _lessor = applier.StateMachine.Leases;
+        _lessor = applier.ReplicatedState.Leases;
         _snapshots = new SnapshotSender(local, node, applier);
-        _retention = new LogRetention(local, node, _snapshots, applier.StateMachine.Backend);
+        _retention = new LogRetention(local, node, _snapshots, applier.ReplicatedState.Backend);
         _inbox = local.Inbox;
         _inbox.Reader = this;
         _messages = _inbox.Messages;

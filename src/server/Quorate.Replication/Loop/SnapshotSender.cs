@@ -4,7 +4,7 @@ using Quorate.Replication.Applying;
 namespace Quorate.Replication.Loop;
 
 /// <summary>Sends snapshots to members that need entries which the log no longer has. Only the member loop uses it.</summary>
-internal sealed class SnapshotSender(LocalMember local, RaftNode node, Applier applier)
+internal sealed class SnapshotSender(MemberContext local, RaftNode node, Applier applier)
 {
     /// <summary>How long the entries after a snapshot are kept for its receiver.</summary>
     public static readonly TimeSpan HoldTime = TimeSpan.FromSeconds(30);

@@ -5,7 +5,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Finds the member to which a request must be forwarded.</summary>
-internal sealed class LeaderLocator(LocalMember local)
+internal sealed class LeaderLocator(MemberContext local)
 {
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(50);
 

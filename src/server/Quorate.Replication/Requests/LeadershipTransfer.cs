@@ -6,7 +6,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Transfers leadership at an operator's request, or before this member stops (spec 03 §4.7).</summary>
-internal sealed class LeadershipTransfer(LocalMember local)
+internal sealed class LeadershipTransfer(MemberContext local)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;

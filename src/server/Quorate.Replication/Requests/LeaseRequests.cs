@@ -8,7 +8,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Renews and reads leases on the leader; other members forward the requests to it (spec 02 §11, 04 §4.6).</summary>
-internal sealed class LeaseRequests(LocalMember local, Lessor leases, Proposer proposer, ReadBarrier reads)
+internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer proposer, ReadBarrier reads)
 {
     private const string RenewPath = "/leases";
     private const string LookUpPath = "/leases/internal";

@@ -8,7 +8,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Refuses changes of the membership that could cost the cluster its quorum, and logs why (spec 03 §3).</summary>
-internal sealed class MembershipCheck(LocalMember local)
+internal sealed class MembershipCheck(MemberContext local)
 {
     /// <summary>A peer counts as healthy after it has been connected for this time.</summary>
     private static readonly TimeSpan s_healthInterval = TimeSpan.FromSeconds(5);
@@ -19,13 +19,13 @@ internal sealed class MembershipCheck(LocalMember local)
 
     /// <summary>Checks a request to add a member. Returns null if it is allowed.</summary>
     public EtcdException? CheckAdd(ClusterMember member) => _options.StrictReconfigCheck
-        ? Refused("add", member.Describe(), Reconfiguration.CheckAdd(local.Cluster, member.IsLearner, IsConnectedLongEnough))
+        ? Refused("add", member.Describe(), QuorumRules.CheckAdd(local.Cluster, member.IsLearner, IsConnectedLongEnough))
         : null;
 
     /// <summary>Checks a request to remove a member. Returns null if it is allowed.</summary>
     public EtcdException? CheckRemove(ulong id) => _options.StrictReconfigCheck
         ? Refused("remove", id.ToString("x"),
-            Reconfiguration.CheckRemove(local.Cluster, id, IsConnectedLongEnough, IsConnected(id)))
+            QuorumRules.CheckRemove(local.Cluster, id, IsConnectedLongEnough, IsConnected(id)))
         : null;
 
     /// <summary>
@@ -44,7 +44,7 @@ internal sealed class MembershipCheck(LocalMember local)
         if (single.Type == ConfChangeType.RemoveNode)
         {
             return Refused("remove", single.NodeId.ToString("x"), _options.StrictReconfigCheck
-                ? Reconfiguration.CheckRemove(view, single.NodeId, IsConnected, IsConnected(single.NodeId)) : null);
+                ? QuorumRules.CheckRemove(view, single.NodeId, IsConnected, IsConnected(single.NodeId)) : null);
         }
 
         ClusterMember member;
@@ -73,11 +73,11 @@ internal sealed class MembershipCheck(LocalMember local)
             }
 
             return Refused("promote", single.NodeId.ToString("x"), _options.StrictReconfigCheck
-                ? Reconfiguration.CheckPromote(view, IsConnected) : null);
+                ? QuorumRules.CheckPromote(view, IsConnected) : null);
         }
 
         return Refused("add", member.Describe(), _options.StrictReconfigCheck
-            ? Reconfiguration.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, IsConnected) : null);
+            ? QuorumRules.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, IsConnected) : null);
     }
 
     /// <summary>Logs the refusal of a change, and returns it with the members at fault; null if there is no refusal.</summary>
@@ -88,7 +88,7 @@ internal sealed class MembershipCheck(LocalMember local)
             return null;
         }
 
-        refusal = refusal.With(Reconfiguration.Explain(local.Cluster, IsConnected, IsConnectedLongEnough));
+        refusal = refusal.With(QuorumRules.Explain(local.Cluster, IsConnected, IsConnectedLongEnough));
         LogRefusal(change, requested, refusal);
         return refusal;
     }

@@ -8,7 +8,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Decides on the leader whether a learner is fit to become a voter (spec 03 §3.5).</summary>
-internal sealed class PromotionCheck(LocalMember local, ClusterStore cluster)
+internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster)
 {
     /// <summary>etcd's rule: the part of the leader's log that a learner must have.</summary>
     public const double ReadyShare = 0.9;

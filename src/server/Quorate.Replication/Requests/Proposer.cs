@@ -14,7 +14,7 @@ namespace Quorate.Replication.Requests;
 /// Turns requests into log entries and queues them for the member loop, unless the member is overloaded or stopping. Any thread
 /// may use it.
 /// </summary>
-internal sealed class Proposer(LocalMember local, RequestIds ids, ProposalRules rules, ReadBarrier reads)
+internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRules rules, ReadBarrier reads)
 {
     /// <summary>Number of committed entries that may wait to be applied before requests are refused.</summary>
     private const ulong MaxGap = 5000;

@@ -5,7 +5,7 @@ using Quorate.Replication.Queues;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Lets callers wait until the local state is recent enough for a read. Any thread may use it.</summary>
-internal sealed class ReadBarrier(LocalMember local, ReadIndexBatcher batcher)
+internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
 {
     /// <summary>
     /// How long the leader waits for the applier in requests that cannot wait longer, such as the renewal of a lease.

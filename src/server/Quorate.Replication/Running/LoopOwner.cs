@@ -6,7 +6,7 @@ using Quorate.Replication.Upkeep;
 namespace Quorate.Replication.Running;
 
 /// <summary>Passes the events of the member loop to the parts that react to them.</summary>
-internal sealed class LoopOwner(LocalMember local, TickTasks tasks, Admission admission, Removal removal, NoSpaceAlarm alarm)
+internal sealed class LoopOwner(MemberContext local, TickTasks tasks, Admission admission, Removal removal, NoSpaceAlarm alarm)
     : ILoopOwner
 {
     /// <summary>How long a member still answers its peers after it has applied its own removal.</summary>

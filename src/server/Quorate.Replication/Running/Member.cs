@@ -28,7 +28,7 @@ namespace Quorate.Server.Replication;
 public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 {
     private readonly MemberParts _parts;
-    private readonly LocalMember _local;
+    private readonly MemberContext _local;
     private readonly MemberState _state;
     private readonly ClusterStore _cluster;
     private readonly Proposer _proposer;
@@ -39,16 +39,16 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
         _parts = parts;
         _local = parts.Local;
         _state = _local.State;
-        _cluster = parts.StateMachine.Cluster;
+        _cluster = parts.ReplicatedState.Cluster;
         _proposer = parts.Proposer;
         _reads = parts.Reads;
         Options = _local.Options;
         Id = _local.Id;
-        Keyspace = parts.StateMachine.Keyspace;
-        Watches = parts.StateMachine.Watches;
-        Leases = parts.StateMachine.Leases;
-        Auth = parts.StateMachine.Auth;
-        Backend = parts.StateMachine.Backend;
+        Keyspace = parts.ReplicatedState.Keyspace;
+        Watches = parts.ReplicatedState.Watches;
+        Leases = parts.ReplicatedState.Leases;
+        Auth = parts.ReplicatedState.Auth;
+        Backend = parts.ReplicatedState.Backend;
     }
 
     public event Action<ulong>? LeaderChanged
@@ -107,7 +107,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     /// <summary>Completes when the member has published its name and client URLs. It serves clients from then on.</summary>
     public Task Ready => _local.Ready;
 
-    public IReadOnlyList<AlarmMember> Alarms => _parts.StateMachine.Alarms.All;
+    public IReadOnlyList<AlarmMember> Alarms => _parts.ReplicatedState.Alarms.All;
 
     public IReadOnlyList<string> Warnings => [.. _parts.TickTasks.Warnings, .. _local.Transport.Transfers];
 

@@ -42,7 +42,7 @@ internal static class MemberFactory
         Bootstrapped start = await new Bootstrap(options, transport, log).RunAsync(cancellation).ConfigureAwait(false);
         try
         {
-            var local = new LocalMember(start.Id, options, start.Cluster, start.History, log)
+            var local = new MemberContext(start.Id, options, start.Cluster, start.History, log)
             {
                 Transport = transport,
                 IsRestart = start.IsRestart,
@@ -61,43 +61,43 @@ internal static class MemberFactory
         }
     }
 
-    private static MemberParts CreateParts(LocalMember local, Bootstrapped start)
+    private static MemberParts CreateParts(MemberContext local, Bootstrapped start)
     {
         MemberOptions options = local.Options;
         var ids = new RequestIds(local.Id, options.Time.GetUtcNow());
-        var machine = new StateMachine(start.Backend, start.Cluster, options, local.Log);
+        var stores = new ReplicatedState(start.Backend, start.Cluster, options, local.Log);
         RaftNode node = CreateNode(local, start);
         var writer = new WalWriter(start.Log, start.Snapshots, local.Transport, options.Time, local.Log)
         {
             Inbox = local.Inbox,
             Metrics = options.Metrics,
         };
-        var committer = new Committer(machine.Backend, machine.Keyspace, start.Snapshots, options, local.Log);
-        var applier = new Applier(local, machine, committer, start);
+        var committer = new Committer(stores.Backend, stores.Keyspace, start.Snapshots, options, local.Log);
+        var applier = new Applier(local, stores, committer, start);
 
         var batcher = new ReadIndexBatcher(node, ids, local.Queues.Waiters, options.Time) { Log = local.Log };
         var reads = new ReadBarrier(local, batcher);
-        var proposer = new Proposer(local, ids, new ProposalRules(machine), reads);
+        var proposer = new Proposer(local, ids, new ProposalRules(stores), reads);
 
         var tasks = new TickTasks(local, applier, proposer, reads);
         var admission = new Admission(local, start, applier);
         var removal = new Removal(local);
-        var alarm = new NoSpaceAlarm(local, machine.Alarms, proposer);
+        var alarm = new NoSpaceAlarm(local, stores.Alarms, proposer);
         var owner = new LoopOwner(local, tasks, admission, removal, alarm);
         var loop = new MemberLoop(local, node, owner, batcher, writer, applier);
         return new MemberParts
         {
             Local = local,
-            StateMachine = machine,
+            ReplicatedState = stores,
             Workers = new MemberWorkers(local, loop, writer, applier, committer),
             LoopOwner = owner,
             Peers = new PeerConnections(local, admission),
             Proposer = proposer,
             Reads = reads,
-            Membership = new MembershipChanges(local, machine.Cluster, proposer, reads),
+            Membership = new MembershipChanges(local, stores.Cluster, proposer, reads),
             Leadership = new LeadershipTransfer(local),
-            Leases = new LeaseRequests(local, machine.Leases, proposer, reads),
-            Maintenance = new DatabaseMaintenance(local, machine.Backend, applier, committer),
+            Leases = new LeaseRequests(local, stores.Leases, proposer, reads),
+            Maintenance = new DatabaseMaintenance(local, stores.Backend, applier, committer),
             TickTasks = tasks,
             Admission = admission,
             Removal = removal,
@@ -106,7 +106,7 @@ internal static class MemberFactory
         };
     }
 
-    private static RaftNode CreateNode(LocalMember local, Bootstrapped start)
+    private static RaftNode CreateNode(MemberContext local, Bootstrapped start)
     {
         MemberOptions options = local.Options;
         var raft = new RaftOptions
@@ -132,12 +132,12 @@ internal static class MemberFactory
     {
         MemberLifetime lifetime = parts.Local.Lifetime;
         lifetime.Close = parts.CloseAsync;
-        parts.StateMachine.Cluster.Changed += parts.Peers.Update;
+        parts.ReplicatedState.Cluster.Changed += parts.Peers.Update;
         foreach (Worker worker in parts.Workers.All)
         {
             worker.Failed = (failed, error) => lifetime.Fail(failed.Name, error);
         }
 
-        parts.StateMachine.Backend.Damaged += error => lifetime.Fail("database", error);
+        parts.ReplicatedState.Backend.Damaged += error => lifetime.Fail("database", error);
     }
 }

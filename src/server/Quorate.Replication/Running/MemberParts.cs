@@ -12,9 +12,9 @@ namespace Quorate.Replication.Running;
 /// </summary>
 internal sealed class MemberParts
 {
-    public required LocalMember Local { get; init; }
+    public required MemberContext Local { get; init; }
 
-    public required StateMachine StateMachine { get; init; }
+    public required ReplicatedState ReplicatedState { get; init; }
 
     public required MemberWorkers Workers { get; init; }
 
@@ -72,6 +72,6 @@ internal sealed class MemberParts
         }
 
         await Local.Transport.StopAsync().ConfigureAwait(false);
-        StateMachine.Backend.Dispose();
+        ReplicatedState.Backend.Dispose();
     }
 }

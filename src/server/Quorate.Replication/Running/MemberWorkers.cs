@@ -8,7 +8,7 @@ using Quorate.Storage;
 namespace Quorate.Replication.Running;
 
 /// <summary>Starts, steps and stops the four loops of a member.</summary>
-internal sealed class MemberWorkers(LocalMember local, MemberLoop loop, WalWriter writer, Applier applier, Committer committer)
+internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWriter writer, Applier applier, Committer committer)
 {
     /// <summary>Shorter steps are slow, not stalled; a disk in trouble often answers after a second or two.</summary>
     private const int StalledElections = 5;
@@ -59,7 +59,7 @@ internal sealed class MemberWorkers(LocalMember local, MemberLoop loop, WalWrite
                 worker.StartThread();
             }
 
-            _ = applier.StateMachine.Watches.RunAsync(local.Ending);
+            _ = applier.ReplicatedState.Watches.RunAsync(local.Ending);
         }
 
         foreach (Worker worker in _workers)

@@ -7,7 +7,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Running;
 
 /// <summary>Keeps the transport's list of peers up to date, and handles the peers' messages and questions.</summary>
-internal sealed class PeerConnections(LocalMember local, Admission admission)
+internal sealed class PeerConnections(MemberContext local, Admission admission)
 {
     private readonly MemberLog _log = local.Log;
     private readonly IPeerTransport _transport = local.Transport;

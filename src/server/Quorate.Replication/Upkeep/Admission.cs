@@ -13,7 +13,7 @@ namespace Quorate.Replication.Upkeep;
 /// that could be in this state holds back the messages of a peer until that peer has said that it has never seen it run.
 /// Thread-safe.
 /// </summary>
-internal sealed class Admission(LocalMember local, Bootstrapped start, Applier applier)
+internal sealed class Admission(MemberContext local, Bootstrapped start, Applier applier)
 {
     private const int MaxHeld = 64;
 
@@ -215,7 +215,7 @@ internal sealed class Admission(LocalMember local, Bootstrapped start, Applier a
     private async Task JudgeFoundingAsync(RemoteCluster answer, string url)
     {
         if (answer.HasSeenStart(local.Id)
-            && (applier.StateMachine.Keyspace.Revision == 1 || await IsAliveAsync(answer).ConfigureAwait(false))
+            && (applier.ReplicatedState.Keyspace.Revision == 1 || await IsAliveAsync(answer).ConfigureAwait(false))
             && IsSoleFounder)
         {
             // Without the record, a service manager would start it again and again, and it would serve for a moment each time.

@@ -8,7 +8,7 @@ namespace Quorate.Replication.Upkeep;
 /// and ends no lease, but still replicates, so the others would never replace it. The successor must prove that it has applied
 /// everything: if all members are stuck, nothing happens.
 /// </summary>
-internal sealed class ApplierWatchdog(LocalMember local)
+internal sealed class ApplierWatchdog(MemberContext local)
 {
     /// <summary>An applier that finishes nothing for this many election timeouts counts as stuck.</summary>
     private const int StuckElections = 3;

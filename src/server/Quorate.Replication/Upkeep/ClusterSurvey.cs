@@ -9,7 +9,7 @@ namespace Quorate.Replication.Upkeep;
 /// Asks the peers about themselves at intervals while something is missing. Without a leader, it logs which members are at
 /// fault and what to do. With one, it learns the cluster's history, if the log has not brought that.
 /// </summary>
-internal sealed class ClusterSurvey(LocalMember local, LocalHistory history, Applier applier)
+internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, Applier applier)
 {
     private const string Renumbering = "after a change of one address, run `etcdctl member update`; after a change of all, see "
         + "\"Change addresses\" in docs/operating.md";

@@ -10,7 +10,7 @@ namespace Quorate.Replication.Upkeep;
 /// <summary>
 /// On the leader, adjusts the cluster version to the members' versions and finishes a downgrade (spec 04 §10.1).
 /// </summary>
-internal sealed class ClusterVersionUpdater(LocalMember local, Proposer proposer)
+internal sealed class ClusterVersionUpdater(MemberContext local, Proposer proposer)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLog _log = local.Log;

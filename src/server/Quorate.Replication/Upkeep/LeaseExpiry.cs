@@ -6,7 +6,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>On the leader, revokes expired leases, and records the remaining time of the others in checkpoints.</summary>
-internal sealed class LeaseExpiry(LocalMember local, StateMachine machine, Proposer proposer, ReadBarrier reads)
+internal sealed class LeaseExpiry(MemberContext local, ReplicatedState stores, Proposer proposer, ReadBarrier reads)
 {
     public static readonly TimeSpan CheckpointInterval = TimeSpan.FromMinutes(5);
 
@@ -20,7 +20,7 @@ internal sealed class LeaseExpiry(LocalMember local, StateMachine machine, Propo
 
     public void RevokeExpired()
     {
-        IReadOnlyList<long> expired = machine.Leases.DequeueExpired(MaxExpiries, s_expireAgain);
+        IReadOnlyList<long> expired = stores.Leases.DequeueExpired(MaxExpiries, s_expireAgain);
         if (expired.Count > 0)
         {
             _ = RevokeAsync(expired, local.State.Term);
@@ -29,7 +29,7 @@ internal sealed class LeaseExpiry(LocalMember local, StateMachine machine, Propo
 
     public void Checkpoint()
     {
-        foreach ((long Id, long Remaining)[] part in machine.Leases.DequeueCheckpoints(CheckpointInterval).Chunk(MaxCheckpoints))
+        foreach ((long Id, long Remaining)[] part in stores.Leases.DequeueCheckpoints(CheckpointInterval).Chunk(MaxCheckpoints))
         {
             var request = new LeaseCheckpointRequest();
             request.Checkpoints.AddRange(part.Select(lease =>
@@ -63,7 +63,7 @@ internal sealed class LeaseExpiry(LocalMember local, StateMachine machine, Propo
                 new InternalRaftRequest
                 {
                     LeaseRevoke = new LeaseRevokeRequest { ID = lease },
-                    Header = machine.Auth.HeaderOfRoot(),
+                    Header = stores.Auth.HeaderOfRoot(),
                 },
                 IsPlanted(Bug.DeposedLeaderEndsLeases) ? 0 : term);
         }

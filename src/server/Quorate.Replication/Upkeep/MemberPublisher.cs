@@ -7,7 +7,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>Publishes the member's name and client URLs through the log. Then the member is ready for clients.</summary>
-internal sealed class MemberPublisher(LocalMember local, Proposer proposer)
+internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLog _log = local.Log;

@@ -6,7 +6,7 @@ using Quorate.Replication.Requests;
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>Raises the NOSPACE alarm for this member (spec 03 §5.2). Any thread may use it.</summary>
-internal sealed class NoSpaceAlarm(LocalMember local, AlarmStore alarms, Proposer proposer)
+internal sealed class NoSpaceAlarm(MemberContext local, AlarmStore alarms, Proposer proposer)
 {
     private int _isRaising;
 

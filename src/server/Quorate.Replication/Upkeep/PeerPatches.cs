@@ -8,7 +8,7 @@ namespace Quorate.Replication.Upkeep;
 /// Warns of members with an old patch release of etcd, which applies some log entries differently: when such a member joins, and
 /// then once a day.
 /// </summary>
-internal sealed class PeerPatches(LocalMember local)
+internal sealed class PeerPatches(MemberContext local)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_warnInterval = TimeSpan.FromDays(1);

@@ -5,7 +5,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>Asks the other members which version of etcd they run.</summary>
-internal sealed class PeerVersions(LocalMember local)
+internal sealed class PeerVersions(MemberContext local)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;

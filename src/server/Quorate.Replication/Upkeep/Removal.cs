@@ -10,7 +10,7 @@ namespace Quorate.Replication.Upkeep;
 /// until the remaining members know that the removal is committed, they count it as a voter; and if another one crashes, they may
 /// need its vote to elect a leader. So it answers them until a majority knows.
 /// </summary>
-internal sealed class Removal(LocalMember local)
+internal sealed class Removal(MemberContext local)
 {
     private const string Reason = "the member has been permanently removed from the cluster";
 

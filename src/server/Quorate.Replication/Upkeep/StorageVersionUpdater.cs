@@ -8,14 +8,14 @@ using Quorate.Storage.Schema;
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>Adjusts the version of the local database to the cluster version (spec 04 §10.3).</summary>
-internal sealed class StorageVersionUpdater(LocalMember local, Applier applier)
+internal sealed class StorageVersionUpdater(MemberContext local, Applier applier)
 {
     /// <summary>Up to this version, the database does not contain a storage version.</summary>
     private static readonly Version s_unversionedStorage = new(3, 5);
 
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLog _log = local.Log;
-    private readonly Backend _backend = applier.StateMachine.Backend;
+    private readonly Backend _backend = applier.ReplicatedState.Backend;
 
     /// <summary>Queues the update for the applier, which is the only writer of the database.</summary>
     public void Update()

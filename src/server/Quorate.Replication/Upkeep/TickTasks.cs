@@ -9,7 +9,7 @@ namespace Quorate.Replication.Upkeep;
 /// Starts the member's periodic tasks from the ticks of its loop. Nothing here blocks the loop. Tasks with their own timers are
 /// in <see cref="Server.Operations.BackgroundTasks"/>.
 /// </summary>
-internal sealed class TickTasks(LocalMember local, Applier applier, Proposer proposer, ReadBarrier reads)
+internal sealed class TickTasks(MemberContext local, Applier applier, Proposer proposer, ReadBarrier reads)
 {
     private static readonly TimeSpan s_expireInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_versionInterval = TimeSpan.FromSeconds(4);
@@ -22,7 +22,7 @@ internal sealed class TickTasks(LocalMember local, Applier applier, Proposer pro
     private readonly PeerPatches _patches = new(local);
     private readonly ClusterVersionUpdater _clusterVersion = new(local, proposer);
     private readonly StorageVersionUpdater _storageVersion = new(local, applier);
-    private readonly LeaseExpiry _leases = new(local, applier.StateMachine, proposer, reads);
+    private readonly LeaseExpiry _leases = new(local, applier.ReplicatedState, proposer, reads);
     private readonly ApplierWatchdog _watchdog = new(local);
     private long _start;
     private long _lastExpiry;

@@ -13,7 +13,7 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     private readonly string _name = $"q{Environment.ProcessId}x{Interlocked.Increment(ref s_count)}";
     private readonly List<string> _namespaces = [];
 
-    /// <summary>The namespace that command lines run in: it reaches every host.</summary>
+    /// <summary>The network namespace that acts as the switch. etcdctl runs in it, because it reaches every host.</summary>
     public string Switch => $"{_name}s";
 
     public static bool IsPossible => OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess && File.Exists("/usr/sbin/ip")

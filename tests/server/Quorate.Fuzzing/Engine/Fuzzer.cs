@@ -38,7 +38,7 @@ internal sealed class Fuzzer : IDisposable
 
     public IReadOnlyDictionary<string, byte[]> Findings => _findings;
 
-    /// <summary>The inputs whose outcomes neither the samples nor the stored corpus produced.</summary>
+    /// <summary>The generated inputs that each produced an outcome that no earlier input had produced.</summary>
     public List<byte[]> New { get; } = [];
 
     public void Run(long inputs, TimeSpan time)

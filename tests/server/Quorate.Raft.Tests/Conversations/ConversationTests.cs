@@ -14,7 +14,7 @@ public sealed class ConversationTests
 
     [Theory]
     [MemberData(nameof(Scripts))]
-    public void The_script_produces_its_recorded_output(string name)
+    public void Each_scripted_Raft_scenario_produces_its_expected_output(string name)
     {
         using Stream stream = typeof(ConversationTests).Assembly.GetManifestResourceStream(name)!;
         using var reader = new StreamReader(stream);

@@ -49,7 +49,7 @@ public sealed class QuickStartTests
     private void Write(string key, int size) => _cluster.Put(_machine, key, new string('v', size));
 
     /// <summary>
-    /// Crashes and restarts the member. Only a start that uses the stored index defers the check of database pages.
+    /// Crashes and restarts the member. Returns whether it loaded the key index from its file.
     /// </summary>
     private bool StartsWithIndex()
     {

@@ -180,7 +180,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
         }
     }
 
-    /// <summary>Checks the invariants N1, N2, N4, N10 and N12 on a leader.</summary>
+    /// <summary>Checks a leader: it is alone in its term, only appends, and has all committed entries (N1, N2, N4, N10, N12).</summary>
     private void CheckLeader(RaftNode core, PreviousState last)
     {
         RaftLog log = core.LogEntries;

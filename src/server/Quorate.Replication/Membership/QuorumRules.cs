@@ -7,7 +7,7 @@ namespace Quorate.Replication.Membership;
 /// Checks a membership change before it is proposed, so that an operator does not lose the quorum by mistake (spec 03 §3, 04
 /// §8.6).
 /// </summary>
-internal static class Reconfiguration
+internal static class QuorumRules
 {
     /// <param name="isConnected">Whether a voter has been connected for long enough; always true for the local member.</param>
     public static EtcdException? CheckAdd(ClusterView view, bool isLearner, Func<ulong, bool> isConnected)

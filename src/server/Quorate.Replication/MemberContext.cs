@@ -11,7 +11,7 @@ namespace Quorate.Replication;
 /// What all parts of a running member share: its identity and settings, its view of the cluster, and the queues between its
 /// loops. It refers to none of those parts. Any thread may use it.
 /// </summary>
-internal sealed class LocalMember(ulong id, MemberOptions options, ClusterStore cluster, LocalHistory history, MemberLog log)
+internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStore cluster, LocalHistory history, MemberLog log)
 {
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
 

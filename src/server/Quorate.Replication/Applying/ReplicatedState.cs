@@ -13,9 +13,9 @@ namespace Quorate.Replication.Applying;
 /// <summary>
 /// The replicated state: keys, leases, users, alarms and members, all stored in one database. Only the applier changes it.
 /// </summary>
-internal sealed class StateMachine
+internal sealed class ReplicatedState
 {
-    public StateMachine(Backend backend, ClusterStore cluster, MemberOptions options, MemberLog log)
+    public ReplicatedState(Backend backend, ClusterStore cluster, MemberOptions options, MemberLog log)
     {
         bool StoresCheckpoints(ClusterView view) => options.LeaseCheckpointPersist || view.IsAtLeast(6);
 
