@@ -5,7 +5,7 @@ namespace Quorate.Http.Tests;
 public sealed class CallQueueTests
 {
     [Fact]
-    public async Task The_queue_runs_every_call_that_concurrent_threads_add()
+    public async Task CallQueue_runs_every_call_that_concurrent_threads_add()
     {
         const int Callers = 8, Calls = 20_000;
         int done = 0;
@@ -24,7 +24,7 @@ public sealed class CallQueueTests
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         while (Volatile.Read(ref done) < Callers * Calls)
         {
-            // This continues on a thread of the queue, after the calls that were added earlier have started.
+            // The code after this await runs on a CallQueue thread, once all calls that were queued earlier have started.
             await CallQueue.EnterAsync();
             Assert.False(Thread.CurrentThread.IsThreadPoolThread);
             limit.Token.ThrowIfCancellationRequested();

@@ -120,7 +120,7 @@ public sealed class CallTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_incomplete_request_is_charged_for_the_received_bytes_not_the_announced_length()
+    public async Task An_incomplete_request_counts_towards_the_memory_limit_with_its_received_bytes_not_its_announced_length()
     {
         const int Calls = 340, Announced = 2_000_000;
         await BeginAsync();
@@ -190,7 +190,8 @@ public sealed class CallTests : IAsyncDisposable
             await CallAsync(stream, Get, new RangeRequest { Limit = 1000 });
         }
 
-        // The put's response fits into the window of 10 bytes. A blocked response completes once its window grows.
+        // The Put response fits into the flow control window of 10 bytes. The blocked Get response of stream 9 completes after a
+        // WINDOW_UPDATE.
         await CallAsync((2 * Slow) + 1, Put, new PutRequest());
         Assert.Contains(StatusOk, await TrailersAsync((2 * Slow) + 1));
         await SendAsync(FrameType.WindowUpdate, 0, 9, 0, 0, 4, 0);
@@ -256,7 +257,9 @@ public sealed class CallTests : IAsyncDisposable
         return string.Join(' ', fields.Select(field => $"{field.Name}={field.Value}"));
     }
 
-    /// <summary>Releases waiting calls, including those that start later, until the task completes.</summary>
+    /// <summary>
+    /// Keeps completing the test service's Wait calls, including those that start later, until the task is done.
+    /// </summary>
     private async Task ReleaseUntilAsync(Task done)
     {
         while (!done.IsCompleted)

@@ -77,7 +77,7 @@ internal sealed class Calls : CallObserver
         error is OperationCanceledException && call.Deadline < DateTime.MaxValue ? StatusCode.DeadlineExceeded
             : StatusCode.Unknown, error.Message);
 
-    /// <summary>Completes the Wait calls that are in progress.</summary>
+    /// <summary>Lets the pending calls of the gRPC method Wait return.</summary>
     public void Release()
     {
         List<TaskCompletionSource> waiting;

@@ -188,7 +188,9 @@ internal sealed class Exchange(TestConnection connection)
         };
     }
 
-    /// <summary>Encodes fields as HPACK literals. A word of "x" and hexadecimal digits is inserted as raw bytes.</summary>
+    /// <summary>
+    /// Encodes header fields as HPACK literals. A word such as x82 ("x", then hexadecimal digits) is inserted as raw bytes.
+    /// </summary>
     private static byte[] Block(List<string> words)
     {
         var block = new List<byte>();

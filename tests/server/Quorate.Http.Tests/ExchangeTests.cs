@@ -24,7 +24,7 @@ public sealed class ExchangeTests
 
     [Theory]
     [MemberData(nameof(All))]
-    public async Task The_server_responds_to_frames_as_the_RFC_requires(string file, string title)
+    public async Task The_server_responds_to_each_scripted_frame_sequence_as_the_HTTP_RFCs_require(string file, string title)
     {
         string[] lines = Read().Single(exchange => exchange.File == file && exchange.Title == title).Lines;
         await using var server = new TestConnection();

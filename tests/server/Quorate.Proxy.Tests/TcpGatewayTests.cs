@@ -7,11 +7,12 @@ using Quorate.Server.Logging;
 
 namespace Quorate.Proxy.Tests;
 
-/// <summary>Connections through the gateway.</summary>
+/// <summary>Tests TCP connections through the gateway, the equivalent of "etcd gateway".</summary>
 public sealed class TcpGatewayTests
 {
     /// <summary>
-    /// A host that fails does not close its connections. A side that only receives can detect that only with keepalive probes.
+    /// A host that loses power does not close its TCP connections. While the gateway has nothing to send, only keepalive probes
+    /// can detect the dead host.
     /// </summary>
     [Fact]
     public async Task The_gateway_enables_TCP_keepalive_towards_both_the_client_and_the_member()
@@ -44,8 +45,8 @@ public sealed class TcpGatewayTests
     }
 
     /// <summary>
-    /// Waits until /proc/net/tcp shows the keepalive timer for a connection. While data is unacknowledged, it shows the
-    /// retransmission timer instead.
+    /// Waits until /proc/net/tcp shows the keepalive timer for a connection. While sent data is unacknowledged, that file shows
+    /// the retransmission timer instead.
     /// </summary>
     private static async Task WaitForKeepAliveTimerAsync(int localPort, int remotePort)
     {

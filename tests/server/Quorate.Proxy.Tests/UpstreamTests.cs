@@ -7,9 +7,9 @@ namespace Quorate.Proxy.Tests;
 public sealed class UpstreamTests
 {
     [Fact]
-    public async Task The_proxy_forwards_the_status_and_the_advice_trailer_of_an_error()
+    public async Task The_proxy_forwards_the_gRPC_status_of_an_error_and_the_trailer_with_troubleshooting_advice()
     {
-        // The call fails without using the connection.
+        // The test's callback throws before anything is sent, so the client never connects to this endpoint.
         await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = ["unix:unused.socket"] });
         var refusal = new RpcException(new Status(StatusCode.Unavailable, "etcdserver: unhealthy cluster"),
             new Metadata { { EtcdException.AdviceTrailer, "start m3"u8.ToArray() } });

@@ -19,7 +19,7 @@ public sealed class AcknowledgementTests
     }
 
     [Fact]
-    public void A_lost_acknowledgement_is_repeated_after_a_heartbeat()
+    public void A_lost_append_response_is_repeated_after_a_heartbeat()
     {
         _cluster.RunFor(TimeSpan.FromSeconds(10));
         ulong follower = _cluster.Machines.First(machine => machine != _cluster.Leader).Running.Id;

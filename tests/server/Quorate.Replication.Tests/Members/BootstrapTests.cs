@@ -87,7 +87,7 @@ public sealed class BootstrapTests
         cluster[2].Stop();
         cluster[2].Adjust = options => options with { DataDirectory = "/empty" };
 
-        // The first peer lags behind, and does not know yet that the restarted member has run before.
+        // Imitate a lagging peer: cluster[0] reports members without client URLs, as if they had never started.
         cluster[0].ReportedMember = member => member with { ClientUrls = [] };
         BootstrapException error = Assert.Throws<BootstrapException>(() => cluster[2].Start());
         Assert.Equal($"member {id:x} has already been bootstrapped", error.Message);

@@ -167,7 +167,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void A_new_cluster_numbers_its_first_entries_as_etcd_does_and_publishes_client_urls()
+    public void A_new_cluster_starts_with_the_same_raft_index_and_term_as_etcd_and_publishes_client_urls()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         Message append = cluster.Machines.SelectMany(machine => machine.Sent)
@@ -179,7 +179,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void Members_propose_v2_entries_in_a_cluster_with_a_3_4_member()
+    public void Members_propose_v2_API_entries_in_a_cluster_with_an_etcd_3_4_member()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[1].CompatVersion = new Version(3, 4);

@@ -86,9 +86,13 @@ public sealed class ForcedRecoveryTests
         Assert.True(History.Differ(first, second));
     }
 
-    /// <summary>Two clusters that both take writes cannot be merged; members that stop in vain can be started again.</summary>
+    /// <summary>
+    /// --force-new-cluster runs on the data directory of a removed member, at an address that a new member has taken over. The
+    /// other members cannot tell whether that is a mistake, so they stop: a stopped member can be restarted, but two clusters
+    /// that both accept writes cannot be merged.
+    /// </summary>
     [Fact]
-    public void Old_members_stop_even_if_the_recovered_directory_is_that_of_a_removed_member()
+    public void Old_members_stop_even_if_force_new_cluster_ran_on_the_data_directory_of_a_removed_member()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(1));

@@ -5,8 +5,8 @@ using Quorate.Protocol;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// An old log or a Go etcd leader can contain entries that this version would not propose. A member must apply them as other
-/// members do, and must be able to restart afterwards.
+/// An old WAL or a Go etcd leader can supply Raft entries that this version of Quorate would not propose. A member must apply
+/// such entries as other members do, and must be able to restart afterwards.
 /// </summary>
 public sealed class ForeignEntriesTests
 {

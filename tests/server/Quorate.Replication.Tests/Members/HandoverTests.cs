@@ -3,8 +3,8 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// Raft drops proposals in some states, such as a leadership transfer. Clients must not have to wait for the request timeout
-/// then.
+/// Raft drops proposals in some states, such as during a leadership transfer. A client whose proposal is dropped must not have to
+/// wait for the full request timeout.
 /// </summary>
 public sealed class HandoverTests
 {

@@ -41,7 +41,7 @@ public sealed class InterruptedStartTests
             }
             catch (Exception error) when (IsCrash(error))
             {
-                // The crash happened before Start returned.
+                // The simulated crash happened inside Start, which is one of the cases under test.
             }
 
             machine.Disk.CrashAfter(long.MaxValue);

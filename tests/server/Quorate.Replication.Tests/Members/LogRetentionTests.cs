@@ -1,6 +1,8 @@
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>The leader keeps log entries in memory while a member needs them and a snapshot would cost more.</summary>
+/// <summary>
+/// The leader keeps Raft entries in memory for a lagging follower as long as sending them is cheaper than sending a snapshot.
+/// </summary>
 public sealed class LogRetentionTests
 {
     private readonly VirtualCluster _cluster = new("a", "b", "c");
@@ -36,7 +38,7 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
-    public void A_follower_with_a_stalled_applier_limits_its_backlog_and_catches_up_later()
+    public void A_follower_that_cannot_apply_limits_its_unapplied_entries_and_catches_up_later()
     {
         const int Backlog = 500_000, ValueSize = 100_000;
         Start(maxEntryBytes: 512 << 20, Backlog);

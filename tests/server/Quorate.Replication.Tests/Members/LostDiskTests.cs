@@ -5,8 +5,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// A member that has lost its data directory must not take part under its old id. The history id (<see cref="History"/>)
-/// distinguishes clusters that were created separately but have the same cluster id.
+/// A member that has lost its data directory must not rejoin under its old member id. Quorate's history id (<see
+/// cref="History"/>) distinguishes clusters that were created separately but have the same cluster id.
 /// </summary>
 public sealed class LostDiskTests
 {
@@ -49,7 +49,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_wiped_member_is_detected_by_a_peer_that_has_not_yet_applied_its_publication()
+    public void A_wiped_member_is_detected_by_a_peer_that_has_stored_but_not_applied_the_entry_with_its_client_urls()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[0].Start();

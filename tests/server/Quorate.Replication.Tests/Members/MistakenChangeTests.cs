@@ -7,7 +7,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class MistakenChangeTests
 {
     [Fact]
-    public void A_read_on_the_last_member_sees_a_write_that_the_removed_member_acknowledged()
+    public void A_read_on_the_only_remaining_member_sees_a_write_that_the_removed_member_acknowledged()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.RunFor(TimeSpan.FromSeconds(6));
@@ -21,7 +21,7 @@ public sealed class MistakenChangeTests
         leaving.MayRun = null;
         cluster.Wait(put);
 
-        // The leader applies the removal, and its applier pauses before the put.
+        // Let the leader apply the member removal, then pause its apply loop before the put.
         leader.MayRun = loop => loop != "applier" || leader.Running.Cluster.Members.Count == 2;
         cluster.Settle();
         Assert.Null(VirtualCluster.Peek(leader, "key"));

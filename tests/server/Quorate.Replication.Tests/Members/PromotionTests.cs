@@ -4,8 +4,9 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// Old patch releases of etcd treat a learner as a voter after its URLs were updated, and then reject the promotion that the
-/// other members apply. The members would disagree on the quorum, so the leader rejects such a promotion before proposing it.
+/// Old patch releases of etcd treat a learner as a voter after its peer URLs were updated, and then reject the promotion that the
+/// other members apply. The members would disagree on the quorum, so a Quorate leader rejects such a promotion before proposing
+/// it.
 /// </summary>
 public sealed class PromotionTests
 {
@@ -38,9 +39,9 @@ public sealed class PromotionTests
     }
 
     [Fact]
-    public void Promotion_needs_all_members_to_respond_after_a_URL_update_without_the_learner_flag()
+    public void Promotion_needs_all_members_to_respond_if_an_old_etcd_updated_the_peer_urls_of_the_learner()
     {
-        // Old etcd members propose the update without the learner flag.
+        // Propose a peer URL update for the learner as old etcd releases do: with isLearner set to false.
         byte[] update = new ClusterMember(_id, [_learner.PeerUrl], "", [], false).ToJson();
         _cluster.Wait(_cluster.Leader.Running.OnLoopAsync(node => node.TryPropose(
             [new Entry(0, 0, EntryType.ConfChange, RaftWire.Encode(new ConfChange(1, ConfChangeType.UpdateNode, _id, update)))]),

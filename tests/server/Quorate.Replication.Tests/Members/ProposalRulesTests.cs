@@ -5,8 +5,8 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// Requests that different patch releases of etcd would apply differently are rejected before they enter the log (spec 04 §7.6).
-/// An entry that is in the log is still applied by the rules of this server's version.
+/// Requests that different patch releases of etcd would apply differently are rejected before they enter the Raft log (spec 04
+/// §7.6). If such a request is already in the log, it is applied by the rules of this server's version.
 /// </summary>
 public sealed class ProposalRulesTests
 {
@@ -74,7 +74,9 @@ public sealed class ProposalRulesTests
         Assert.Equal(before, member.CommittedIndex);
     }
 
-    /// <summary>etcd members reject a revocation without a user name, and would keep the keys.</summary>
+    /// <summary>
+    /// With auth enabled, Go etcd members reject a LeaseRevoke entry that has no user name, and would keep the lease's keys.
+    /// </summary>
     [Fact]
     public void An_expired_lease_is_revoked_as_root_while_auth_is_enabled()
     {

@@ -4,7 +4,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// After a crash, a member finds a recent stored key index, even if the usual interval for storing it had not passed.
+/// A member saves its in-memory key index to a file, so that a restart need not rebuild the index. After a crash, that file must
+/// be recent, even if the usual interval between saves had not passed.
 /// </summary>
 public sealed class QuickStartTests
 {
@@ -24,7 +25,7 @@ public sealed class QuickStartTests
     }
 
     [Fact]
-    public void A_restart_uses_the_stored_index_after_a_burst_of_writes()
+    public void A_restart_loads_the_key_index_file_after_a_burst_of_writes()
     {
         Write("second", 5 * StoredIndexBytes);
         long written = _machine.Running.Keyspace.Revision;
@@ -35,7 +36,7 @@ public sealed class QuickStartTests
     }
 
     [Fact]
-    public void A_restart_uses_the_stored_index_after_a_compaction_beyond_its_revision()
+    public void A_restart_loads_the_key_index_file_even_after_a_compaction_to_a_newer_revision()
     {
         _cluster.Put(_machine, "key", "1");
         _cluster.Put(_machine, "key", "2");

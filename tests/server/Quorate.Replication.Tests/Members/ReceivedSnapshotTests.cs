@@ -3,15 +3,20 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Tests how a follower stores and installs the snapshots that it receives (spec 08 §21, B-39 and B-41).</summary>
+/// <summary>
+/// Tests how a follower stores and installs Raft snapshots from the leader. etcd has had bugs in both steps (spec 08 §21, B-39
+/// and B-41).
+/// </summary>
 public sealed class ReceivedSnapshotTests
 {
-    /// <summary>The number of disk operations for the files of a snapshot, before the WAL is written.</summary>
+    /// <summary>
+    /// The number of disk operations that a follower needs to store a snapshot's files, before it writes the WAL.
+    /// </summary>
     private const int OperationsBeforeLog = 4;
 
     private readonly VirtualCluster _cluster = new("a", "b", "c");
     private readonly VirtualMember _lagging;
-    /// <summary>The index of the last snapshot received.</summary>
+    /// <summary>The Raft index of the last snapshot that the lagging follower received.</summary>
     private ulong _received;
     private bool _stopsAtSnapshot;
 
@@ -30,7 +35,7 @@ public sealed class ReceivedSnapshotTests
     }
 
     [Fact]
-    public void A_second_snapshot_does_not_delete_the_database_of_one_that_is_not_installed_yet()
+    public void A_second_snapshot_does_not_delete_the_database_file_of_the_first_before_it_is_installed()
     {
         _lagging.MayRun = loop => loop != "applier";
         for (int time = 0; time < 2; time++)
@@ -46,8 +51,8 @@ public sealed class ReceivedSnapshotTests
     }
 
     /// <summary>
-    /// Losing the entries is harmless, because the leader sends them again. Keeping them while the snapshot is lost would leave a
-    /// gap in the log.
+    /// A crash may lose the entries that follow a snapshot, because the leader sends them again. It must not keep those entries
+    /// and lose the snapshot, which would leave a gap in the Raft log.
     /// </summary>
     [Theory]
     [InlineData(CrashLoss.Tail)]
@@ -90,7 +95,8 @@ public sealed class ReceivedSnapshotTests
         ulong before = _received;
         _lagging.IsConnected = false;
 
-        // The leader keeps the entries after a snapshot for 30 s, so wait longer than that.
+        // After sending a snapshot, the leader keeps the following entries for 30 s. Wait longer, so that it compacts them and
+        // the follower needs a new snapshot.
         _cluster.RunFor(TimeSpan.FromSeconds(35));
         for (int number = 0; number < 300; number++)
         {

@@ -4,7 +4,7 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A member that cannot take part safely stops or waits, and reports the cause and the remedy.</summary>
+/// <summary>A member that cannot safely take part in the cluster stops or waits, and reports the cause and the remedy.</summary>
 public sealed class RefusalTests
 {
     [Fact]

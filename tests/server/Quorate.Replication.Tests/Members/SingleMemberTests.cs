@@ -15,7 +15,7 @@ public sealed class SingleMemberTests
     }
 
     [Fact]
-    public void A_single_member_is_ready_before_its_first_tick_also_after_a_restart()
+    public void A_single_member_is_ready_without_waiting_for_a_raft_tick_on_first_start_and_on_restart()
     {
         var cluster = new VirtualCluster("alone");
         for (int start = 0; start < 2; start++)

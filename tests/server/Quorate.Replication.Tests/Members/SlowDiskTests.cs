@@ -67,7 +67,7 @@ public sealed class SlowDiskTests
     }
 
     [Fact]
-    public void Earlier_downtime_of_a_follower_does_not_delay_the_transfer_from_a_stalled_leader()
+    public void Earlier_downtime_of_a_follower_does_not_delay_the_leadership_transfer_from_a_stalled_leader()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

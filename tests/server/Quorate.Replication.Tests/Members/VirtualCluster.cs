@@ -31,10 +31,12 @@ public sealed class VirtualCluster
 
     public VirtualMember this[int index] => Machines[index];
 
-    /// <summary>Returns true for messages that the network drops. If it is null, all arrive.</summary>
+    /// <summary>Returns true for Raft messages that the network drops. If the predicate is null, all messages arrive.</summary>
     public Predicate<Message>? Loses { get; set; }
 
-    /// <summary>Is called for each snapshot that is sent. If it returns true, the transfer hangs and reports no result.</summary>
+    /// <summary>
+    /// Called for each snapshot that a member sends. Returning true makes the transfer hang without ever reporting a result.
+    /// </summary>
     public Predicate<Message>? LosesSnapshot { get; set; }
 
     public IEnumerable<VirtualMember> RunningMachines => Machines.Where(machine => machine.Member is not null);

@@ -37,7 +37,8 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     }
 
     /// <summary>
-    /// Returns false for the names of loops to pause, which simulates a slow disk. If it is null, all loops run.
+    /// Given the name of one of the member's loops ("applier", "log-writer", "committer"), returns false to pause that loop,
+    /// which simulates a slow disk. If the predicate is null, all loops run.
     /// </summary>
     public Predicate<string>? MayRun { get; set; }
 
@@ -209,7 +210,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     public Task StopAsync() => Task.CompletedTask;
 
-    /// <summary>Stores and delivers a snapshot as the peer endpoint does.</summary>
+    /// <summary>Stores and delivers a Raft snapshot as the real HTTP handler for peers does.</summary>
     public void Receive(Message message, byte[] database)
     {
         using (var incoming = new IncomingDatabase(Running.Options.Files, Running.SnapshotDirectory, "tmp"))

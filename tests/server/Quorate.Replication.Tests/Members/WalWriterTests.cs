@@ -14,12 +14,13 @@ public sealed class WalWriterTests
     private const int Alignment = 8;
 
     /// <summary>
-    /// A received snapshot is written together with its commit index and the following entries. If a crash lost the commit index
-    /// but kept the entries, a restart would use the previous snapshot and find a gap before them (spec 08 §21, B-39). Each entry
-    /// size makes the write end at another offset in its sector.
+    /// A follower writes a received snapshot to the WAL together with its commit index and the following entries. If a crash lost
+    /// the commit index but kept the entries, a restart would use the previous snapshot and find a gap before the entries
+    /// (compare the etcd bug in spec 08 §21, B-39). The test varies the entry size, so that the write ends at different offsets
+    /// in a disk sector.
     /// </summary>
     [Fact]
-    public void A_crash_never_keeps_entries_after_a_snapshot_while_losing_its_commit_index()
+    public void A_crash_never_keeps_the_entries_that_follow_a_snapshot_but_loses_the_commit_index_of_the_snapshot()
     {
         for (int size = 0; size < Sector; size += Alignment)
         {

@@ -2,7 +2,10 @@ using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A worker has its own thread, but short work runs on the thread that wakes it.</summary>
+/// <summary>
+/// A worker is one of a member's loops, such as the apply loop. Each worker has its own thread, but short work runs directly on
+/// the thread that would wake the worker.
+/// </summary>
 public sealed class WorkerTests
 {
     [Fact]
@@ -33,7 +36,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void Work_queued_while_a_caller_runs_the_worker_is_not_lost()
+    public void Work_queued_while_the_worker_runs_on_the_waking_thread_is_not_lost()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -48,7 +51,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void A_timer_set_while_a_caller_runs_the_worker_fires_without_another_wake_up()
+    public void A_timer_set_while_the_worker_runs_on_the_waking_thread_fires_without_another_wake_up()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -62,7 +65,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void An_exception_on_the_thread_of_a_caller_stops_the_worker()
+    public void An_exception_in_work_that_runs_on_the_waking_thread_stops_the_worker()
     {
         var loop = new Loop { CanBeShort = true };
         Exception? failure = null;

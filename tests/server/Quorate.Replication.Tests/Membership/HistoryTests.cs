@@ -2,7 +2,10 @@ using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Tests.Membership;
 
-/// <summary>A history id distinguishes clusters that have the same cluster id but separate origins.</summary>
+/// <summary>
+/// Quorate's history id identifies one bootstrap, snapshot restore or --force-new-cluster recovery. It distinguishes clusters
+/// that have the same cluster id but may have different data.
+/// </summary>
 public sealed class HistoryTests
 {
     [Theory]
@@ -33,7 +36,7 @@ public sealed class HistoryTests
     public void Parsing_a_malformed_history_id_returns_null(string text) => Assert.Null(History.Parse(text));
 
     [Fact]
-    public void The_history_id_of_a_recovery_supersedes_only_that_of_its_source_cluster()
+    public void The_history_id_after_force_new_cluster_supersedes_only_the_id_of_the_cluster_that_was_recovered()
     {
         History recovered = History.Recovered(History.Parse("founded-0-a"), new Random(1));
 

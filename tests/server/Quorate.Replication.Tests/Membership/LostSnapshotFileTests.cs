@@ -7,7 +7,7 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.Replication.Tests.Membership;
 
-/// <summary>Starts of a restored member whose .snap file is lost.</summary>
+/// <summary>Tests starting a member that was restored from a backup and has then lost its .snap file.</summary>
 public sealed class LostSnapshotFileTests
 {
     private readonly VirtualCluster _cluster = new("a");
@@ -27,16 +27,19 @@ public sealed class LostSnapshotFileTests
     }
 
     [Fact]
-    public void A_member_starts_if_its_database_lists_the_members_that_the_log_has_recorded()
+    public void A_member_starts_without_its_snap_file_if_its_database_and_its_WAL_list_the_same_members()
     {
         _cluster[0].Start();
 
         Assert.Equal([1UL, 2UL], _cluster[0].Running.Cluster.Sorted.Select(member => member.Id));
     }
 
-    /// <summary>The tools of etcd 3.4 leave the members of the old cluster in a restored database.</summary>
+    /// <summary>
+    /// The member list in the database cannot be trusted without the .snap file, because the restore tool of etcd 3.4 leaves the
+    /// members of the old cluster in that list.
+    /// </summary>
     [Fact]
-    public void A_member_does_not_become_a_cluster_of_one_because_its_database_lists_only_itself()
+    public void Start_fails_without_the_snap_file_if_the_database_lists_only_this_member_of_a_larger_cluster()
     {
         using (Backend backend = Backend.Open(_options.Files, _options.DatabasePath))
         {

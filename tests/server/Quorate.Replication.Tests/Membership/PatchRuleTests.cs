@@ -23,7 +23,7 @@ public sealed class PatchRuleTests
         Assert.Equal(needed, PatchRule.DifferencesOf(version)?.Needed);
 
     [Fact]
-    public void The_differences_of_an_outdated_patch_release_are_listed() =>
+    public void The_ways_in_which_an_outdated_etcd_patch_release_applies_entries_differently_are_listed() =>
         Assert.Equal("space that nested transactions need; learners whose URLs are updated",
             PatchRule.DifferencesOf("3.5.30")!.Value.Differences);
 

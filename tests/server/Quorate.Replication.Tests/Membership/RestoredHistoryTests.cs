@@ -63,7 +63,7 @@ public sealed class RestoredHistoryTests
     }
 
     [Fact]
-    public void The_state_digest_does_not_depend_on_the_number_of_keys_per_pass()
+    public void The_hash_of_a_restored_database_does_not_depend_on_how_many_keys_are_hashed_at_a_time()
     {
         using Backend backend = Backend.Open(Mount(), $"{Snapshots}/db");
         for (int revision = 2; revision < 200; revision++)

@@ -24,7 +24,7 @@ public sealed class CompactionTests
             Assert.Throws<FormatException>(() => CompactionRetention.Parse("periodic", "soon")).Message);
 
     [Fact]
-    public async Task Periodic_compaction_keeps_the_revisions_of_the_last_five_seconds()
+    public async Task Periodic_compaction_with_a_retention_of_five_seconds_keeps_the_revisions_of_the_last_five_seconds()
     {
         var target = new Target();
         var time = new FakeTimeProvider();

@@ -44,7 +44,7 @@ public sealed class CorruptionTests
     }
 
     [Fact]
-    public void With_the_alarm_disabled_a_compaction_hash_mismatch_is_only_logged()
+    public void With_the_corruption_alarm_disabled_a_compaction_hash_mismatch_is_only_logged()
     {
         VirtualCluster cluster = StartWithKeys(differs: machine => !machine.Running.IsLeader);
         Compact(cluster, 4);
@@ -55,9 +55,11 @@ public sealed class CorruptionTests
             StringComparison.Ordinal));
     }
 
-    /// <summary>etcd before 3.5.5 does not store compaction hashes, and would compute one for every request.</summary>
+    /// <summary>
+    /// etcd before 3.5.5 does not store compaction hashes, and would hash its keyspace for each request of the check.
+    /// </summary>
     [Fact]
-    public void With_the_alarm_disabled_the_compaction_hash_check_is_skipped_in_a_3_5_cluster()
+    public void With_the_corruption_alarm_disabled_the_compaction_hash_check_is_skipped_in_a_3_5_cluster()
     {
         VirtualCluster cluster = StartWithKeys(differs: machine => !machine.Running.IsLeader, version: new Version(3, 5));
         Compact(cluster, 4);

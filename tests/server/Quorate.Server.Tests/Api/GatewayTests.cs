@@ -135,7 +135,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Two_keep_alive_requests_in_one_body_get_one_response_line_each()
+    public async Task Two_lease_keepalive_requests_in_one_body_get_one_response_line_each()
     {
         await PostAsync("/v3/lease/grant", """{"TTL":100,"ID":555}""");
         string answer = await PostAsync("/v3/lease/keepalive", """{"ID":"555"}{"ID":"556"}""");

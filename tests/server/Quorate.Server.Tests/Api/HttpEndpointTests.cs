@@ -130,13 +130,15 @@ public sealed class HttpEndpointTests
         server.Keys.Put(new PutRequest { Key = Bytes("grpc is not affected") });
     }
 
-    /// <summary>Browsers send these requests without a CORS preflight.</summary>
+    /// <summary>
+    /// Browsers send a text/plain POST and a WebSocket handshake without a CORS preflight, so the server must check the origin.
+    /// </summary>
     [Theory]
     [InlineData("*", "http://evil.example", 200)]
     [InlineData("http://a.example:80", "http://evil.example", 403)]
     [InlineData("http://a.example:80", "http://a.example", 200)]
     [InlineData("http://a.example:80", "", 200)]
-    public async Task Pages_of_other_origins_cannot_write_when_origins_are_listed(string cors, string origin, int expected)
+    public async Task Web_pages_of_origins_not_allowed_by_CORS_cannot_write(string cors, string origin, int expected)
     {
         await using TestServer server = await TestServer.StartAsync(api: new ApiOptions { CorsOrigins = [cors] });
         using var request = new HttpRequestMessage(HttpMethod.Post, "/v3/kv/put")

@@ -71,7 +71,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
         {
             for (int change = 0; change < 60; change++)
             {
-                // Use more keys than fit into one node of the index, and delete and recreate some of them.
+                // Use more keys than fit into one tree node of the key index, and delete and recreate some of them.
                 int key = random.Next(200);
                 if (random.Next(3) > 0)
                 {

@@ -7,7 +7,10 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>A rejected or cancelled call leaves no state behind, and a response has the revision of its own change.</summary>
+/// <summary>
+/// A rejected or cancelled call leaves no state behind, and a LeaseRevoke response has the revision at which its keys were
+/// deleted.
+/// </summary>
 public sealed class RefusedCallsTests : IAsyncLifetime
 {
     private TestServer _server = null!;
@@ -22,7 +25,7 @@ public sealed class RefusedCallsTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public void Overlong_user_and_role_names_are_rejected_before_they_reach_the_log()
+    public void Overlong_user_and_role_names_are_rejected_before_they_reach_the_raft_log()
     {
         string name = new('é', 16_385);
         ulong before = _server.Member.CommittedIndex;
@@ -35,7 +38,7 @@ public sealed class RefusedCallsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Puts_beyond_the_quota_add_only_one_alarm_to_the_log()
+    public async Task Puts_beyond_the_quota_add_only_one_NOSPACE_alarm_entry_to_the_raft_log()
     {
         await using TestServer full = await TestServer.StartAsync(options => options with { QuotaBackendBytes = 1 });
         var maintenance = new Maintenance.MaintenanceClient(full.Channel);
@@ -47,7 +50,7 @@ public sealed class RefusedCallsTests : IAsyncLifetime
                 Failure(() => full.Keys.Put(new PutRequest { Key = ByteString.CopyFromUtf8("k") })));
         }
 
-        // Listing the alarms adds a log entry too.
+        // Expect two new Raft entries: one that raises NOSPACE, and one for this request that lists the alarms.
         Assert.Equal(AlarmType.Nospace, Assert.Single(maintenance.Alarm(new AlarmRequest()).Alarms).Alarm);
         Assert.Equal(before + 2, full.Member.CommittedIndex);
     }

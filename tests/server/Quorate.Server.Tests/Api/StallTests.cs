@@ -59,7 +59,10 @@ public sealed class StallTests
         }
     }
 
-    /// <summary>A restart would not help: all members apply the same entry, and would apply it again after restarting.</summary>
+    /// <summary>
+    /// A failed liveness probe causes a restart, which would not help: all members apply the same slow entry, and would apply it
+    /// again after restarting.
+    /// </summary>
     [Fact]
     public async Task An_entry_that_is_slow_to_apply_fails_readiness_but_not_liveness()
     {

@@ -34,7 +34,7 @@ public sealed class WatchScaleTests : IAsyncLifetime
         long[] all = [.. Enumerable.Range(2, Puts).Select(revision => (long)revision)];
         Assert.Equal(all, await seen);
 
-        // The queue holds at most 128 live responses and one batch of 1000 events from the history.
+        // The slow watcher's queue holds at most 128 responses with new events, and one catch-up batch of 1000 older events.
         Assert.InRange(_server.Member.Watches.PendingEventCount, 1, 1000 + 128);
         Assert.Equal(all, await RevisionsAsync(slow, Puts));
     }
@@ -65,7 +65,7 @@ public sealed class WatchScaleTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Each_of_thousands_of_streams_receives_the_event()
+    public async Task Each_of_thousands_of_watch_streams_receives_the_event_of_one_put()
     {
         const int Streams = 2000;
         AsyncDuplexStreamingCall<WatchRequest, WatchResponse>[] streams =

@@ -169,7 +169,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
         Put("a", "2");
         var seen = new Dictionary<long, List<long>>();
 
-        // A watch that found the stream's queue full receives both events in one response.
+        // Count events, not responses: if the stream's send queue was full, a watch receives both events in one response.
         while (seen.Values.Sum(revisions => revisions.Count) < 2 * Watches)
         {
             WatchResponse response = await ReadAsync();

@@ -5,7 +5,10 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>Programs and tests create members without flags, so the option types repeat the defaults of the flags.</summary>
+/// <summary>
+/// MemberOptions and ApiOptions can be created without parsing flags, so they have their own defaults. These must equal the
+/// defaults of the flags.
+/// </summary>
 public sealed class FlagDefaultTests
 {
     [Fact]

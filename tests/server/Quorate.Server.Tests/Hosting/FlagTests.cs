@@ -346,7 +346,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Obsolete_values_are_accepted_unless_they_ask_for_the_v2_proxy_or_v2_discovery()
+    public void Obsolete_flag_values_are_accepted_unless_they_ask_for_the_v2_proxy_or_v2_discovery()
     {
         Assert.Equal("m", Parse(["--proxy", "off", "--discovery", "", "--debug", "--name", "m"]).Name);
         Parse(["--v2-deprecation=not-yet", "--compat-version=3.5"]).Validate();

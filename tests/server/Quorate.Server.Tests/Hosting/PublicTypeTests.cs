@@ -5,7 +5,10 @@ namespace Quorate.Server.Tests.Hosting;
 
 public sealed class PublicTypeTests
 {
-    /// <summary>The other public types are public only because they were released, or because two assemblies share them.</summary>
+    /// <summary>
+    /// All public types not listed here are hidden with EditorBrowsable. They are public only because an earlier release exposed
+    /// them, or because two assemblies share them.
+    /// </summary>
     [Fact]
     public void IntelliSense_offers_only_the_types_for_embedding_a_server()
     {

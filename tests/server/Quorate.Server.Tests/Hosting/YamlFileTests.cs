@@ -6,7 +6,9 @@ namespace Quorate.Server.Tests.Hosting;
 
 public sealed class YamlFileTests
 {
-    /// <summary>The fuzzer found these inputs. Their first byte selects its mode and is not part of the text.</summary>
+    /// <summary>
+    /// A fuzzer found these inputs, given here in base64. The first byte of each selects the fuzzer's mode and is not YAML.
+    /// </summary>
     [Theory]
     [InlineData("AW5hbWU6IG0xCmRhdGEtZGlyOiAvZApsaXN0ZW4tcGVlci11cmxzOiB7aHR0cDovLzEuMi4zLjQ6lpaWljIzODAKY2xpZW50LXRyYW5zcG/TdC1zZWN1cml0eToKICBj"
         + "ZXJ0LWZpbGU6IGEKICBjbGllbnQtY2VydC1hdXRoOiB0cnVlCg==")]

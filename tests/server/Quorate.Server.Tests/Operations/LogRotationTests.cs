@@ -18,7 +18,7 @@ public sealed class LogRotationTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_line_that_exceeds_the_size_limit_starts_a_new_file()
+    public void A_line_that_would_take_the_log_file_over_its_size_limit_starts_a_new_file()
     {
         Write(new LogRotation(10, 0, 0, LocalTime: false, Compress: false), "12345\n", "123\n", "again\n", "longer than a file\n",
             "end\n");

@@ -93,7 +93,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public async Task Operations_are_counted_even_if_they_change_nothing()
+    public async Task KV_operations_are_counted_even_if_they_change_nothing()
     {
         await using TestServer server = await TestServer.StartAsync();
         ByteString key = ByteString.CopyFromUtf8("a");
@@ -193,7 +193,7 @@ public sealed partial class MetricsTests
     [InlineData(655.36, "655.36")]
     [InlineData(1e21, "1e+21")]
     [InlineData(double.PositiveInfinity, "+Inf")]
-    public void Numbers_have_the_shortest_form_as_in_Go(double value, string expected) =>
+    public void Floats_are_printed_in_their_shortest_form_as_in_Go(double value, string expected) =>
         Assert.Equal(expected, GoFloat.Format(value));
 
     [Theory]

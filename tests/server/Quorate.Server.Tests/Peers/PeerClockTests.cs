@@ -15,7 +15,7 @@ public sealed class PeerClockTests
     [InlineData("""{"OK":true,"Now":"yesterday"}""", null)]
     [InlineData("[]", null)]
     [InlineData("404 page not found", null)]
-    public void The_clock_difference_is_corrected_by_half_the_round_trip_time(string answer, double? seconds)
+    public void The_clock_difference_to_a_peer_is_corrected_by_half_the_round_trip_time(string answer, double? seconds)
     {
         TimeSpan? difference = PeerClock.Difference(Encoding.UTF8.GetBytes(answer), s_now, TimeSpan.FromSeconds(1));
         Assert.Equal(seconds, difference is { } found ? Math.Round(found.TotalSeconds, 3) : null);

@@ -9,7 +9,8 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class PeerTransportTests
 {
     /// <summary>
-    /// A member may reuse the address of a removed member, and its peers may not know that yet (spec 08 §21, B-42).
+    /// A new member may reuse the address of a removed member, and then receives Raft messages meant for the old member id. etcd
+    /// once accepted them (spec 08 §21, B-42).
     /// </summary>
     [Fact]
     public async Task A_message_for_another_member_id_is_dropped()
@@ -24,8 +25,9 @@ public sealed class PeerTransportTests
     }
 
     /// <summary>
-    /// A member's first request can arrive just as the log entry that adds it is applied. It must not stay registered as a mere
-    /// remote, because the transport opens no streams to remotes.
+    /// A new member's first request can arrive just as the Raft entry that adds the member is applied. The request registers the
+    /// sender as a "remote" (as in etcd's rafthttp: a known address that is not yet a peer). It must still become a peer, because
+    /// the transport opens no streams to remotes.
     /// </summary>
     [Fact]
     public async Task A_member_that_connects_while_it_is_being_added_becomes_a_full_peer()
@@ -53,7 +55,10 @@ public sealed class PeerTransportTests
         await transport.StopAsync();
     }
 
-    /// <summary>If the disk hangs, each further transfer would block a thread and take the space of another database.</summary>
+    /// <summary>
+    /// If the receiver's disk hangs, each additional snapshot transfer would block a thread and use disk space for another copy
+    /// of the database.
+    /// </summary>
     [Fact]
     public async Task One_snapshot_is_received_at_a_time()
     {

@@ -29,7 +29,7 @@ public sealed class PreCopyTests
     }
 
     [Fact]
-    public async Task A_database_copy_is_aborted_when_its_open_state_costs_too_much_room()
+    public async Task A_database_copy_is_aborted_when_its_read_transaction_makes_the_database_file_grow_too_much()
     {
         IOException error = await Assert.ThrowsAsync<IOException>(() =>
             CopyUnderWritesAsync(new SimulatedDisk(1).Mount(), capacity: 6 << 20, Stream.Null));
@@ -79,7 +79,9 @@ public sealed class PreCopyTests
             target.ReadAll(Buckets.Lease).Select(pair => pair.Value));
     }
 
-    /// <summary>Overwrites the whole database after each part, with values that hold the number of the round.</summary>
+    /// <summary>
+    /// Copies a database, and overwrites all its values after each chunk is sent. Each value holds the number of the overwrite.
+    /// </summary>
     private static async Task CopyUnderWritesAsync(IFileSystem files, long capacity, Stream records)
     {
         using var source = Backend.Open(files, "/source", new BoltOptions { InitialMapSize = 1 << 25 });

@@ -50,7 +50,7 @@ public sealed class WholeCopyTests : IDisposable
     }
 
     [Fact]
-    public async Task A_copy_that_grows_the_file_too_much_is_aborted_and_retries_reuse_the_space()
+    public async Task A_copy_is_aborted_when_the_database_file_of_the_sender_grows_too_much_and_retries_reuse_the_space()
     {
         long size = _database.Size;
         for (int attempt = 0; attempt < 4; attempt++)
@@ -69,7 +69,7 @@ public sealed class WholeCopyTests : IDisposable
                 Assert.Contains("half of what the quota and the disk leave", error.Message);
             }
 
-            // Each commit frees the pages of the previous commit.
+            // This extra commit frees the pages that the previous commit replaced, so that the next attempt can reuse them.
             Write(0);
             Assert.InRange(_database.Size, Capacity / 2, (Capacity / 2) + (6 * size));
         }

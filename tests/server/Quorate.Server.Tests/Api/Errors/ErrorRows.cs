@@ -101,9 +101,9 @@ internal static class ErrorRows
     }.SelectMany(test => test.Texts, (test, text) => (text, test.Test)).ToDictionary();
 
     /// <summary>
-    /// Errors that clients know but a member never sends over gRPC. A cluster ID mismatch is reported between peers over HTTP, a
-    /// cancelled or expired call gets gRPC's own error, and until the cluster version is known every call fails with "not
-    /// capable".
+    /// Errors that etcd's client library defines but a member never sends over gRPC. A cluster ID mismatch is reported between
+    /// peers over HTTP, a cancelled or expired call gets gRPC's own error, and until the cluster version is known every call
+    /// fails with "not capable".
     /// </summary>
     public static readonly string[] Unsent =
     [

@@ -201,7 +201,8 @@ public sealed class ErrorTableTests
         Check((9, "etcdserver: no inflight downgrade job", () =>
             Downgrade(old, DowngradeRequest.Types.DowngradeAction.Cancel, "")));
 
-        // The cluster version may or may not have been lowered yet, so validate the downgrade target for both cases.
+        // Enabling the downgrade lowers the cluster version from 3.7 to 3.6 in the background. The valid target is therefore 3.6
+        // or 3.5, depending on timing, so try both.
         await using TestServer server = await TestServer.StartAsync();
         Downgrade(server, DowngradeRequest.Types.DowngradeAction.Enable, "3.6");
         string[] outcomes = [.. ((string[])["3.6", "3.5"]).Select(version =>
@@ -226,7 +227,7 @@ public sealed class ErrorTableTests
         ErrorRows.Check([Text]);
     }
 
-    /// <summary>The client has already left, so this error is only visible in metrics and logs.</summary>
+    /// <summary>The client has already cancelled the call, so "watch canceled" is visible only in metrics and logs.</summary>
     [Fact]
     public async Task A_watch_that_the_client_cancels_ends_with_watch_canceled()
     {
@@ -257,8 +258,8 @@ public sealed class ErrorTableTests
         KV.KVClient[] clients = [.. Enumerable.Range(0, 20).Select(_ => new KV.KVClient(server.OpenChannel()))];
         try
         {
-            // Delete a range, so that the applier's thread blocks. A single-key write could be applied on the WAL writer's
-            // thread.
+            // Start with a range delete, so that the Changed handler above blocks the apply thread. A single-key write could be
+            // applied on the WAL writer's thread, and block that thread instead.
             var waiting = new List<Task> { server.Keys.DeleteRangeAsync(
                 new DeleteRangeRequest { Key = Bytes("a"), RangeEnd = Bytes("b") }).ResponseAsync };
             (int Code, string Text)? refusal = null;

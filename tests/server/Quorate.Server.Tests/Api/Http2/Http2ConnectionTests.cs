@@ -47,7 +47,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     }
 
     [Fact]
-    public void A_client_with_an_HPACK_table_size_of_zero_gets_the_same_headers()
+    public void A_client_with_an_HPACK_table_size_of_zero_can_decode_the_headers_of_repeated_calls()
     {
         using FrameClient client = Connect((HeaderTable, 0));
         for (uint stream = 1; stream < 7; stream += 2)
@@ -84,7 +84,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     }
 
     [Fact]
-    public void A_stream_that_ends_within_a_message_fails()
+    public void A_request_stream_that_ends_within_a_gRPC_message_fails_with_unexpected_EOF()
     {
         using FrameClient client = Connect();
         client.Send(FrameType.Headers, FrameFlags.EndHeaders, 1, Head("/etcdserverpb.Watch/Watch"));
