@@ -3,7 +3,7 @@ namespace Quorate.Client.Tests;
 public sealed class CacheTests : MemberTests
 {
     [Fact]
-    public async Task A_cache_loads_existing_keys_and_applies_later_changes_to_a_new_view()
+    public async Task A_cache_loads_existing_keys_and_applies_later_changes_without_altering_earlier_views()
     {
         await Etcd.PutAsync("c/1", "one");
         await Etcd.PutAsync("c/2", "two");

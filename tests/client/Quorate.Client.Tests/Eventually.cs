@@ -1,6 +1,6 @@
 namespace Quorate.Client.Tests;
 
-/// <summary>Waits until a condition is true because of work on other threads.</summary>
+/// <summary>Polls until a condition becomes true, for state that other threads change.</summary>
 internal static class Eventually
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

@@ -109,7 +109,9 @@ public sealed class FailoverTests
         Assert.IsType<System.Net.Sockets.SocketException>(error.GetBaseException());
     }
 
-    /// <summary>.NET reports a closed connection with different exceptions. All of them must lead to the same result.</summary>
+    /// <summary>
+    /// .NET reports a closed connection with one of several exception types. Each must become a transient EtcdException.
+    /// </summary>
     [Fact]
     public async Task A_put_sets_MayHaveHappened_when_the_network_fails_before_the_response()
     {

@@ -6,7 +6,9 @@ namespace Quorate.Client.Tests;
 
 public sealed class HistogramTests
 {
-    /// <summary>With the default buckets of OpenTelemetry, all of these durations would be counted as "up to 5 s".</summary>
+    /// <summary>
+    /// OpenTelemetry's default buckets would put every duration that this test records into one bucket, "up to 5 s".
+    /// </summary>
     [Fact]
     public void The_histogram_of_call_durations_has_buckets_below_one_second()
     {
@@ -32,7 +34,7 @@ public sealed class HistogramTests
             {
                 foreach (MetricPoint point in metric.GetMetricPoints())
                 {
-                    // Calls of other tests are measured too, but they have tags.
+                    // Skip the points with tags: they come from client calls of other tests that run in parallel.
                     if (metric is { Name: "quorate.client.call.duration", Unit: "s" } && point.Tags.Count == 0)
                     {
                         foreach (HistogramBucket bucket in point.GetHistogramBuckets())

@@ -16,7 +16,7 @@ public sealed class KeyTests : MemberTests
     }
 
     [Fact]
-    public async Task Prefix_from_and_between_ranges_contain_exactly_the_matching_keys()
+    public async Task KeyRange_Prefix_From_and_Between_select_exactly_the_matching_keys()
     {
         byte[] high = [0xff], higher = [0xff, 0xff];
         foreach (EtcdBytes key in (EtcdBytes[])["a", "a/1", "a/2", "a0", "b", high, higher])

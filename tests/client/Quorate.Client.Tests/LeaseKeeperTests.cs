@@ -4,7 +4,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>The renewal of leases when members are lost.</summary>
+/// <summary>Tests the client's lease keep-alives, including when members stop responding.</summary>
 public sealed class LeaseKeeperTests
 {
     private static readonly TimeSpan s_ttl = TimeSpan.FromSeconds(2);

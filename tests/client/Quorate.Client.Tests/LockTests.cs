@@ -81,7 +81,9 @@ public sealed class LockTests : MemberTests
         Assert.Single(await Etcd.ListLeasesAsync());
     }
 
-    /// <summary>The session survives the outage. If the release were not retried, the lock would stay held.</summary>
+    /// <summary>
+    /// The session's lease outlives the outage, so the lock becomes free only if the client retries deleting the lock key.
+    /// </summary>
     [Fact]
     public async Task A_lock_that_is_released_during_an_outage_is_free_after_the_outage()
     {
@@ -132,7 +134,8 @@ public sealed class LockTests : MemberTests
     }
 
     /// <summary>
-    /// A waiting session watches the key of the previous waiter. That watch resumes at a revision that may be compacted.
+    /// A session that waits for a lock watches the key of the session ahead of it. After a reconnect, the revision from which
+    /// that watch resumes may have been compacted.
     /// </summary>
     [Fact]
     public async Task Waiting_for_a_lock_survives_a_compaction_and_a_lost_connection()

@@ -26,7 +26,7 @@ internal static class PublicApi
     {
         IncludeAssemblyAttributes = false,
 
-        // The attribute contains a number that changes with every new method.
+        // The attribute names a compiler-generated class, whose numeric suffix changes when methods are added.
         ExcludeAttributes = ["System.Runtime.CompilerServices.AsyncIteratorStateMachineAttribute"],
     }) + "\n";
 

@@ -7,7 +7,9 @@ namespace Quorate.Client.Tests;
 
 public sealed class SemaphoreTests
 {
-    /// <summary>The member puts the key, but the client gets an error and cannot know that.</summary>
+    /// <summary>
+    /// The fake server stores the key of the first put but returns Unavailable, as if the response had been lost.
+    /// </summary>
     [Fact]
     public async Task Acquiring_a_semaphore_retries_a_put_whose_response_was_lost()
     {

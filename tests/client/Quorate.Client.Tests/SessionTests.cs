@@ -152,7 +152,7 @@ public sealed class SessionTests : MemberTests
         Assert.Equal("etcdserver: authentication failed, invalid user ID or password", refused.Message);
     }
 
-    /// <summary>Waits until another task has put this number of keys.</summary>
+    /// <summary>Waits until exactly the given number of keys exist under the prefix.</summary>
     private Task WaitForKeysAsync(string prefix, long count) =>
         Eventually.HoldsAsync(async () => await Etcd.CountAsync(KeyRange.Prefix(prefix)) == count);
 

@@ -52,7 +52,10 @@ public sealed class TlsErrorTests
         Assert.Contains("https://", error.Message);
     }
 
-    /// <summary>With TLS 1.3 the member refuses the certificate when the client is already sending requests.</summary>
+    /// <summary>
+    /// With TLS 1.3 the server rejects a missing client certificate only after the client has finished its handshake and begun to
+    /// send requests.
+    /// </summary>
     [Fact]
     public async Task A_missing_client_certificate_always_causes_an_EtcdException()
     {
@@ -70,7 +73,9 @@ public sealed class TlsErrorTests
         }
     }
 
-    /// <summary>.NET's own server closes the connection without a reason. OpenSSL and Go send a TLS alert.</summary>
+    /// <summary>
+    /// Uses "openssl s_server", which sends a TLS alert as Go servers do. A .NET server closes the connection without one.
+    /// </summary>
     [Fact]
     public async Task The_error_for_a_missing_client_certificate_includes_the_servers_TLS_alert()
     {

@@ -97,7 +97,8 @@ public sealed class WatchTests
     }
 
     /// <summary>
-    /// Each stream ends at a different point. The next one must begin with the first change that is still missing.
+    /// The fake server ends watch streams after the create response, after events, and after a progress notification. Each time,
+    /// the client must resume from the first revision that it has not yet received.
     /// </summary>
     [Fact]
     public async Task A_watch_resumes_after_a_lost_stream_without_missing_or_repeating_events()
@@ -157,7 +158,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task With_WaitsForMember_a_watch_can_start_after_the_call_timeout()
+    public async Task With_the_WaitsForMember_option_a_watch_keeps_connecting_beyond_the_call_timeout()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);
@@ -228,7 +229,8 @@ public sealed class WatchTests
     }
 
     /// <summary>
-    /// The key has not changed, so the watch has missed nothing, although the changes after its last event are compacted.
+    /// The revision from which the watch would resume is compacted while the client is disconnected. The watched key did not
+    /// change in that time, so the watch has missed nothing and must continue.
     /// </summary>
     [Fact]
     public async Task A_watch_of_an_unchanged_key_survives_a_compaction_and_a_lost_connection()
@@ -252,7 +254,7 @@ public sealed class WatchTests
     }
 
     /// <summary>
-    /// gRPC throws one of these exceptions if the member stops while the client sends. The client must treat each of them as a
+    /// gRPC throws one of the exception types below if the member stops while the client sends. The client must treat each as a
     /// failed call, so that it fails over to another member.
     /// </summary>
     [Theory]
@@ -269,7 +271,9 @@ public sealed class WatchTests
         Assert.Equal((StatusCode.Unavailable, failure), (error.StatusCode, error.Status.DebugException));
     }
 
-    /// <summary>For a range, only a progress report of the member shows that the watch has missed nothing.</summary>
+    /// <summary>
+    /// A watch on a range that gets no events can advance its resume revision only through progress notifications.
+    /// </summary>
     [Fact]
     public async Task An_idle_watch_requests_progress_and_resumes_from_the_reported_revision()
     {
@@ -343,7 +347,9 @@ public sealed class WatchTests
         public Task CompleteAsync() => Task.CompletedTask;
     }
 
-    /// <summary>Sends the next list of responses on each stream, and then ends the stream.</summary>
+    /// <summary>
+    /// A fake Watch service. It answers the nth stream with the nth array of responses, and then ends that stream.
+    /// </summary>
     private sealed class ScriptedWatch(params WatchResponse[][] parts) : Watch.WatchBase
     {
         private readonly ConcurrentQueue<WatchResponse[]> _parts = new(parts);
@@ -367,7 +373,7 @@ public sealed class WatchTests
         }
     }
 
-    /// <summary>Sends no changes. It ends the first stream after three progress requests.</summary>
+    /// <summary>A fake Watch service that sends no events. It ends the first stream after three progress requests.</summary>
     private sealed class QuietWatch : Watch.WatchBase
     {
         public TaskCompletionSource<long> ResumedFrom { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -4,7 +4,9 @@ using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests;
 
-/// <summary>Settings from the cluster, and client options from the configuration.</summary>
+/// <summary>
+/// Tests the configuration provider that reads settings from etcd keys, and binding client options from IConfiguration.
+/// </summary>
 public sealed class ConfigurationTests
 {
     [Fact]
@@ -33,7 +35,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public async Task Settings_come_from_the_state_file_until_the_cluster_is_reachable()
+    public async Task Settings_come_from_a_copy_in_a_local_file_until_the_cluster_is_reachable()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         string folder = Directory.CreateTempSubdirectory("quorate-state-").FullName;
@@ -68,7 +70,10 @@ public sealed class ConfigurationTests
         Directory.Delete(folder, recursive: true);
     }
 
-    /// <summary>This project binds with the source generator, so a property that it cannot bind fails the build.</summary>
+    /// <summary>
+    /// This test project uses the configuration binding source generator, so an option that the generator cannot bind fails the
+    /// build.
+    /// </summary>
     [Fact]
     public async Task Settings_bound_from_configuration_have_only_the_configured_endpoints()
     {

@@ -4,7 +4,7 @@ using Quorate.DistributedLock;
 
 namespace Quorate.Extensions.Tests;
 
-/// <summary>The behaviour that DistributedLock expects of every provider.</summary>
+/// <summary>Tests the behaviour that the DistributedLock library expects of every lock provider.</summary>
 public sealed class DistributedLockTests : IAsyncLifetime
 {
     private static readonly TimeSpan s_short = TimeSpan.FromMilliseconds(50);

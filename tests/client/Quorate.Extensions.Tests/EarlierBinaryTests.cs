@@ -5,7 +5,7 @@ using Microsoft.CodeAnalysis.CSharp;
 
 namespace Quorate.Extensions.Tests;
 
-/// <summary>Programs that were compiled with the first packages and run with the current ones.</summary>
+/// <summary>Programs compiled against the first release of the NuGet packages must run with the current assemblies.</summary>
 public sealed class EarlierBinaryTests
 {
     /// <summary>EtcdException as the first release declared it.</summary>

@@ -7,7 +7,7 @@ using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests;
 
-/// <summary>Elected services, registrations and members in a host.</summary>
+/// <summary>Tests leader-elected services, service registrations and embedded members in a .NET generic host.</summary>
 public sealed class HostingTests
 {
     private static readonly TimeSpan s_ttl = TimeSpan.FromSeconds(1);
@@ -28,7 +28,7 @@ public sealed class HostingTests
         await Eventually.HoldsAsync(() => runs.Started == 2 && runs.Current.Count == 1);
         Assert.Equal("other", await LeaderAsync(etcd));
 
-        // Without the cluster, no host can be sure that it is the leader. The host itself keeps running.
+        // While etcd is down no host can be sure that it is the leader, so the elected service stops. Its host keeps running.
         await etcd.StopAsync(0);
         await Eventually.HoldsAsync(() => runs.Current.IsEmpty);
         await etcd.StartAsync(0);
@@ -40,7 +40,7 @@ public sealed class HostingTests
     }
 
     [Fact]
-    public async Task A_registration_lasts_while_its_host_runs_and_is_restored_after_an_outage()
+    public async Task A_service_registration_lasts_while_its_host_runs_and_is_restored_after_an_outage()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);

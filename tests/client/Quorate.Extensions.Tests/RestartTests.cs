@@ -2,7 +2,7 @@ using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests;
 
-/// <summary>Watches and waiting tasks when the history is compacted and the only member restarts.</summary>
+/// <summary>Watches, lock waiters and election candidates must survive a compaction and a restart of the only member.</summary>
 public sealed class RestartTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);

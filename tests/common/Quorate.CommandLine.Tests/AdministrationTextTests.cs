@@ -6,7 +6,9 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>A restore's report of users, roles and members that changed after the base snapshot.</summary>
+/// <summary>
+/// Tests the report that a backup restore prints about users, roles and members that changed after the base snapshot.
+/// </summary>
 public sealed class AdministrationTextTests
 {
     [Fact]

@@ -50,7 +50,7 @@ public sealed class BackupHistoryTests : IDisposable
     }
 
     [Fact]
-    public void Small_segments_are_merged_and_unsaved_changes_are_discarded()
+    public void Small_backup_segments_are_merged_and_unsaved_changes_are_discarded()
     {
         Begin();
         using (SegmentWriter writer = Open())

@@ -250,7 +250,8 @@ public sealed class OutputTests : IAsyncLifetime
         Assert.Equal((0, ""), (code, error));
         Assert.Contains("  grant ", output, StringComparison.Ordinal);
 
-        // These commands moved to etcdutl. They must fail, or an old script would take a backup as verified or restored.
+        // "snapshot status" and "snapshot restore" moved to etcdutl. In etcdctl they must fail, or an old script would assume
+        // that its backup was verified or restored.
         foreach (string name in (string[])["status", "restore"])
         {
             (code, output, error) = await RunAsync($"snapshot {name} backup.db --write-out=table");
@@ -269,7 +270,7 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("member promote b0d729fd02cd7528 --wait=1ms", "start nœud")]
     [InlineData("member promote --name=n2", "no learner is named n2, and learner b0d729fd02cd7528 has not started: start it at "
         + "http://127.0.0.1:21533,http://127.0.0.1:21534")]
-    public async Task Advice_is_printed_below_the_etcd_error_message(string line, string advice) =>
+    public async Task A_failed_member_promote_prints_advice_below_the_etcd_error_message(string line, string advice) =>
         Assert.Equal((1, "", $"Error: {EtcdErrors.LearnerNotReady.Message}\n{advice}\n"), await RunAsync(line));
 
     private async Task<(int Code, string Output, string Error)> RunAsync(string line, string input = "", bool asHex = false,

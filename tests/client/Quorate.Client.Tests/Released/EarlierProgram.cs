@@ -4,13 +4,13 @@ using Quorate.Client;
 namespace ProgramOfAUser;
 
 /// <summary>
-/// A program that was written for the first packages. It contains expressions that new overloads or types could make ambiguous.
-/// It must compile and work without changes.
+/// A client program written against the first release of the NuGet packages. It contains expressions that new overloads or types
+/// could make ambiguous, and must keep compiling and working without changes.
 /// </summary>
 public sealed class EarlierProgram
 {
     [Fact]
-    public async Task It_still_compiles_and_runs()
+    public async Task A_client_program_written_for_the_first_release_still_compiles_and_runs()
     {
         await using Quorate.Client.Tests.TestMember member = await Quorate.Client.Tests.TestMember.StartAsync();
         await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = [member.Endpoint], CallTimeout = TimeSpan.FromSeconds(60) });

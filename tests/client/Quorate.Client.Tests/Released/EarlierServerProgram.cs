@@ -13,7 +13,7 @@ namespace ProgramOfAUser;
 public sealed class EarlierServerProgram
 {
     [Fact]
-    public async Task It_still_compiles_and_runs()
+    public async Task An_earlier_version_of_the_FirstSteps_sample_still_compiles_and_runs()
     {
         string directory = Directory.CreateTempSubdirectory("quorate-first-steps-").FullName;
         try

@@ -9,7 +9,9 @@ using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests.Documents;
 
-/// <summary>Compiles and runs the C# code blocks of a page. Each block is a program of its own, or declares types.</summary>
+/// <summary>
+/// Compiles and runs the C# code blocks of a Markdown page. Each block is a separate program, or declares types.
+/// </summary>
 internal static partial class Document
 {
     private const string Usings = """
@@ -85,7 +87,9 @@ internal static partial class Document
     [GeneratedRegex("^```csharp\n(.*?)^```", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex Block();
 
-    /// <summary>Finds the address in each client URL. It is replaced by the address of the cluster for the test.</summary>
+    /// <summary>
+    /// Matches the IP address and port of a client URL in a code block, to replace them with those of the test cluster.
+    /// </summary>
     [GeneratedRegex(@"(?<=(http://|@))[\d.]+:2379")]
     private static partial Regex Endpoint();
 }

@@ -4,7 +4,8 @@ using Microsoft.Extensions.Hosting;
 namespace Quorate.Extensions.Tests.Documents;
 
 /// <summary>
-/// The variables that the code blocks use without declaring them. A block that declares a variable with the same name hides it.
+/// The variables that code blocks in the documentation use without declaring them. A block may declare its own variable with the
+/// same name.
 /// </summary>
 public static class Page
 {
@@ -39,7 +40,7 @@ public static class Page
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
-            // The code follows changes until the token "stop" is cancelled.
+            // Expected for a code block that runs until the token "stop" is cancelled, such as a watch loop.
         }
 
         if (host.Services.Count > services)

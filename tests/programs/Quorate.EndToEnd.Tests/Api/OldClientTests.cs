@@ -2,7 +2,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Api;
 
-/// <summary>Behaviour that only older clients show.</summary>
+/// <summary>Tests compatibility with quirks of old etcd clients.</summary>
 public sealed class OldClientTests
 {
     /// <summary>

@@ -77,7 +77,7 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Every request for every user. Then each user tries to disable auth, and only the last one, root, succeeds.
+    /// Pairs every user with every request. AuthDisable comes at the end, and succeeds only for the last user, root.
     /// </summary>
     private static IEnumerable<(string Caller, (string Method, IMessage Request, Right Right) Row)> Calls() =>
         s_callers.SelectMany(caller => RightsTable.Rows.Select(row => (caller, row)))

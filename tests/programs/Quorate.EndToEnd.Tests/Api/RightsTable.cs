@@ -20,7 +20,7 @@ internal static class RightsTable
 
     private static readonly LeaderKey s_leader = new() { Name = s_key, Key = s_entry, Rev = 1 };
 
-    /// <summary>AuthDisable is kept out of the table, because no request is rejected once it has succeeded.</summary>
+    /// <summary>The AuthDisable request. It must be sent last, because nothing is denied once auth is disabled.</summary>
     public static (string Method, IMessage Request, Right Right) Last { get; } =
         ("etcdserverpb.Auth/AuthDisable", new AuthDisableRequest(), Right.Root);
 

@@ -164,7 +164,10 @@ public sealed class CertificateTableTests : IDisposable
             && member.Output.Contains("\"error\":\"remote error: tls: ", StringComparison.Ordinal)), () => member.Output);
     }
 
-    /// <summary>Presents every kind of certificate to a program, and checks that it accepts exactly the valid ones.</summary>
+    /// <summary>
+    /// Starts a TLS server for each test certificate, and checks that the program under test accepts exactly those that are valid
+    /// server certificates.
+    /// </summary>
     private async Task CompareAsync(Func<IReadOnlyList<TlsProbe>, Task> ask, int refusals = 1)
     {
         TlsProbe[] probes = [.. _kinds.All.Select(kind => new TlsProbe(Address, CertFile(kind), KeyFile(kind), refusals))];

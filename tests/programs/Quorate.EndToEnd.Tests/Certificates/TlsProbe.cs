@@ -19,7 +19,10 @@ public sealed class TlsProbe : IAsyncDisposable
     private readonly TaskCompletionSource<bool> _outcome = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _refusals;
 
-    /// <param name="refusals">How many clients must disconnect to count as a rejection. One may just have timed out.</param>
+    /// <param name="refusals">
+    /// How many clients must disconnect without sending data before the certificate counts as rejected. A single disconnect may
+    /// just be a timeout.
+    /// </param>
     public TlsProbe(IPAddress address, string certFile, string keyFile, int refusals = 1)
     {
         _refusals = refusals;

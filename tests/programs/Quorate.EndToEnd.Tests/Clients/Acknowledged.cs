@@ -17,7 +17,7 @@ internal static class Acknowledged
             catch (EtcdException error) when (error.Code is StatusCode.Unavailable or StatusCode.Internal
                 or StatusCode.DeadlineExceeded or StatusCode.Cancelled)
             {
-                // The member was killed.
+                // The write failed because its member was killed. Retry it.
             }
         }
     }

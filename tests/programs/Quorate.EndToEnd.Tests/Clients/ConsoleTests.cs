@@ -18,7 +18,7 @@ public sealed class ConsoleTests
         string[] programs = [Programs.Etcd, Programs.Etcd, Programs.Etcd];
         await using TestCluster cluster = await TestCluster.StartAsync(programs, NoOtherSite);
 
-        // The new voter reuses the first member's IP address, which no other test uses.
+        // The new voting member uses another port on the first member's IP address, which no other test uses.
         await RunAsync(cluster, "otherSite", "startCommands",
             $"add m-voter http://{cluster.Members[0].Host.Address}:2381 voter {NoOtherSite}", "remove m-voter",
             $"add m-learner {Host.Loopback().PeerUrl} learner --quota-backend-bytes=104857600", "lowestQuota m-learner",

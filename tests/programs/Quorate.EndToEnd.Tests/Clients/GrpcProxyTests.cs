@@ -30,7 +30,9 @@ public sealed partial class GrpcProxyTests
         ["compact", "3"], ["compact", "3"], ["compact", "999"], ["watch", "a", "--rev=1"], ["member", "list"],
     ];
 
-    /// <summary>Runs the same commands through each proxy, each time against a new cluster.</summary>
+    /// <summary>
+    /// Runs the same etcdctl commands through Go's proxy and through Quorate's, each in front of a new Go etcd cluster.
+    /// </summary>
     [Fact]
     [Interop]
     public async Task Etcdctl_prints_the_same_through_the_Quorate_proxy_as_through_the_Go_proxy()
@@ -41,7 +43,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    public async Task The_proxy_works_between_the_etcdctl_and_the_server_of_Quorate()
+    public async Task Etcdctl_commands_work_when_etcdctl_proxy_and_server_are_all_from_Quorate()
     {
         string[] session = await RunSessionAsync(Programs.Etcd, Programs.Etcd, Programs.Etcdctl);
         Assert.Equal("put a 1 -> 0 OK", session[0]);
@@ -63,7 +65,7 @@ public sealed partial class GrpcProxyTests
         await Eventually.HoldsAsync(async () => await proxy.MetricAsync("etcd_grpc_proxy_watchers_coalescing_total") == Watchers,
             () => proxy.Program.Output);
 
-        // A watch that is still catching up has its own watch on a member until it can be coalesced.
+        // For a client watch that is still catching up, the proxy opens a separate watch on a member, and coalesces it later.
         await Eventually.HoldsAsync(async () => await WatchersAsync() is >= 1 and <= 3, () => proxy.Program.Output);
         for (int change = 0; change < Changes; change++)
         {

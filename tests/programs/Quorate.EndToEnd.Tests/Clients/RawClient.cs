@@ -82,7 +82,7 @@ internal sealed class RawClient : IDisposable
         }
         catch (Exception error) when (error is SocketException or OperationCanceledException)
         {
-            // Both are normal ways for the test to end.
+            // The server closed the connection, or the test canceled the read. Both are expected.
         }
     }
 

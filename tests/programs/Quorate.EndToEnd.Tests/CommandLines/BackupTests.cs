@@ -38,7 +38,7 @@ public sealed class BackupTests : IDisposable
         Assert.Equal(0, await backup.Program!.StopAsync());
         Assert.Equal([(2, 5)], await backup.ListAsync());
 
-        // A compaction while the backup is stopped leaves a gap in it.
+        // Compacting revisions while the backup process is stopped leaves a gap in the backup.
         await ctl.RunAsync("put", "b", "3");
         await ctl.RunAsync("put", "b", "4");
         await ctl.RunAsync("compaction", "7");
@@ -50,8 +50,8 @@ public sealed class BackupTests : IDisposable
         Assert.Contains("gap: from revision 6 on nothing can be restored before 7", verified.Output, StringComparison.Ordinal);
         await backup.Program.StopAsync();
 
-        // The restored cluster has the same addresses and ID, and soon a higher revision. The backup must still detect that
-        // its history differs.
+        // The restored cluster has the same addresses and cluster ID as the original, and soon a higher revision. The backup
+        // process must still detect that this is not the history that it has been recording.
         await member.KillAsync();
         Directory.Delete(member.DataDirectory, recursive: true);
         string[] place =

@@ -81,7 +81,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task Etcdctl_ignores_user_signals_but_its_child_commands_do_not()
+    public async Task Etcdctl_ignores_SIGUSR_signals_but_its_child_commands_do_not()
     {
         Command command = await member.TypeAsync("etcdctl lock signals -- sh -c 'kill -USR1 $PPID; kill -USR2 $$'");
         Assert.Contains("Error: signal: user defined signal 2", command.Error, StringComparison.Ordinal);

@@ -83,7 +83,9 @@ public sealed partial class MigrationPageTests : IDisposable
         }
     }
 
-    /// <summary>Reads the page's code blocks, and adapts them to the etcd version and to the new member's program.</summary>
+    /// <summary>
+    /// Reads the code blocks of the migration guide, and adapts their paths and --compat-version to this test run.
+    /// </summary>
     private async Task<string[]> ReadAsync(string version, string etcd, string etcdctl)
     {
         File.CreateSymbolicLink(Path.Combine(_certified.Folder, "etcd"), etcd);

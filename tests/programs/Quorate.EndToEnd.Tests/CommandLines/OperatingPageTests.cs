@@ -103,7 +103,7 @@ public sealed partial class OperatingPageTests : IDisposable
             Host[] hosts = [cluster.Members[0].Host, cluster.Members[1].Host, _newHosts[0]];
             await PrintedCommands.AssertVotersAsync(hosts, "k", "first");
 
-            // Make sure that the first directory given to the command lacks the last write.
+            // Write after killing m1, so that m1.etcd, the first directory in the guide's next command, lacks the last write.
             await cluster.Members[0].KillAsync();
             await Ctl.To(cluster.Members[1]).UntilAsync(_ => true, "put", "k", "last");
             await cluster.Members[1].KillAsync();
@@ -124,7 +124,9 @@ public sealed partial class OperatingPageTests : IDisposable
         [.. DocumentTests.BlocksOf((await SectionsAsync())
             .Single(section => section.StartsWith(heading, StringComparison.Ordinal)))];
 
-    /// <summary>Starts a cluster whose data directories are m1.etcd to m3.etcd.</summary>
+    /// <summary>
+    /// Starts a cluster, and links its data directories as m1.etcd to m3.etcd, the names in the operating guide.
+    /// </summary>
     private async Task<TestCluster> StartLinkedAsync()
     {
         _cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);

@@ -98,7 +98,7 @@ public sealed partial class SameOfflineOutput
     /// </summary>
     private static async Task<string> TypeAsync(DirectoryInfo folder, string etcdutl, string line)
     {
-        // The listing omits the file member/history, which only Quorate writes.
+        // The file listing omits member/history, because only Quorate's etcdutl writes that file.
         Command command = await Command.RunAsync("bash",
             ["-c", $"cd '{folder.FullName}' && cp -r files work && cd work && '{etcdutl}' {line}; code=$?; find . ! -path '*/member/history' | LC_ALL=C sort >&2; rm -r ../work; exit $code"]);
         string output = command.Output.StartsWith("Usage:", StringComparison.Ordinal)

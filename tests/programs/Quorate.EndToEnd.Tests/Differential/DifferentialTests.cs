@@ -71,8 +71,8 @@ public sealed class DifferentialTests(ITestOutputHelper output)
             {
                 if (Tail(their).Contains("range failed to find revision pair", StringComparison.Ordinal))
                 {
-                    // A known crash of Go etcd: a transaction deleted a key and put it again, and that revision was
-                    // compacted.
+                    // A known bug: Go etcd crashes after compacting a revision in which a transaction deleted a key and put it
+                    // again.
                     output.WriteLine($"etcd lost a key and ended at step {step}");
                     break;
                 }

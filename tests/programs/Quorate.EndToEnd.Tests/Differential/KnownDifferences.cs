@@ -23,17 +23,21 @@ internal static partial class KnownDifferences
         ours == theirs || IsOtherFaultOfTxn(step, ours, theirs) || IsBesideCompaction(step, ours, theirs);
 
     /// <summary>
-    /// A transaction with several errors may report a different one: 3.5 checks all puts before any range (02 §5.1).
+    /// Whether both servers rejected a transaction that is invalid in several ways, possibly with different errors. etcd 3.5
+    /// validates all puts before any range (spec 02 §5.1).
     /// </summary>
     private static bool IsOtherFaultOfTxn(Step step, string ours, string theirs) =>
         step.Request.Contains(": TxnRequest", StringComparison.Ordinal) && IsCheck(ours) && IsCheck(theirs);
 
-    /// <summary>Compares only the start, because errors from the gateway end with an HTTP status.</summary>
+    /// <summary>
+    /// Whether a response is a transaction validation error. Only the start is compared, because the JSON gateway appends an HTTP
+    /// status.
+    /// </summary>
     private static bool IsCheck(string answer) => s_checksOfTxn.Any(check => answer.StartsWith(check, StringComparison.Ordinal));
 
     /// <summary>
-    /// HashKV at the compacted revision reports the previous compaction once the hash is stored (spec 03 §4.5). A server
-    /// whose compaction is still running returns the same hash, but reports the current compaction.
+    /// Whether two HashKV responses for the compacted revision differ only in compact_revision. That field names the current
+    /// compaction while it is running, and the previous one once it has finished (spec 03 §4.5).
     /// </summary>
     private static bool IsBesideCompaction(Step step, string ours, string theirs)
     {

@@ -77,7 +77,9 @@ internal sealed class RandomKeys(Random random, State state)
         return new DeleteRangeRequest { Key = key, RangeEnd = End(key), PrevKv = random.Next(2) == 0 };
     }
 
-    /// <param name="mayNest">If false, also omits prev_kv and leases, which 3.5.16 does not authorize here.</param>
+    /// <param name="mayNest">
+    /// Whether to generate nested transactions, prev_kv and leases. etcd 3.5.16 skips their permission checks in a transaction.
+    /// </param>
     public TxnRequest Txn(bool mayNest, int depth = 0)
     {
         var txn = new TxnRequest();
@@ -115,8 +117,8 @@ internal sealed class RandomKeys(Random random, State state)
     }
 
     /// <summary>
-    /// Open-ended deletes are kept rare. They let a transaction delete and put the same key, which Go etcd then loses in a
-    /// compaction at that revision.
+    /// A random delete for a transaction. Open-ended ranges are rare, because they let a transaction delete and put the same key,
+    /// and Go etcd loses that key in a compaction at that revision.
     /// </summary>
     private DeleteRangeRequest DeleteInTxn(bool isFree)
     {

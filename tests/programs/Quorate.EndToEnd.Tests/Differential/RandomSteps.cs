@@ -18,7 +18,8 @@ internal sealed class RandomSteps
 
     /// <param name="rules">The rules of the Go etcd release under test.</param>
     /// <param name="asksOurs">
-    /// True for a mixed cluster: some steps are <see cref="Step.IsForOurs"/>, and some leases expire.
+    /// True for a cluster of Go etcd and Quorate members. Some requests are then only for the Quorate member
+    /// (<see cref="Step.IsForOurs"/>), and some leases expire.
     /// </param>
     public RandomSteps(int seed, PatchRules rules, bool asksOurs = false)
     {
@@ -79,7 +80,10 @@ internal sealed class RandomSteps
         State.IsAuthOn = false;
     }
 
-    /// <summary>A round with an active alarm. It uses one alarm type, because 3.5 forgets one of two (spec 03 §4.1).</summary>
+    /// <summary>
+    /// Generates requests that run while an alarm is active. Only one alarm type is raised, because etcd 3.5 forgets one of two
+    /// simultaneous alarms (spec 03 §4.1).
+    /// </summary>
     private IEnumerable<Step> WithAlarm()
     {
         AlarmType type = _random.Next(3) == 0 ? AlarmType.Corrupt : AlarmType.Nospace;
@@ -148,7 +152,7 @@ internal sealed class RandomSteps
         long revision = _random.Next(4) == 0 ? _keys.Revision()
             : _random.NextInt64(Math.Max(State.Compacted, 1), State.Revision + 1);
 
-        // Avoid revision 0: after that compaction, etcd's HashKV of the current revision is that of an empty store.
+        // Never compact at revision 0: afterwards, Go etcd's HashKV returns the hash of an empty store.
         revision = revision == 0 ? 1 : revision;
         bool isPhysical = _random.Next(2) == 0;
         if (revision <= State.Revision)

@@ -104,8 +104,8 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys)
                 return Step.Of(caller, new AuthRoleRevokePermissionRequest { Role = role, Key = key, RangeEnd = keys.End(key) },
                     (side, request, options) => side.Calls.Auth.RoleRevokePermissionAsync(request, options));
             default:
-                // Delete a role before it exceeds twelve permissions, beyond which Go's sort leaves their order
-                // unpredictable.
+                // Delete a role before it has more than twelve permissions. Go's sort is unstable for longer lists, so Go etcd
+                // would return them in an unpredictable order.
                 _grants[role] = _grants.GetValueOrDefault(role) + 1;
                 if (_grants[role] > MaxGrants)
                 {

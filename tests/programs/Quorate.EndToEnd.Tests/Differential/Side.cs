@@ -28,7 +28,7 @@ internal sealed class Side : IDisposable
 
     public Connection Calls => UsesGateway ? _gateway : _grpc;
 
-    /// <summary>The call options with a user's token, or without a token for null.</summary>
+    /// <summary>Returns call options with the user's auth token, or without a token if the user is null.</summary>
     public CallOptions As(string? user)
     {
         var headers = new Grpc.Core.Metadata();

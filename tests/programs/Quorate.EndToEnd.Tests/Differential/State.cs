@@ -1,6 +1,6 @@
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>The generator's view of the servers' state, which lets it produce valid requests often enough.</summary>
+/// <summary>What the request generator knows about the servers' state, so that enough of its random requests are valid.</summary>
 internal sealed class State
 {
     private const int Leases = 6;

@@ -63,8 +63,8 @@ public sealed partial class DataDirectories
     }
 
     /// <summary>
-    /// Stores a key index after a run of Quorate, as it does by itself for large databases. Go etcd must ignore the file, and
-    /// Quorate must not use it after Go etcd has run.
+    /// After a run of Quorate, writes the key index file (member/index) that Quorate normally writes only for large databases. Go
+    /// etcd must ignore the file, and Quorate must not use it once Go etcd has run on the directory.
     /// </summary>
     private static void StoreIndex(ClusterMember member, string program)
     {

@@ -82,7 +82,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         string answer = await step.RunAsync(side), kind = Kind().Match(step.Request).Groups[1].Value;
         if (kind == "log")
         {
-            // This was a login. A token is valid on every member, but each Side stores its own, so log in on the other too.
+            // After a login, log in through the other member too: a token is valid on both, but each Side keeps its own tokens.
             await step.RunAsync(sides[sides[0] == side ? 1 : 0]);
         }
 

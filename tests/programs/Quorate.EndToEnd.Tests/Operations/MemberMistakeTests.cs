@@ -36,7 +36,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task After_a_typo_in_the_URL_of_the_second_member_the_log_says_how_to_get_the_cluster_back()
+    public async Task After_member_add_with_a_wrong_peer_URL_the_first_member_logs_how_to_regain_the_quorum()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember first = cluster.Members[0];
@@ -74,7 +74,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task A_member_that_joins_with_a_lower_quota_warns()
+    public async Task A_member_that_joins_with_a_lower_backend_quota_than_the_cluster_logs_a_warning()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--quota-backend-bytes=200000000");
         await using ClusterMember learner = Machine("m2");
@@ -157,7 +157,8 @@ public sealed class MemberMistakeTests
     }
 
     /// <summary>
-    /// The shipped systemd unit would restart the member in a loop after another exit code or an exit before READY=1.
+    /// A removed member must send READY=1 to systemd and then exit with code 0. Otherwise Quorate's systemd unit would restart
+    /// the member in a loop.
     /// </summary>
     [Fact]
     public async Task A_removed_member_exits_with_code_0_on_every_start_and_logs_how_to_add_it_again()

@@ -3,10 +3,12 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Data that makes a database large, and the log long enough that a member which missed it needs a snapshot.</summary>
+/// <summary>
+/// Writes filler keys to make the database large, and the Raft log so long that a member that missed the writes needs a snapshot.
+/// </summary>
 public static class Ballast
 {
-    /// <summary>With these flags a leader keeps fewer entries than <see cref="WriteAsync"/> writes.</summary>
+    /// <summary>Server flags with which a leader retains fewer Raft log entries than <see cref="WriteAsync"/> writes.</summary>
     public static readonly string[] Flags = ["--snapshot-catchup-entries=10", "--snapshot-count=1000"];
 
     private const int Keys = 250;

@@ -11,7 +11,7 @@ public sealed class BucketContents
 {
     private readonly Dictionary<string, Dictionary<string, string>> _buckets = [];
 
-    /// <summary>The pairs of a bucket, in hexadecimal.</summary>
+    /// <summary>The keys and values of a bucket, in hexadecimal.</summary>
     public Dictionary<string, string> this[byte[] bucket] => _buckets[Convert.ToHexString(bucket)];
 
     /// <summary>The index of the last log entry that the database includes.</summary>

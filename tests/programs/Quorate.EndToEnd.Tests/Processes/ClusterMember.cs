@@ -1,8 +1,6 @@
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>
-/// One member of a cluster under test: a host, a data directory, and the program that runs there, ours or Go's.
-/// </summary>
+/// <summary>One member of a test cluster: its host, its data directory and its server program (Quorate or Go etcd).</summary>
 public sealed class ClusterMember : IAsyncDisposable
 {
     private readonly string _dataDirectory = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
@@ -20,7 +18,7 @@ public sealed class ClusterMember : IAsyncDisposable
 
     public Host Host { get; }
 
-    /// <summary>The executable; it may be changed between two runs.</summary>
+    /// <summary>The path of the server program. A test may change it before a restart.</summary>
     public string Executable { get; set; }
 
     public RunningProgram? Program { get; private set; }
@@ -55,7 +53,7 @@ public sealed class ClusterMember : IAsyncDisposable
         _state = state;
     }
 
-    /// <summary>Starts it again with the flags of the last start.</summary>
+    /// <summary>Starts the member again with the same --initial-cluster and --initial-cluster-state as last time.</summary>
     public void Restart() => Start(_initialCluster, _state);
 
     public Task KillAsync() => Program!.KillAsync();

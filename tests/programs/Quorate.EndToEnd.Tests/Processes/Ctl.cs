@@ -6,7 +6,7 @@ namespace Quorate.EndToEnd.Tests.Processes;
 /// <param name="NetworkNamespace">The network namespace to run in; null for that of the tests.</param>
 public sealed record Ctl(string Program, string Endpoints, string? NetworkNamespace = null)
 {
-    /// <summary>Flags of every command: certificates, a user.</summary>
+    /// <summary>Flags added to every command, such as those for certificates or a user.</summary>
     public IReadOnlyList<string> Options { get; init; } = [];
 
     public static Ctl To(params ClusterMember[] members) => new(Programs.Etcdctl, EndpointsOf(members));

@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Polls for a state of another process.</summary>
+/// <summary>Polls until another process has reached an expected state.</summary>
 public static class Eventually
 {
     /// <summary>Polls until the condition holds. After the timeout it fails with the given description.</summary>

@@ -7,8 +7,11 @@ public sealed class FailingProgram : IDisposable
 
     private readonly DirectoryInfo _files;
 
-    /// <param name="fault">As for strace's "inject": the call, what happens, and when. Each thread counts for itself.</param>
-    /// <param name="file">If given, only calls on this file count.</param>
+    /// <param name="fault">
+    /// The value of strace's "-e inject=" option: the system call, the fault, and which invocation gets it. strace counts
+    /// invocations per thread.
+    /// </param>
+    /// <param name="file">If not null, only system calls that access this file are affected.</param>
     public FailingProgram(string program, string fault, string? file = null)
     {
         Needs.Require(File.Exists(Strace), "strace is not installed");
@@ -25,7 +28,7 @@ public sealed class FailingProgram : IDisposable
 
     public string Path => $"{_files}/program";
 
-    /// <summary>The calls that were made to fail so far.</summary>
+    /// <summary>The strace output lines of the system calls that have had a failure injected so far.</summary>
     public string[] Failed => [.. File.ReadLines($"{_files}/calls").Where(line => line.EndsWith("(INJECTED)"))];
 
     public void Dispose() => _files.Delete(recursive: true);

@@ -1,6 +1,6 @@
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>An address that a member runs at, and the network namespace that has it, if it is not the machine's own.</summary>
+/// <summary>A member's IP address and its network namespace. The namespace is null for the machine's own network.</summary>
 public sealed record Host(string Address, string? NetworkNamespace)
 {
     private static int s_last = Environment.ProcessId;
@@ -9,7 +9,7 @@ public sealed record Host(string Address, string? NetworkNamespace)
     public string Scheme { get; init; } = "http";
 
     /// <summary>
-    /// The host part of a socket's URL for peers, whose file is made in the working directory; null for a port.
+    /// If set, the peer URL names a Unix socket in the working directory, with this value as its host part. Null means TCP.
     /// </summary>
     public string? PeerSocket { get; init; }
 

@@ -6,7 +6,9 @@ namespace Quorate.EndToEnd.Tests.Processes;
 /// <summary>Leases that a client keeps alive through whichever member answers. None may be lost.</summary>
 public sealed class LiveLeases : IAsyncDisposable
 {
-    /// <summary>Seconds; long enough that only a fault loses a lease, short enough that it would be lost within a test.</summary>
+    /// <summary>
+    /// The lease TTL in seconds: long enough that only a bug lets a lease expire, short enough for that to happen within a test.
+    /// </summary>
     private const long TimeToLive = 20;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(2);

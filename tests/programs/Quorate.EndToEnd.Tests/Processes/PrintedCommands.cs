@@ -1,20 +1,25 @@
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Runs the commands that a tool has printed in a shell, in their order and without pauses.</summary>
+/// <summary>
+/// Runs the shell commands that a tool such as "etcdutl recover" prints for the operator, in order and without pauses.
+/// </summary>
 /// <param name="folder">The working directory.</param>
-/// <param name="preamble">Lines that the shell has run before.</param>
+/// <param name="preamble">Shell lines to run before each command, such as exports.</param>
 public sealed class PrintedCommands(string folder, string preamble = "") : IAsyncDisposable
 {
     private readonly List<RunningProgram> _members = [];
 
-    /// <summary>An environment in which a shell finds the three programs.</summary>
+    /// <summary>Returns a PATH variable with which a shell finds Quorate's etcd, etcdctl and etcdutl.</summary>
     public static Dictionary<string, string> Variables() => new()
     {
         ["PATH"] = string.Join(':', Path.GetDirectoryName(Programs.Etcd), Path.GetDirectoryName(Programs.Etcdctl),
             Path.GetDirectoryName(Programs.Etcdutl), Environment.GetEnvironmentVariable("PATH")),
     };
 
-    /// <summary>Asserts that these hosts have the only members, and that each votes, has a key and takes writes.</summary>
+    /// <summary>
+    /// Asserts that the cluster consists of exactly one voting member on each given host, and that every member accepts a put and
+    /// returns the given value for the key.
+    /// </summary>
     public static async Task AssertVotersAsync(Host[] hosts, string key, string value)
     {
         foreach (Host host in hosts)
@@ -30,7 +35,10 @@ public sealed class PrintedCommands(string folder, string preamble = "") : IAsyn
                 .Select(cells => (cells[3], cells[5])).Order());
     }
 
-    /// <summary>Runs the lines that are indented by two spaces, and those that these print. Members keep running.</summary>
+    /// <summary>
+    /// Runs each line of a tool's output that is indented by two spaces as a command, and treats that command's output the same
+    /// way. Commands that start etcd keep running in the background.
+    /// </summary>
     public async Task RunAsync(string output)
     {
         string[] lines = [.. output.Split('\n').Where(line => line is [' ', ' ', not ' ', ..]).Select(line => line[2..])];

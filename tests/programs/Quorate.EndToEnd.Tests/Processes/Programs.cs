@@ -32,7 +32,7 @@ public static class Programs
         return Built("src/programs", name);
     }
 
-    /// <summary>A program of the samples, as it was built beside the tests.</summary>
+    /// <summary>Returns the path of a sample program that was built together with the tests.</summary>
     public static string Sample(string name) => Built("samples", name);
 
     private static string Built(string folder, string name)

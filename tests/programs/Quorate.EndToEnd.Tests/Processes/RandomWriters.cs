@@ -6,7 +6,7 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// Clients that change a few keys in every way, through all members in turn, and record each put that was acknowledged with its
+/// Clients that make random changes to a few keys, through all members in turn, and record each acknowledged put with its
 /// revision.
 /// </summary>
 public sealed class RandomWriters : IAsyncDisposable
@@ -27,7 +27,7 @@ public sealed class RandomWriters : IAsyncDisposable
     /// <summary>Acknowledged puts.</summary>
     public ConcurrentBag<(long Revision, ByteString Key, ByteString Value)> Acknowledged { get; } = [];
 
-    /// <summary>Waits until some more calls were answered.</summary>
+    /// <summary>Waits until the writers have received the given number of further responses.</summary>
     public async Task MoreAsync(int count)
     {
         int target = Volatile.Read(ref _answered) + count;

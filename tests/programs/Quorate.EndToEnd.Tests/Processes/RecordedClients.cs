@@ -36,7 +36,7 @@ public sealed class RecordedClients : IAsyncDisposable
         _clients = [.. Enumerable.Range(0, clients).Select(number => Task.Run(() => RunAsync(number)))];
     }
 
-    /// <summary>Waits until some more calls were answered.</summary>
+    /// <summary>Waits until the clients have received the given number of further responses.</summary>
     public async Task MoreAsync(int count)
     {
         int target = Volatile.Read(ref _answered) + count;
@@ -54,7 +54,10 @@ public sealed class RecordedClients : IAsyncDisposable
         TestContext.Current.TestOutputHelper?.WriteLine($"{count} operations of {_clients.Length} clients are linearizable");
     }
 
-    /// <summary>Asserts that the stored changes explain every response of the stopped clients. Returns their calls.</summary>
+    /// <summary>
+    /// Asserts that every recorded response is consistent with the given changes of the store, and returns the number of
+    /// operations checked. The clients must have stopped.
+    /// </summary>
     public int AssertExplainedBy(IReadOnlyList<StoredChange> changes)
     {
         Operation[] operations = [.. _operations.OrderBy(operation => operation.Begun)];

@@ -81,7 +81,7 @@ public sealed class RecordedWatch : IAsyncDisposable
         {
             foreach (Event change in watch.ResponseStream.Current.Events)
             {
-                // The start of a large value is enough to tell it from others.
+                // Keep only the first 64 bytes of a value, which are enough to identify it.
                 string value = Encoding.UTF8.GetString(change.Kv.Value.Span[..Math.Min(change.Kv.Value.Length, 64)]);
                 _events.Add(new StoredChange(change.Kv.ModRevision, change.Kv.Key.ToStringUtf8(),
                     change.Type == Event.Types.EventType.Put ? value : null));

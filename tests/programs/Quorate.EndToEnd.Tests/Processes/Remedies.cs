@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Does what an operator does with a message: finds it in the log, and types the commands that it names.</summary>
+/// <summary>Finds a message in a member's log, and runs the commands in its "remedy" field as an operator would.</summary>
 public static partial class Remedies
 {
     /// <summary>Waits for a log line with a message that contains a text, and returns its fields.</summary>
@@ -20,7 +20,7 @@ public static partial class Remedies
         return found!;
     }
 
-    /// <summary>Waits until a member has ended with the exit code 1, and returns the fields of its last line.</summary>
+    /// <summary>Waits until a member exits with code 1, and returns the fields of its last fatal log line.</summary>
     public static async Task<IReadOnlyDictionary<string, string>> FailureAsync(this ClusterMember member)
     {
         Assert.Equal(1, await member.Program!.ExitAsync());
@@ -35,7 +35,7 @@ public static partial class Remedies
         string output = "";
         foreach (string[] words in commands)
         {
-            // A cluster refuses changes for five seconds after a member has connected.
+            // Retry, because a cluster rejects membership changes for five seconds after a member has connected.
             output = await ctl.UntilAsync(_ => true, words[1..]);
         }
 

@@ -24,7 +24,7 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
     public Task<Command> RunAsync(string command, params string[] options) =>
         Command.RunAsync(Programs.Etcdutl, ["backup", command, folder, .. options]);
 
-    /// <summary>Returns the first and the last restorable revision of each part of the backup.</summary>
+    /// <summary>Returns each contiguous range of revisions that can be restored from the backup.</summary>
     public async Task<IReadOnlyList<(long From, long To)>> ListAsync()
     {
         Command listed = await RunAsync("list", "--write-out=json");
@@ -40,7 +40,7 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
             () => $"revision {revision} is not in the backup, which has {string.Join(", ", parts)}:\n{Output}");
     }
 
-    /// <summary>Waits until the backup has recorded a later time than the given one.</summary>
+    /// <summary>Waits until the newest restorable point of the backup is at or after the given time.</summary>
     public Task HasAsync(DateTime time) => Eventually.HoldsAsync(async () =>
         JsonDocument.Parse((await RunAsync("list", "--write-out=json")).Output).RootElement.EnumerateArray().Last()
             .GetProperty("to").GetDateTime() >= time, () => $"nothing since {time:O}:\n{Output}");

@@ -40,7 +40,7 @@ public sealed partial class RunningProgram : IAsyncDisposable
         var start = new ProcessStartInfo(path) { RedirectStandardOutput = true, RedirectStandardError = true };
         if (networkNamespace is not null)
         {
-            // "ip netns exec" becomes the program itself, so that the process id is the program's.
+            // "ip netns exec" replaces itself with the program, so the process ID is that of the program.
             start.FileName = "ip";
             foreach (string word in (string[])["netns", "exec", networkNamespace, path])
             {

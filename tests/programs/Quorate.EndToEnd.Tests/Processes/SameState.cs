@@ -31,7 +31,10 @@ public static class SameState
             deadline: deadline);
     }
 
-    /// <summary>Raises an alarm for no real member, and waits until all members report the same state.</summary>
+    /// <summary>
+    /// Raises a NOSPACE alarm for a made-up member ID, so that alarms are compared too, and waits until all members report the
+    /// same state.
+    /// </summary>
     public static async Task AssertAsync(TestCluster cluster)
     {
         ClusterMember[] members = [.. cluster.Members];

@@ -38,7 +38,7 @@ public sealed class StoreHistory
     public bool HasPut(long revision, ByteString key, ByteString value) => Of(revision).Any(change =>
         change.Type == Event.Types.EventType.Put && change.Kv.Key == key && change.Kv.Value == value);
 
-    /// <summary>The keys as they were at a revision, in their order.</summary>
+    /// <summary>Returns the key-value pairs that existed at a revision, sorted by key.</summary>
     public IReadOnlyList<KeyValue> At(long revision)
     {
         var keys = new Dictionary<ByteString, KeyValue>();
@@ -65,7 +65,7 @@ public sealed class StoreHistory
         return Sorted(keys.Values);
     }
 
-    /// <summary>The keys that the database of a member has, and its last revision.</summary>
+    /// <summary>Reads the current key-value pairs and the latest revision directly from a member's database file.</summary>
     public static (IReadOnlyList<KeyValue> Keys, long Revision) Load(string dataDirectory)
     {
         using var database = BoltDatabase.Open(LocalFileSystem.Instance, $"{dataDirectory}/member/snap/db",

@@ -62,7 +62,7 @@ public sealed class TestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until the hashes of the whole history are the same at every member.</summary>
+    /// <summary>Waits until HashKV returns the same hash, revision and compacted revision on every member.</summary>
     public async Task AssertEqualHashesAsync()
     {
         Connection[] connections = [.. Members.Select(member => new Connection(member))];
@@ -116,7 +116,7 @@ public sealed class TestCluster : IAsyncDisposable
                     }
                     catch (RpcException)
                     {
-                        // A member that is starting or ending does not lead.
+                        // The member is starting or stopping, so it does not count as the leader.
                     }
                 }
 

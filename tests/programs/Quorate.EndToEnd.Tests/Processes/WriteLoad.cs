@@ -6,8 +6,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// Writers that put one new key after another, each through all members in turn, and keep what was acknowledged. A put that
-/// failed may have happened: its key is not used again.
+/// Writers that put new keys through all members in turn, and record the acknowledged puts. A failed put may still have taken
+/// effect, so its key is never reused.
 /// </summary>
 public sealed class WriteLoad : IAsyncDisposable
 {
@@ -48,7 +48,7 @@ public sealed class WriteLoad : IAsyncDisposable
         Interlocked.Exchange(ref _longestPause, 0);
     }
 
-    /// <summary>Waits until some more puts were acknowledged.</summary>
+    /// <summary>Waits until the given number of further puts have been acknowledged.</summary>
     public async Task MoreAsync(int count)
     {
         int target = Acknowledged.Count + count;
@@ -62,7 +62,7 @@ public sealed class WriteLoad : IAsyncDisposable
         await Task.WhenAll(_writers);
     }
 
-    /// <summary>Each acknowledged key must be there with its value, by a linearizable read through the member.</summary>
+    /// <summary>Asserts that a linearizable read through the member returns every acknowledged key with its value.</summary>
     public async Task AssertAllThereAsync(ClusterMember member)
     {
         using var connection = new Connection(member);

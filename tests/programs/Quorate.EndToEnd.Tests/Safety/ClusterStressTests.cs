@@ -84,7 +84,7 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
             _events += events.Length;
         }
 
-        // If two sessions held the lock at once, a number would be written twice.
+        // Each lock holder increments the key "count". If two sessions held the lock at once, a number would appear twice.
         string?[] counted = [.. history.Where(change => change.Key == prefix + "count").Select(change => change.Value)];
         Assert.Equal(Enumerable.Range(1, counted.Length).Select(number => $"{number}"), counted);
         _locks += counted.Length;
@@ -149,7 +149,7 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
             }
             catch (Exception error) when (error is EtcdException or OperationCanceledException)
             {
-                // A fault has hit the session, or the round is over.
+                // An injected fault made a call fail, or the round is over.
             }
         }
     }

@@ -35,7 +35,7 @@ public sealed class DamagedFilesTests
             await load.MoreAsync(100);
         }
 
-        // Corrupt the file while the member is running. It verifies a page again after at most one second.
+        // Corrupt the database while the member runs. The member trusts a page that it has verified for at most one second.
         await FlipMarksAsync(database);
         using (var connection = new Connection(member))
         {
@@ -113,12 +113,13 @@ public sealed class DamagedFilesTests
             each.GetProperty("name").GetString() == cluster.Members[1].Name)
             .GetProperty("id").GetUInt64().ToString("x", CultureInfo.InvariantCulture);
 
-        // Quorate 0.1.0 requests the database this way, and must get a response that it treats as a rejection.
+        // Quorate 0.1.0 fetches a peer's database from /quorate/database. It must get a 404, which it treats as a rejection.
         Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Get, "/quorate/database", other));
         Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database", other));
         Assert.Equal((404, "member not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database/request", "1234"));
 
-        // The request names a healthy member. The copy is sent to that member instead of the caller, and it declines.
+        // The request claims to come from a healthy member. The database is sent to that member instead of the caller, and that
+        // member declines it.
         Assert.Equal((202, ""), await AskAsync(HttpMethod.Post, "/quorate/database/request", other));
         await Eventually.HoldsAsync(() => Task.FromResult(cluster.Members[0].Program!.Output.Contains("the member answered 404",
             StringComparison.Ordinal)),

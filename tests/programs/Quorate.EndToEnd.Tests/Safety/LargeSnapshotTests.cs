@@ -4,7 +4,9 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>A new member receives a database that is large enough to be copied ahead of its snapshot.</summary>
+/// <summary>
+/// Adds a member to a cluster whose database is so large that the leader copies the file before it sends the Raft snapshot.
+/// </summary>
 public sealed class LargeSnapshotTests
 {
     [Theory]

@@ -22,7 +22,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task With_a_quorum_the_members_restart_and_the_lost_one_is_replaced()
+    public async Task Given_a_quorum_of_data_directories_recover_prints_commands_that_restart_them_and_replace_the_lost_member()
     {
         ClusterMember[] members = await StartAsync(3);
         await KillAllAsync();
@@ -66,7 +66,10 @@ public sealed class RecoveryTests : IAsyncDisposable
         await new Ctl(Programs.Etcdctl, $"127.0.0.1:{port}").UntilAsync(found => found == "k\nkept\n", "get", "k");
     }
 
-    /// <summary>The other members may or may not have committed the removal.</summary>
+    /// <summary>
+    /// The surviving leader has a member removal in its Raft log, but its data directory cannot show whether the removal was
+    /// committed.
+    /// </summary>
     [Theory]
     [InlineData(3, "could be lost")]
     [InlineData(2, "No acknowledged write is lost")]
@@ -97,7 +100,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recover_keeps_the_database_and_the_later_entries_of_a_corrupt_WAL()
+    public async Task Recover_keeps_the_database_and_the_WAL_entries_after_a_corrupt_record()
     {
         ClusterMember member = (await StartAsync(1))[0];
         await member.Program!.StopAsync();

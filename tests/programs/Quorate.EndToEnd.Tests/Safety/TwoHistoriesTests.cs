@@ -2,12 +2,17 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>Clusters with different data can have the same ids, because ids depend only on flags. They must never mix.</summary>
+/// <summary>
+/// Two clusters with different data can have the same cluster and member IDs, because IDs derive only from flags. Quorate tells
+/// them apart by a history ID in the file member/history, and must never let their members form one cluster.
+/// </summary>
 public sealed class TwoHistoriesTests
 {
     private const string Refused = "refused a member with the same cluster ID but another history";
 
-    /// <summary>An addition that has timed out may have taken effect, and cannot be repeated.</summary>
+    /// <summary>
+    /// A long timeout for "member add", which cannot be retried after a timeout because it may have taken effect.
+    /// </summary>
     private const string LongTimeout = "--command-timeout=60s";
 
     [Fact]
@@ -24,7 +29,7 @@ public sealed class TwoHistoriesTests
         founder.Restart();
         string remedy = (await founder.FailureAsync())["remedy"];
 
-        // After another restart it must still not serve its empty store, even while the other members are down.
+        // After another restart the wiped member must still not serve its empty store, even while the other members are down.
         await Task.WhenAll(cluster.Members[1..].Select(member => member.KillAsync()));
         founder.Restart();
         Assert.Equal(remedy, (await founder.FailureAsync())["remedy"]);
@@ -82,7 +87,7 @@ public sealed class TwoHistoriesTests
     [Theory]
     [InlineData("")]
     [InlineData("next", Traits = [Needs.Key, Needs.Interop])]
-    public async Task A_member_that_has_missed_a_restore_does_not_undo_it(string tool)
+    public async Task A_member_that_was_left_out_of_a_snapshot_restore_does_not_bring_back_the_old_data(string tool)
     {
         string restore = tool.Length == 0 ? Programs.Etcdutl : Programs.Go(tool, "etcdutl");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
@@ -98,7 +103,7 @@ public sealed class TwoHistoriesTests
             await RestoreAsync(restore, snapshot, member, cluster);
         }
 
-        // The old member has the longer log and the higher term, so it would win the first election.
+        // The member that was not restored has the longer log and the higher term, so it would win the first election.
         cluster.Members[2].Restart();
         cluster.Members[0].Restart();
         await cluster.Members[0].LineAsync(Refused);
@@ -109,10 +114,11 @@ public sealed class TwoHistoriesTests
     }
 
     /// <summary>
-    /// Otherwise the two old members would form a quorum and serve the old data alongside the recovered cluster.
+    /// One of three members is restarted with --force-new-cluster. If the other two kept running when they return, they would
+    /// form a quorum and serve the old data alongside the recovered cluster.
     /// </summary>
     [Fact]
-    public async Task Old_members_exit_as_removed_when_they_return_after_two_forced_recoveries()
+    public async Task Members_dropped_by_force_new_cluster_exit_when_they_return_even_if_the_flag_was_used_twice()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
@@ -134,7 +140,7 @@ public sealed class TwoHistoriesTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Old_members_exit_even_if_the_recovered_member_had_no_history_file_or_was_replaced(bool isReplaced)
+    public async Task Force_new_cluster_stops_old_members_even_if_the_survivor_is_replaced_or_had_no_history_file(bool isReplaced)
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember first = cluster.Members[0];
@@ -171,7 +177,10 @@ public sealed class TwoHistoriesTests
         Assert.All(old, member => Assert.DoesNotContain("must be removed", member.Program!.Output, StringComparison.Ordinal));
     }
 
-    /// <summary>etcd 3.5 stores no client URLs in the database, and leaves a newer storage version in it.</summary>
+    /// <summary>
+    /// Covers two quirks of a database that etcd 3.5 has run on: it has no client URLs, and it keeps the newer storage version
+    /// that the restore wrote.
+    /// </summary>
     [Fact]
     [Interop]
     public async Task A_restored_cluster_keeps_one_history_ID_through_a_rolling_upgrade_from_etcd_3_5()

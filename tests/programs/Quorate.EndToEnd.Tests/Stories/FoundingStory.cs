@@ -134,7 +134,8 @@ public sealed partial class FoundingStory
     }
 
     /// <summary>
-    /// Initial members are always listed as started, so this also checks that they have published their client URLs.
+    /// Whether "member list" shows the given number of members, all started and with client URLs. The status alone is not enough,
+    /// because members from --initial-cluster are always listed as started.
     /// </summary>
     private static bool HasStarted(string table, int members) => Rows(table) is { } rows && rows.Length == members
         && rows.All(row => row[1] == "started" && row[4].Length > 0);

@@ -115,7 +115,7 @@ internal sealed class ControlPlane : IAsyncDisposable
         }
     }, seconds: 180);
 
-    /// <summary>The names of the pods, in order, and whether each has a node.</summary>
+    /// <summary>Returns the names of the pods in order, and whether each is bound to a node.</summary>
     /// <param name="query">With resourceVersion=0 the API server answers from its watch cache, however old that is.</param>
     public async Task<(string Name, bool IsBound)[]> PodsAsync(string query)
     {

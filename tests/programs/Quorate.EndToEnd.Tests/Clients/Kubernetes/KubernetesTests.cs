@@ -114,7 +114,7 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
 
     private static async Task StartLearnerAsync(ManifestMember member, Ctl ctl, string id)
     {
-        // The probe fails until the learner is promoted.
+        // StartAsync waits for the manifest's health probes, which succeed only after the promotion, so await it afterwards.
         Task ready = member.StartAsync();
         await ctl.UntilAsync(_ => true, "member", "promote", id);
         await ready;

@@ -9,7 +9,10 @@ namespace Quorate.EndToEnd.Tests.Clients.Kubernetes;
 internal sealed class ManifestMember(string name, Host host, string folder, string program, string[] flags, string[] probes)
     : IAsyncDisposable
 {
-    /// <summary>kubeadm rejects loopback addresses, so it gets this placeholder, which is replaced in the manifest.</summary>
+    /// <summary>
+    /// A placeholder address to give to kubeadm, which rejects loopback addresses. The member's real address replaces it in the
+    /// generated manifest.
+    /// </summary>
     private const string Written = "192.168.10.109";
 
     private string[] _flags = flags;
