@@ -24,9 +24,11 @@ public sealed class AppliedPermissionsTests
         _store.Enable();
     }
 
-    /// <summary>Observed in etcd 3.5.16 and 3.5.30, with a JWT that was issued before the last change to the users.</summary>
+    /// <summary>
+    /// etcd 3.5.16 and 3.5.30 let root revoke a lease with a JWT that was issued before the last change to the users.
+    /// </summary>
     [Fact]
-    public void Root_revokes_a_lease_with_an_outdated_token()
+    public void Root_may_revoke_a_lease_with_a_token_of_an_old_auth_revision()
     {
         InternalRaftRequest revoke = RequestFrom("root", _store.Revision - 1);
         revoke.LeaseRevoke = new LeaseRevokeRequest { ID = 7 };
@@ -34,7 +36,7 @@ public sealed class AppliedPermissionsTests
         _store.CheckApplied(revoke, _ => s_keyA);
     }
 
-    /// <summary>Observed in etcd 3.5.30.</summary>
+    /// <summary>etcd 3.5.30 checks the permissions for a put's lease and prev_kv in nested transactions too.</summary>
     [Theory]
     [InlineData(0)]
     [InlineData(1)]

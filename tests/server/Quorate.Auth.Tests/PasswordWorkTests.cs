@@ -33,7 +33,8 @@ public sealed class PasswordWorkTests
     }
 
     /// <summary>
-    /// A malformed hash would be rejected at once, and the response time would reveal that the user does not exist.
+    /// The password of an unknown user is checked against a dummy hash. If that hash were malformed, bcrypt would fail at once,
+    /// and the short response time would reveal that the user does not exist.
     /// </summary>
     [Fact]
     public void The_dummy_hash_for_unknown_users_is_a_valid_bcrypt_hash_of_the_configured_cost()

@@ -49,7 +49,7 @@ public sealed class RangePermissionsTests
     }
 
     [Fact]
-    public void An_open_end_covers_every_later_key_and_nothing_earlier()
+    public void A_permission_with_an_open_range_end_covers_all_keys_from_its_start_key()
     {
         var permissions = Of(Grant(Both, "m", "\0"));
         Assert.True(permissions.MayRead(Range("m", "\0")));

@@ -5,13 +5,13 @@ using Quorate.Storage.Schema;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// A store that was restored with <c>--bump-revision --mark-compacted</c> has a row without a key (spec 05 §13.3). The expected
-/// hashes were recorded from etcd 3.5.30 after the same requests.
+/// Tests HashKV on a store that was restored with <c>--bump-revision --mark-compacted</c>. Such a restore writes a database row
+/// with the new revision but no key (spec 05 §13.3). The expected hashes were recorded from etcd 3.5.30 after the same requests.
 /// </summary>
 public sealed class BumpedStoreTests
 {
     [Fact]
-    public void Hashes_match_etcd_before_and_after_each_compaction()
+    public void HashKV_after_a_revision_bump_matches_etcd_before_and_after_each_compaction()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         store.Put("a", "1");

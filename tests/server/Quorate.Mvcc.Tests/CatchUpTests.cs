@@ -48,15 +48,15 @@ public sealed class CatchUpTests : IDisposable
         Watch(near, "k", 6_000);
         Assert.True(near.TryRead()!.Created && far.TryRead()!.Created);
 
-        // In this test, reading a stream runs the catch-up steps of all streams. The near watcher catches up after six steps, and
-        // the far watcher gets one step in the meantime.
+        // In this test, reading one watch stream lets the lagging watchers of all streams read past events, 1000 revisions per
+        // step. The watcher "near" catches up after six steps, and "far" gets one step in the meantime.
         Assert.Equal(Enumerable.Range(6_000, 6_002).Select(revision => (long)revision), Revisions(Read(near)));
         Assert.Equal(Enumerable.Range(2, 1000).Select(revision => (long)revision), Revisions([far.TryRead()!]));
         Assert.Equal(Enumerable.Range(1_002, 11_000).Select(revision => (long)revision), Revisions(Read(far)));
     }
 
     [Fact]
-    public void A_client_that_does_not_read_buffers_few_events_and_loses_none()
+    public void A_watch_stream_that_is_not_read_buffers_few_events_and_loses_none()
     {
         using WatchStream stream = _store.Watches.Open();
         Watch(stream, "", 0);
@@ -73,7 +73,7 @@ public sealed class CatchUpTests : IDisposable
     }
 
     [Fact]
-    public void Previous_values_are_read_for_whole_revisions_up_to_a_limit()
+    public void The_prev_kvs_of_watch_events_are_read_in_whole_revisions_up_to_a_byte_limit()
     {
         foreach (string value in (string[])["one", "two", "three"])
         {
@@ -94,7 +94,7 @@ public sealed class CatchUpTests : IDisposable
     }
 
     [Fact]
-    public async Task Many_concurrent_watchers_all_receive_their_history()
+    public async Task Many_concurrent_watchers_all_receive_the_past_events_they_asked_for()
     {
         using var ended = new CancellationTokenSource();
         for (int number = 0; number < 5_000; number++)

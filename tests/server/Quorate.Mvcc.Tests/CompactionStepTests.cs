@@ -33,7 +33,7 @@ public sealed class CompactionStepTests
     }
 
     [Fact]
-    public void A_compaction_step_reads_few_large_rows_and_leaves_no_read_transaction_open()
+    public void A_compaction_step_reads_few_rows_if_they_are_large_and_leaves_no_read_transaction_open()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int count = 0; count < 5; count++)
@@ -48,7 +48,7 @@ public sealed class CompactionStepTests
     }
 
     [Fact]
-    public async Task A_hash_in_progress_is_neither_restarted_nor_changed_by_compactions()
+    public async Task A_running_HashKV_is_neither_restarted_nor_changed_by_compactions()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int count = 0; count < 12; count++)
@@ -58,7 +58,7 @@ public sealed class CompactionStepTests
 
         store.Compact(4);
 
-        // Reloading packs the keys of the index, and keeps the history of each key beside the packed run.
+        // Reloading rebuilds the key index in its compact form (PackedRun), so that the test covers that form too.
         store.Keyspace.Reload();
         KeyHash expected = store.Keyspace.HashKv(0);
         int steps = 0;

@@ -10,7 +10,7 @@ namespace Quorate.Mvcc.Tests;
 
 /// <summary>
 /// A store that crashes and replays its log from the consistent index must reach the same state as a store that never crashed
-/// (spec 08 §20.4, N16; §21, B-21 to B-29).
+/// (invariant N16 in spec 08 §20.4). etcd has had several bugs in this area (B-21 to B-29 in spec 08 §21).
 /// </summary>
 public sealed class CrashReplayTests
 {
@@ -126,7 +126,9 @@ public sealed class CrashReplayTests
 
         public Backend Backend { get; }
 
-        /// <summary>Whether the store was opened from the stored index.</summary>
+        /// <summary>
+        /// Whether the store loaded its key index from the key index file instead of rebuilding it from all database rows.
+        /// </summary>
         public bool HadStoredIndex { get; }
 
         public long Applied { get; private set; }

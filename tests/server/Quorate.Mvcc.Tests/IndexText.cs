@@ -13,7 +13,8 @@ internal static class IndexText
         StoreReading reading = keyspace.BeginRead();
         foreach (KeyEntry entry in reading.Root.Range([], null))
         {
-            // An interrupted compaction may have removed any part of the old revisions, so leave them all out.
+            // An interrupted compaction may have removed only some of a key's compacted revisions. Leave all of those revisions
+            // out, so that the text does not depend on how far the compaction got.
             var revisions = new List<Revision>();
             entry.CopyRevisions(long.MaxValue, revisions, out long created, out long version);
             var history = new KeyHistory(entry.Key);

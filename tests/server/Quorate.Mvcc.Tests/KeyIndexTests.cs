@@ -4,8 +4,8 @@ using Quorate.Mvcc.Indexing;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// Compares the key index with a simple model under random puts, deletions, compactions and packing. Views that were taken
-/// earlier must not change.
+/// Compares the key index with a simple model under random puts, deletions, compactions and packing (moving keys into compact
+/// arrays). A view, which is a reader's snapshot of the key index, must not be changed by later writes.
 /// </summary>
 public sealed class KeyIndexTests
 {
@@ -13,7 +13,7 @@ public sealed class KeyIndexTests
         new(StringComparer.Ordinal);
 
     [Fact]
-    public void Current_and_old_views_of_the_index_match_the_model()
+    public void Current_and_old_snapshots_of_the_key_index_match_a_simple_model()
     {
         int packed = 0;
         for (int seed = 1; seed <= 30; seed++)
@@ -68,7 +68,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public void Loading_sorts_keys_with_long_prefixes_and_trailing_zeros()
+    public void Loading_the_key_index_sorts_keys_with_long_prefixes_and_trailing_zeros()
     {
         for (int seed = 1; seed <= 20; seed++)
         {
@@ -93,7 +93,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public void Loading_stores_a_key_only_once_however_many_revisions_it_has()
+    public void Loading_the_key_index_stores_a_key_only_once_however_many_revisions_it_has()
     {
         const int Keys = 1000, Rows = 100_000;
         using var loader = new IndexLoader();
@@ -111,7 +111,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public void The_first_keys_of_all_packed_runs_may_total_more_than_2_GiB()
+    public void The_key_index_can_be_searched_if_the_first_keys_of_its_key_arrays_total_over_2_GiB()
     {
         static PackedRun RunOf(byte letter)
         {
@@ -120,14 +120,14 @@ public sealed class KeyIndexTests
             return builder.Build()[0];
         }
 
-        // The same run is repeated, so that the test needs little memory.
+        // The same PackedRun, with one key of 1 MiB, is used 2100 times to exceed 2 GiB without allocating that much.
         PackedRun last = RunOf(2);
         var keys = new PackedKeys([.. Enumerable.Repeat(RunOf(1), 2100), last]);
         Assert.Equal(2100, keys.CountBelow(last.Keys[0]));
     }
 
     [Fact]
-    public async Task Readers_see_whole_revisions_while_keys_are_written_packed_and_compacted()
+    public async Task Readers_see_whole_revisions_while_the_key_index_is_written_reorganized_and_compacted()
     {
         const int Keys = 300, Changes = 20_000;
         var history = new History();

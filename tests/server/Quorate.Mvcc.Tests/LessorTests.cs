@@ -50,7 +50,7 @@ public sealed class LessorTests
         Assert.Equal([1, 3, 4], lessor.List());
     }
 
-    /// <summary>This happens with locks that are held briefly but have a long TTL.</summary>
+    /// <summary>A client that holds locks briefly revokes many leases long before their TTL ends.</summary>
     [Fact]
     public void Revoked_leases_do_not_stay_in_memory_until_they_would_have_expired()
     {

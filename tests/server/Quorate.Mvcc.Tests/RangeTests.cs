@@ -28,7 +28,7 @@ public sealed class RangeTests
             keyspace.Put(new PutRequest { Key = text, Value = text });
             if (number == Keys / 2)
             {
-                // The remaining keys stay uncommitted, in memory.
+                // Commit only once, so that some keys are read from the database file and the later ones from memory.
                 backend.Commit();
             }
         }
@@ -45,7 +45,7 @@ public sealed class RangeTests
     }
 
     [Fact]
-    public void Paginated_ranges_reuse_the_count_of_the_previous_page()
+    public void A_paginated_range_derives_its_key_count_from_the_previous_page()
     {
         const int Keys = 1000, Page = 70;
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");

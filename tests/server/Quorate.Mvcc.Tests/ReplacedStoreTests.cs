@@ -34,7 +34,7 @@ public sealed class ReplacedStoreTests : IDisposable
     }
 
     [Fact]
-    public void Readers_see_the_old_store_until_the_new_one_is_complete()
+    public void Readers_see_the_old_data_until_a_received_snapshot_is_fully_installed()
     {
         KeyHash before = _follower.Keyspace.HashKv(0);
         _leader.Put("k50", "after");
@@ -68,7 +68,7 @@ public sealed class ReplacedStoreTests : IDisposable
     }
 
     [Fact]
-    public void Watchers_receive_the_events_in_a_snapshot_and_an_idle_watcher_is_not_canceled()
+    public void Installing_a_snapshot_sends_watchers_their_missed_events_and_cancels_no_idle_watcher()
     {
         using WatchStream stream = _follower.Watches.Open();
         stream.Create(new WatchCreateRequest { Key = TestStore.Bytes("quiet"), WatchId = 1 });

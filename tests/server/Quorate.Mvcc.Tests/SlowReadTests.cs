@@ -46,7 +46,7 @@ public sealed class SlowReadTests : IDisposable
     }
 
     [Fact]
-    public void A_response_is_not_copied_while_the_client_reads_fast()
+    public void A_range_response_is_not_copied_to_memory_while_the_client_reads_fast()
     {
         using RangeResult result = Range();
         int before = CommitAndCountReads();
@@ -63,7 +63,7 @@ public sealed class SlowReadTests : IDisposable
     }
 
     [Fact]
-    public void A_response_too_large_to_copy_is_aborted_when_its_client_stops_reading()
+    public void A_range_response_too_large_to_copy_to_memory_is_aborted_when_its_client_stops_reading()
     {
         SlowReads reads = Reads(memory: 1000);
         using RangeResult result = Range();
@@ -71,7 +71,7 @@ public sealed class SlowReadTests : IDisposable
         using IDisposable sending = result.SendSlowly(reads, () => ended++);
         for (int second = 0; second < 15; second++)
         {
-            // This rate is just above the minimum of one mebibyte in ten seconds.
+            // The client reads 120 kB per second, just above the rate at which its response is aborted (1 MiB in ten seconds).
             result.Sent += 120_000;
             _time.Advance(TimeSpan.FromSeconds(1));
         }
@@ -87,7 +87,7 @@ public sealed class SlowReadTests : IDisposable
     }
 
     [Fact]
-    public void Copied_responses_share_one_memory_budget_and_release_it_when_they_end()
+    public void Range_responses_buffered_for_slow_clients_share_one_memory_budget_and_release_it_when_done()
     {
         SlowReads reads = Reads(memory: Keys * Length * 3 / 2);
         using RangeResult first = Range(), second = Range();

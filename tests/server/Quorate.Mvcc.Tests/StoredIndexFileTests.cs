@@ -7,14 +7,17 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>Tests when a start uses the stored index, and that the result equals an index that is built from all rows.</summary>
+/// <summary>
+/// The key index file is a saved copy of the key index that spares a starting store from reading all database rows. Tests when a
+/// store uses that file, and that the loaded key index equals one that is built from all rows.
+/// </summary>
 public sealed class StoredIndexFileTests
 {
     private const string Database = "/data/db";
     private const string Index = "/data/index";
 
     [Fact]
-    public void After_a_crash_at_any_disk_operation_the_loaded_index_matches_the_database()
+    public void After_a_crash_at_any_disk_operation_the_loaded_key_index_matches_the_database()
     {
         SimulatedDisk disk = NewDisk();
         var random = new Random(3);
@@ -67,7 +70,7 @@ public sealed class StoredIndexFileTests
     [Theory]
     [InlineData(2, false)]
     [InlineData(8, true)]
-    public void An_index_of_long_keys_is_stored_only_if_it_leaves_room_on_the_disk(long spareMebibytes, bool isStored)
+    public void A_large_key_index_file_is_written_only_if_it_leaves_room_on_the_disk(long spareMebibytes, bool isStored)
     {
         SimulatedDisk disk = NewDisk();
         using (var store = new TestStore(disk.Mount(), Database, Index))
@@ -86,7 +89,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void A_stored_index_with_a_changed_or_missing_byte_is_not_used()
+    public void A_key_index_file_with_a_changed_or_missing_byte_is_not_used()
     {
         SimulatedDisk disk = NewDisk();
         long length = Fill(disk);
@@ -118,7 +121,7 @@ public sealed class StoredIndexFileTests
         Fill(disk);
         SimulatedDisk earlier = disk.Copy(1), written = disk.Copy(2), copied = disk.Copy(3);
 
-        // This combines an older database with a newer index file.
+        // Case 1: an older database is combined with a newer key index file.
         using (var store = new TestStore(disk.Mount(), Database, Index))
         {
             store.Put("other", "of another history");
@@ -131,7 +134,8 @@ public sealed class StoredIndexFileTests
         Copy(disk, $"{Index}.0", earlier, $"{Index}.0");
         AssertStarts(earlier, isQuick: false);
 
-        // This commit lacks the id of the stored index, like the commits of Go etcd and all other programs.
+        // Case 2: another program, such as Go etcd, commits to the database. Unlike Quorate, it does not record the id of the key
+        // index file in its commit.
         using (BoltDatabase database = BoltDatabase.Open(written.Mount(), Database))
         using (BoltWriteTransaction transaction = database.BeginWrite())
         {
@@ -141,7 +145,7 @@ public sealed class StoredIndexFileTests
 
         AssertStarts(written, isQuick: false);
 
-        // A database that was copied for a snapshot lacks the id of the stored index too.
+        // Case 3: the database is a copy made for a snapshot. Such a copy does not record the id of the key index file.
         using (var store = new TestStore(copied.Mount(), Database, Index))
         {
             store.CopyTo("/data/copy");
@@ -153,7 +157,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void After_a_start_from_the_stored_index_every_corrupt_page_is_still_detected()
+    public void After_a_start_from_the_key_index_file_every_corrupt_database_page_is_still_detected()
     {
         SimulatedDisk disk = NewDisk();
         Fill(disk);
@@ -191,7 +195,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void The_first_commit_after_a_start_keeps_an_index_that_is_being_written()
+    public void The_first_commit_after_a_start_does_not_delete_a_key_index_file_that_is_being_written()
     {
         SimulatedDisk disk = NewDisk();
         Fill(disk);
@@ -204,7 +208,7 @@ public sealed class StoredIndexFileTests
             {
             }
 
-            // This commit still names the old file.
+            // This commit still refers to the old key index file, and must not delete the new one.
             store.Backend.CommitFrozen();
             store.Backend.Commit();
         }
@@ -222,7 +226,7 @@ public sealed class StoredIndexFileTests
         return disk;
     }
 
-    /// <summary>Creates a store with a stored index, and returns the size of the index file.</summary>
+    /// <summary>Creates a store with a key index file, and returns the size of that file.</summary>
     private static long Fill(SimulatedDisk disk)
     {
         var random = new Random(9);
@@ -289,7 +293,7 @@ public sealed class StoredIndexFileTests
 
     private static void AssertIndexMatchesRows(TestStore store, string name)
     {
-        // A second keyspace reads all rows, because the stored index is used only once.
+        // Only the first Keyspace of a backend loads the key index file, so this second one builds its index from all rows.
         var leases = new Leasing.Lessor(store.Backend, TimeProvider.System, 1);
         string expected = IndexText.Of(new Keyspace(store.Backend, leases), leases), found = IndexText.Of(store.Keyspace, store.Leases);
         Assert.True(expected == found, $"{name}: expected\n{expected}\nfound\n{found}");

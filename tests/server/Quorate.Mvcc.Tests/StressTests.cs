@@ -27,7 +27,9 @@ public sealed class StressTests : IDisposable
     private readonly TestStore _ahead;
     private readonly TestStore _store;
 
-    /// <summary>For each compaction revision, the hash that the second store computed right after that compaction.</summary>
+    /// <summary>
+    /// For each compaction revision, the hash that the reference store (_ahead) computed right after that compaction.
+    /// </summary>
     private readonly ConcurrentDictionary<long, KeyHash> _hashes = new();
     private long _reads;
     private long _events;
@@ -82,8 +84,8 @@ public sealed class StressTests : IDisposable
         Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     /// <summary>
-    /// Acts as the applier thread. A second store applies each request first, and sometimes sends a snapshot to the store under
-    /// test.
+    /// Acts as the thread that applies log entries. The reference store (_ahead) applies each request first, as a leader would,
+    /// and sometimes sends a snapshot to the store under test.
     /// </summary>
     private void Write(Random random, Task[] others)
     {
@@ -126,7 +128,7 @@ public sealed class StressTests : IDisposable
                 long revision = _store.Keyspace.Revision - random.Next(100);
                 if (revision > _ahead.Keyspace.CompactedRevision)
                 {
-                    // Both stores follow the same log, so a later snapshot must include this compaction.
+                    // Compact the reference store too, because the snapshots that it sends later must include this compaction.
                     _ahead.Compact(revision);
                     _hashes[revision] = _ahead.Keyspace.HashKv(0);
                 }
@@ -137,7 +139,7 @@ public sealed class StressTests : IDisposable
         }
     }
 
-    /// <summary>Generates a random transaction that changes keys, and applies it to the second store.</summary>
+    /// <summary>Generates a random transaction that changes keys, and applies it to the reference store (_ahead).</summary>
     private TxnRequest RandomRequest(Random random)
     {
         var request = new TxnRequest();

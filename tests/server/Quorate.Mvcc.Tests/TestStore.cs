@@ -14,7 +14,7 @@ internal sealed class TestStore : IDisposable
 {
     private readonly IFileSystem _files;
 
-    /// <param name="storedIndex">As for <see cref="Backend.Open"/>.</param>
+    /// <param name="storedIndex">The path of the key index file, without its numeric suffix; null to use no such file.</param>
     public TestStore(IFileSystem files, string path, string? storedIndex = null)
     {
         _files = files;

@@ -36,7 +36,7 @@ public sealed class ProgressTests
     }
 
     [Fact]
-    public void Probing_starts_after_the_match_index_or_after_a_delivered_snapshot()
+    public void Probing_a_follower_starts_after_its_match_index_or_after_the_index_of_a_delivered_snapshot()
     {
         Progress replicate = Replicate(1, 5);
         replicate.BecomeProbe();

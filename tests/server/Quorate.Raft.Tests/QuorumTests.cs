@@ -31,7 +31,7 @@ public sealed class QuorumTests
     [InlineData("1,2,3", "1,4,5", "100,100,99,99,98", 99)]
     [InlineData("1,2,3", "2,3,4", "100,_,_,101", 0)]
     [InlineData("1,2,3", "2,3,4", "100,99,_,101", 99)]
-    public void The_commit_index_needs_a_majority_of_both_voter_sets(string left, string right, string matches, ulong expected)
+    public void A_joint_quorum_commits_only_with_both_majorities(string left, string right, string matches, ulong expected)
     {
         Dictionary<ulong, ulong> match = [];
         foreach ((string word, int i) in matches.Split(',').Select((word, i) => (word, i)))
@@ -71,7 +71,7 @@ public sealed class QuorumTests
     [InlineData("1,2,3", "2,3,4", "yyn_", VoteResult.Pending)]
     [InlineData("1,2,3", "2,3,4", "yyny", VoteResult.Won)]
     [InlineData("1,2,3", "2,3,4", "yynn", VoteResult.Lost)]
-    public void An_election_needs_a_majority_of_both_voter_sets(string left, string right, string answers, VoteResult expected)
+    public void A_joint_quorum_elects_only_with_both_majorities(string left, string right, string answers, VoteResult expected)
     {
         Dictionary<ulong, bool> votes = [];
         for (int i = 0; i < answers.Length; i++)

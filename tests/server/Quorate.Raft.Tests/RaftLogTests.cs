@@ -69,7 +69,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_slice_respects_its_size_limit_but_has_at_least_one_entry()
+    public void A_slice_of_the_log_respects_its_size_limit_but_has_at_least_one_entry()
     {
         RaftLog log = Log(string.Join(',', Enumerable.Repeat(1, 100)));
         ulong size = (ulong)RaftWire.SizeOf(log[50]);
@@ -84,7 +84,7 @@ public sealed class RaftLogTests
     [Fact]
     public void A_late_disk_write_does_not_mark_an_overwritten_entry_as_durable()
     {
-        // D05: While entry 2 of term 1 is being written, it is overwritten in term 2 and again in term 3.
+        // While entry 2 of term 1 is being written, it is overwritten in term 2 and again in term 3 (scenario D05).
         RaftLog log = Log("1");
         log.Append(new Entry(1, 2, EntryType.Normal, default));
         ulong first = log.DequeueUnsent().AppendId;

@@ -88,7 +88,7 @@ public sealed class RaftWireTests
     }
 
     [Fact]
-    public void Lists_of_ids_are_encoded_unpacked_and_decoded_packed_or_unpacked()
+    public void Repeated_protobuf_fields_of_ids_are_written_unpacked_and_read_packed_or_unpacked()
     {
         var state = new ConfState
         {

@@ -24,7 +24,8 @@ internal sealed unsafe partial class SimulatedContent
     private readonly Dictionary<long, byte[]> _unsynced = [];
 
     /// <summary>
-    /// The sectors that a failed sync dropped. The cache still holds them but marks them clean, so no later sync writes them.
+    /// The sectors that a failed sync did not write. The page cache still holds their new data but marks them clean, so no later
+    /// sync writes them.
     /// </summary>
     private readonly Dictionary<long, byte[]> _dropped = [];
 
@@ -109,7 +110,7 @@ internal sealed unsafe partial class SimulatedContent
 
         if (offset >= _written && data.IndexOfAnyExcept((byte)0) < 0)
         {
-            // Memory that was never written is zero already. Skipping the write avoids allocating it.
+            // Zeros beyond the written part need not be stored, because that memory is zero already. This saves allocating it.
             Length = Math.Max(Length, offset + data.Length);
             return;
         }

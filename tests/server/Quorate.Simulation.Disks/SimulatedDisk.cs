@@ -31,7 +31,7 @@ public sealed class SimulatedDisk(int seed)
     /// <summary>Makes syncs report success without persisting anything, to prove that the crash tests can fail.</summary>
     public bool LiesAboutSync { get; set; }
 
-    /// <summary>The number of operations that changed the disk, over all incarnations.</summary>
+    /// <summary>The number of operations that have changed the disk. A crash does not reset the count.</summary>
     public long Operations { get; private set; }
 
     public long Syncs { get; private set; }
@@ -41,7 +41,7 @@ public sealed class SimulatedDisk(int seed)
 
     internal int Incarnation { get; private set; }
 
-    /// <summary>The number of file system calls over all incarnations, including those that change nothing.</summary>
+    /// <summary>The number of file system calls, including those that change nothing. A crash does not reset the count.</summary>
     public long Calls { get; private set; }
 
     /// <summary>The call that failed because of <see cref="FailCall"/>; null if none did.</summary>
@@ -70,7 +70,7 @@ public sealed class SimulatedDisk(int seed)
     public void CrashAfter(long operations) => _operationsLeft = operations;
 
     /// <summary>
-    /// Fails one operation after the given number of further ones. A failed sync persists a random part of its data.
+    /// Lets the given number of disk operations succeed and fails the next one. A failed sync persists a random part of its data.
     /// </summary>
     public void FailAfter(long operations) => _operationsToFault = operations;
 
@@ -84,11 +84,12 @@ public sealed class SimulatedDisk(int seed)
     }
 
     /// <summary>
-    /// Fails the call with the given number in <see cref="Calls"/>. Nothing happens if that call cannot fail in the given way.
+    /// Makes a file system call fail when the counter <see cref="Calls"/> reaches the given number. Nothing happens if that call
+    /// cannot fail in the given way.
     /// </summary>
     public void FailCall(long number, CallFailure failure) => (_failingCall, _failure) = (number, failure);
 
-    /// <summary>Ends the incarnation: closes its files, releases its locks, and may discard unsynced writes.</summary>
+    /// <summary>Simulates a crash: closes all open files, releases all locks, and may discard unsynced writes.</summary>
     public void Crash(CrashLoss loss)
     {
         Incarnation++;

@@ -1,9 +1,9 @@
 namespace Quorate.Simulation.Histories;
 
 /// <summary>
-/// Checks that the operations of clients are linearizable (Herlihy and Wing 1990). Every response has a revision, and every
-/// change has its own revision, so the revisions propose an order. That order is a linearization if the store's changes explain
-/// every response, and if no operation comes before one that had completed when it started.
+/// Checks that the operations of clients are linearizable (Herlihy and Wing 1990), by ordering them by the revisions in their
+/// responses. That order is a linearization if every response agrees with the store's history at its revision, and if no
+/// operation is ordered before another that had already completed when the first one started.
 /// </summary>
 public static class HistoryChecker
 {

@@ -1,9 +1,9 @@
 namespace Quorate.Simulation.Histories;
 
 /// <summary>
-/// The backtracking search for one key. Calls and responses form a list in time order. A call that can take effect next is
-/// removed together with its response. If the search reaches a response whose call it could not remove, it undoes its last
-/// choice.
+/// Searches for a linearization of the operations on one key, by backtracking. Calls and responses form a list in time order. A
+/// call that can take effect next is removed together with its response. If the search reaches a response whose call it could not
+/// remove, it undoes its last choice.
 /// </summary>
 internal sealed class LinearizationSearch
 {
@@ -32,8 +32,9 @@ internal sealed class LinearizationSearch
             }
         }
 
-        // Without these constraints, writes without a response would be tried in every order and subset. Stored values must
-        // follow the order of their revisions. Of two deletions without a response, the earlier can do whatever the later can.
+        // Fix the order of some steps in advance, or the search would try the writes without a response in every order and
+        // subset. Puts are ordered by revision. Deletions without a response are ordered by start time, which loses no solution,
+        // because an earlier one can take effect whenever a later one can.
         IEnumerable<int> numbers = Enumerable.Range(0, steps.Count);
         Chain([.. numbers.Where(i => steps[i].Revision > 0).OrderBy(i => steps[i].Revision)]);
         Chain([.. numbers.Where(i => steps[i].Kind == StepKind.DeleteAnything).OrderBy(i => steps[i].Begun)]);

@@ -83,7 +83,7 @@ internal sealed class PeerStreamTarget : Target
     {
         try
         {
-            // This does not block, because the whole body is in memory.
+            // Waiting for the task does not block, because the whole request body is in memory.
             Message message = PeerEndpoints.ReadSnapshotMessageAsync(body, CancellationToken.None).GetAwaiter().GetResult();
             return $"{message.Type} {message.Snapshot is null} {body.Position == body.Length}";
         }

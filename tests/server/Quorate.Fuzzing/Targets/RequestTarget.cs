@@ -91,7 +91,7 @@ internal sealed class RequestTarget : Target
         catch (MemberFailedException error) when (error.Message.Contains("of a kind that this version does not know",
             StringComparison.Ordinal))
         {
-            // Only a newer version can write an entry of an unknown kind. No client request produces one.
+            // This failure is allowed: only a newer server version, not a client, can write a log entry of an unknown kind.
             return error.Message;
         }
         catch (Exception error) when (error is InvalidProtocolBufferException or EtcdException or AuthException)

@@ -187,8 +187,8 @@ internal sealed partial class Conversation
     }
 
     /// <summary>
-    /// Removes all nodes and messages to start a new scenario. The command "nodes" does this, and so does "node" with an id that
-    /// already exists.
+    /// Removes all nodes and messages to start a new scenario. Called for the script command "nodes", and for the command "node"
+    /// with an id that already exists.
     /// </summary>
     private void Clear()
     {

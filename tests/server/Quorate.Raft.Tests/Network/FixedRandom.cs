@@ -1,6 +1,6 @@
 namespace Quorate.Raft.Tests.Network;
 
-/// <summary>Returns a fixed value, so that a script can choose the election timeouts.</summary>
+/// <summary>A random number generator that returns a fixed value, so that a test can choose the election timeouts.</summary>
 public sealed class FixedRandom : Random
 {
     public int Value { get; set; }

@@ -70,7 +70,7 @@ public sealed class TestNode
         var log = new RaftLog(snapshot.Index, snapshot.Term, Disk.Entries);
         Raft = new RaftNode(_options(), Disk.HardState, log, snapshot.ConfState)
         {
-            // The snapshot has the current state. A snapshot from before a member was added would be useless to that member.
+            // Give a follower a fresh snapshot, because an older one may predate the follower's addition to the cluster.
             SnapshotSource = () => NoSnapshot || Applied == 0 ? null : TakeSnapshot(),
         };
         Install(Disk.Snapshot);
@@ -184,7 +184,8 @@ public sealed class TestNode
     {
         try
         {
-            // A change that leaves a joint configuration is not checked, because the leader must propose it only once.
+            // Check that a voter remains, except when leaving a joint configuration: that change fails only if the leader has
+            // proposed it twice, which is a bug that must fail the test.
             if (RefusesImpossibleChanges && !change.LeavesJoint)
             {
                 Configuration.From(Raft.ConfState).Apply(change);

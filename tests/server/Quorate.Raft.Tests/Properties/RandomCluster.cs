@@ -59,9 +59,9 @@ internal sealed class RandomCluster
     }
 
     /// <summary>
-    /// Ends all faults and restarts all nodes. The cluster must then converge on equal logs (spec 08 §20.5). Returns false for a
-    /// known stall, which exists because configuration changes take effect when they are applied (B-12): the node with the
-    /// longest log knows that it is no longer a voter, and the others do not know it yet.
+    /// Ends all faults and restarts all nodes. The cluster must then converge on equal logs (spec 08 §20.5). Returns false if no
+    /// leader can be elected because of a known flaw of etcd's Raft (B-12 in spec 08 §21): configuration changes take effect only
+    /// when applied, so the node with the longest log may know that it is no longer a voter while the others do not.
     /// </summary>
     public bool Heal()
     {
@@ -83,7 +83,8 @@ internal sealed class RandomCluster
             {
                 if (node.IsUp && node.Raft.Role == RaftRole.Leader && !node.Raft.ConfState.Contains(node.Id))
                 {
-                    // An etcd member also stops one second after it has applied its own removal (B-44).
+                    // Stop a leader that was removed, as etcd does one second after a member applies its own removal. Otherwise
+                    // the removed node would keep leading (B-44 in spec 08 §21).
                     node.Crash();
                 }
 

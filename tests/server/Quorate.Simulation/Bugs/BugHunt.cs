@@ -4,8 +4,8 @@ using System.Globalization;
 namespace Quorate.Simulation.Bugs;
 
 /// <summary>
-/// Plants one bug after another and counts the seeds until one fails. The seeds run in another process, because a bug can crash
-/// it or keep it busy forever; both count as found.
+/// Tests the simulation itself: switches on (plants) one deliberate bug after another, and counts how many seeds run until one
+/// fails. The seeds run in a child process, because a bug can crash or hang that process; both count as finding the bug.
 /// </summary>
 internal sealed class BugHunt(int seeds, int first)
 {
@@ -29,7 +29,9 @@ internal sealed class BugHunt(int seeds, int first)
         return missed == 0;
     }
 
-    /// <summary>Runs one process until it ends. At least one bug has a result then.</summary>
+    /// <summary>
+    /// Runs one child process on the given bugs until it exits or hangs, and reports a result for at least one bug.
+    /// </summary>
     private async Task HuntAsync(List<KnownBug> bugs)
     {
         using Process process = Start(bugs);

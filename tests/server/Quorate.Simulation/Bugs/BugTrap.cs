@@ -4,7 +4,7 @@ using Quorate.Simulation.Runs;
 namespace Quorate.Simulation.Bugs;
 
 /// <summary>
-/// The child process of <see cref="BugHunt"/>. It runs seeds with each bug planted in turn, and prints the results.
+/// The child process of <see cref="BugHunt"/>. It switches on each deliberate bug in turn, runs seeds, and prints the results.
 /// </summary>
 internal static class BugTrap
 {

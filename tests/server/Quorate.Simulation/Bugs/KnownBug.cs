@@ -1,6 +1,9 @@
 namespace Quorate.Simulation.Bugs;
 
-/// <summary>A bug that can be planted. planted-bugs.md lists them with the check or test that finds each.</summary>
+/// <summary>
+/// A deliberate bug that can be switched on (planted) to prove that the tests find it. planted-bugs.md lists these bugs with the
+/// check or test that finds each.
+/// </summary>
 /// <param name="Rows">
 /// The historic bugs of etcd that it reproduces, by their numbers in spec 08 §21; empty if etcd never had it.
 /// </param>

@@ -66,11 +66,13 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
                 break;
         }
 
-        // Another member may not have applied the lease's key yet.
+        // Send the request to a random member, which may not yet have applied the put that attached a key to the lease.
         await _caller.Propose<IMessage>(_caller.Pick() ?? member, request, Guest);
     }
 
-    /// <summary>Grants a short lease as root, and attaches a key that the guest may or may not be allowed to write.</summary>
+    /// <summary>
+    /// Grants a short lease as root, and attaches a key that the user with limited permissions may or may not write.
+    /// </summary>
     private async Task<long> GrantLeaseAsync(IMember member)
     {
         PutRequest put = PutOf($"guest/{random.Next(8)}");

@@ -65,7 +65,7 @@ internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
             {
                 if (output.Canceled)
                 {
-                    // The revision was compacted. Resume at the compaction revision, as a real client does.
+                    // The watch's next revision was compacted. Resume at the compaction revision, as a real client does.
                     Truth.Expect(output.CompactRevision > _next && output.CompactRevision <= cluster.Compacted,
                         $"machine {machine.Number} ended a watch at {_next}: {output}");
                     _next = output.CompactRevision;

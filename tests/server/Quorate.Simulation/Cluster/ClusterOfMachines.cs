@@ -128,7 +128,8 @@ public sealed class ClusterOfMachines
             }
             catch (Exception error) when (Caller.IsExpected(error))
             {
-                // A learner can still report a leader that has stepped down.
+                // The linearizable read can fail although the member reports a leader: a learner may not know that the leader has
+                // stepped down.
             }
         }
 

@@ -33,10 +33,13 @@ public enum FaultKind
     /// <summary>The syncs of all machines take longer than the election timeout.</summary>
     SlowDisks,
 
-    /// <summary>A machine loses its disk, and is started again with its flags.</summary>
+    /// <summary>A machine loses its data, and is started again on an empty disk with the same command-line flags.</summary>
     WipedDisk,
 
-    /// <summary>A foreign web server at an unused peer address responds to members that they were removed.</summary>
+    /// <summary>
+    /// At peer addresses where no member runs, an unrelated web server answers. Its responses look like "you were removed from
+    /// the cluster".
+    /// </summary>
     Stranger,
 
     /// <summary>All members but one are removed, and new ones are added.</summary>
@@ -48,7 +51,9 @@ public enum FaultKind
     /// <summary>Entries are applied late.</summary>
     SlowApplier,
 
-    /// <summary>The log output blocks, so that each loop that logs a message stalls.</summary>
+    /// <summary>
+    /// Writing to the server's log output blocks, so that each thread of a member stalls when it logs a message.
+    /// </summary>
     StuckLogSink,
 
     /// <summary>The disk is full for a while.</summary>

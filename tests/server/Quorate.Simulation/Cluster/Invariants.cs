@@ -4,8 +4,9 @@ using static Quorate.Raft.Verification.Invariant;
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// Checks the safety invariants over a whole run, including processes that have crashed. N1, N2 and so on are their numbers in
-/// spec 08 §20.4. Each Raft node is inspected after each step, and its votes and acknowledgements are taken from its messages.
+/// Checks Raft's safety invariants over a whole run, including processes that have crashed. Each Raft node is inspected after
+/// each step, and its votes and acknowledgements are taken from its messages. The codes in parentheses, such as (N1), are the
+/// numbers of the invariants in spec 08 §20.4.
 /// </summary>
 public sealed class Invariants(ClusterOfMachines cluster)
 {
@@ -27,7 +28,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
     /// <summary>The highest index at which any member has had a configuration change in its log.</summary>
     public ulong LastChange { get; private set; }
 
-    /// <summary>Whether some member has applied the removal of a member.</summary>
+    /// <summary>Whether any member has applied the removal of the member with this id.</summary>
     public bool WasRemoved(ulong id) =>
         _removed.Contains(id) || cluster.Machines.Any(machine => machine.Member?.Cluster.Removed.Contains(id) == true);
 
@@ -39,8 +40,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
             $"{message.From:x} has lost its disk, and sends {message.Type} under its old id");
 
     /// <summary>
-    /// N8: A member votes only once per term, even across crashes. Also records the acknowledged appends, which are checked at
-    /// the member's next start.
+    /// Checks that a member votes only once per term, even across crashes (N8). Also records the acknowledged appends, which are
+    /// checked at the member's next start.
     /// </summary>
     public void Sent(Message message)
     {
@@ -93,7 +94,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
         last.Take(core);
     }
 
-    /// <summary>N9: After a restart, a member still has the term and the entries that it acknowledged.</summary>
+    /// <summary>Checks that after a restart, a member still has the term and the entries that it acknowledged (N9).</summary>
     private void CheckAcknowledged(RaftNode core)
     {
         (ulong term, ulong index) = _acknowledged.GetValueOrDefault(core.Id);
@@ -102,7 +103,10 @@ public sealed class Invariants(ClusterOfMachines cluster)
             $"{core.Id:x} acknowledged entry {index} and starts again with {core.LogEntries.LastIndex}");
     }
 
-    /// <summary>N3: An index and a term determine the entry, and the term of the entry before it.</summary>
+    /// <summary>
+    /// Checks log matching (N3): entries with the same index and term are equal in all logs, and so are the terms of the entries
+    /// before them.
+    /// </summary>
     private void CheckEntries(RaftNode core, PreviousState last)
     {
         RaftLog log = core.LogEntries;
@@ -123,7 +127,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
     }
 
     /// <summary>
-    /// N5, N7: All members commit the same entries, and a leader commits only entries that a majority has on disk.
+    /// Checks that all members commit the same entries (N5), and that a leader commits only entries that a majority has on disk
+    /// (N7).
     /// </summary>
     private void CheckCommitted(RaftNode core, PreviousState last)
     {
@@ -162,13 +167,13 @@ public sealed class Invariants(ClusterOfMachines cluster)
         bool Has(ulong voter) => cluster.Machines.Any(machine => machine.Core is { } core && core.Id == voter
             && (core.LogEntries.Durable >= index
                 ? core.LogEntries.CompactedIndex >= index || core.LogEntries.TermAt(index) == term
-                // The write may be durable although the Raft node has not been notified yet.
+                // The voter's write may be durable before its Raft node is notified, so count its acknowledgement too.
                 : _acknowledged.GetValueOrDefault(voter) is var (inTerm, upTo) && inTerm == leading && upTo >= index));
         bool Agrees(IReadOnlyList<ulong> voters) => voters.Count == 0 || voters.Count(Has) > voters.Count / 2;
         return Agrees(configuration.Voters) && Agrees(configuration.VotersOutgoing);
     }
 
-    /// <summary>N10: Members that have applied the same entries have the same configuration.</summary>
+    /// <summary>Checks that members that have applied the same entries have the same configuration (N10).</summary>
     private void CheckConfiguration(RaftNode core, PreviousState last)
     {
         ulong applied = core.LogEntries.Applied;
@@ -180,7 +185,10 @@ public sealed class Invariants(ClusterOfMachines cluster)
         }
     }
 
-    /// <summary>Checks a leader: it is alone in its term, only appends, and has all committed entries (N1, N2, N4, N10, N12).</summary>
+    /// <summary>
+    /// Checks that a leader is the only one in its term (N1), only appends to its log (N2), has all committed entries (N4), has
+    /// at most one pending configuration change (N10), and keeps each follower's match index below its next index (N12).
+    /// </summary>
     private void CheckLeader(RaftNode core, PreviousState last)
     {
         RaftLog log = core.LogEntries;

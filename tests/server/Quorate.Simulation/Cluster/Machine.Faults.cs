@@ -13,7 +13,10 @@ public sealed partial class Machine
 
     private readonly Dictionary<string, TimeSpan> _heldUntil = [];
 
-    /// <summary>For each loop, the time at which the slow disk finishes its current write.</summary>
+    /// <summary>
+    /// For each of the member's loops that write to disk ("log-writer" and "committer"), the time at which the slow disk finishes
+    /// that loop's current write.
+    /// </summary>
     private readonly Dictionary<string, TimeSpan> _busyUntil = [];
 
     private TimeSpan _pausedUntil;
@@ -79,7 +82,7 @@ public sealed partial class Machine
         _slowUntil = Now + time;
     }
 
-    /// <summary>For a while, the applier often pauses between two batches of entries.</summary>
+    /// <summary>For a while, the member often pauses between applying two batches of log entries.</summary>
     public void SlowApplier(TimeSpan pause, TimeSpan time) => _slowApplier = (pause, Now + time);
 
     /// <summary>Starts the machine with its old flags on an empty disk.</summary>
@@ -99,7 +102,10 @@ public sealed partial class Machine
         IsGone = true;
     }
 
-    /// <summary>Blocks one of the member's loops for a while.</summary>
+    /// <summary>
+    /// Blocks one of the member's loops, such as "applier" or "log-writer", for a while. A loop is the work of one thread in a
+    /// real server.
+    /// </summary>
     public void Hold(string loop, TimeSpan time)
     {
         _heldUntil[loop] = Now + time;
@@ -109,8 +115,7 @@ public sealed partial class Machine
     /// <summary>
     /// Makes the disk, the process or the network hang without an error, for longer than any timeout of the server.
     /// </summary>
-    /// <returns>The name of the part that hangs.</returns>
-    /// <returns>What hangs.</returns>
+    /// <returns>The name of the part that hangs: "disk", "process" or "links".</returns>
     public string Hang(Random random)
     {
         switch (random.Next(3))
@@ -127,7 +132,9 @@ public sealed partial class Machine
         }
     }
 
-    /// <summary>For a while, each loop that logs a message blocks.</summary>
+    /// <summary>
+    /// Blocks the log output for a while, so that each of the member's loops (threads) stalls when it logs a message.
+    /// </summary>
     public void StickLogSink(TimeSpan time) => _sinkStuckUntil = Now + time;
 
     public void FillDisk(long left) => _disk.Capacity = _disk.Used + left;
@@ -276,7 +283,7 @@ public sealed partial class Machine
             _disk.Crash(CrashLoss.None);
             if (_random.Next(3) == 0)
             {
-                // The power fails while the restart reads the state that the failed operation left, or soon after.
+                // Cut the power during or soon after the restart, which may rely on data that the disk error left unsynced.
                 CrashAfter(_random.Next(20), CrashLoss.All);
             }
 

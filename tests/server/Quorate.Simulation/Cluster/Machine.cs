@@ -65,7 +65,7 @@ public sealed partial class Machine
 
     public bool IsUp { get; private set; }
 
-    /// <summary>Whether the machine was given an initial cluster.</summary>
+    /// <summary>Whether the machine has been given its --initial-cluster setting.</summary>
     public bool IsKnown => _initialCluster.Count > 0;
 
     /// <summary>Whether the machine still needs a current member list to join the cluster.</summary>
@@ -195,7 +195,7 @@ public sealed partial class Machine
             {
                 _member = started;
 
-                // If the start has not checked all pages, the member can still find the damage later.
+                // A member that started without checking all database pages may still find an injected corruption later.
                 _isDamaged &= started.Backend.HasUncheckedPages;
                 Wake();
             }
@@ -386,7 +386,7 @@ public sealed partial class Machine
             return;
         }
 
-        // A blocked loop is always due, so wake the member less often.
+        // A blocked loop of the member always has work that is due. Wait longer then, to avoid waking the member constantly.
         TimeSpan least = HasHungDisk ? TimeSpan.FromMilliseconds(50) : IsHeldUp ? TimeSpan.FromMilliseconds(5)
             : TimeSpan.FromTicks(2);
         TimeSpan wait = Clock.ToVirtual(_member!.TimeUntilDue);

@@ -5,7 +5,9 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>Mistakes with members: lost disks, wrong URLs, dead learners, and a cluster that shrinks to one member.</summary>
+/// <summary>
+/// Mishaps in managing members: lost disks, wrong peer URLs, dead learners, and a cluster that shrinks to one member.
+/// </summary>
 internal sealed partial class Nemesis
 {
     private static readonly TimeSpan s_longChange = TimeSpan.FromMinutes(10);
@@ -61,7 +63,9 @@ internal sealed partial class Nemesis
         }
     }
 
-    /// <summary>Removes all other members by requests to a member with a slow applier, and then adds new members.</summary>
+    /// <summary>
+    /// Shrinks the cluster to one machine, which applies entries slowly in the meantime, and then adds new members.
+    /// </summary>
     private async Task ShrinkAndGrowAsync(Machine machine, Random random, CancellationToken cancellation)
     {
         IMember member = machine.Member!;

@@ -18,7 +18,10 @@ internal sealed partial class Nemesis
     /// </summary>
     public bool IsChanging { get; private set; }
 
-    /// <summary>Membership changes wait until it is known whether a member with a corrupt file recovers.</summary>
+    /// <summary>
+    /// Whether a membership change may start: none is in progress, and any member with a corrupt file has had time to recover or
+    /// fail.
+    /// </summary>
     private bool MayChange => !IsChanging && cluster.Scheduler.Now >= _noChangesUntil;
 
     /// <summary>The membership according to the member that has applied the most entries.</summary>
@@ -53,8 +56,9 @@ internal sealed partial class Nemesis
                 return true;
             case FaultKind.ChangesAtOnce when MayChange && cluster.Settings.StrictReconfiguration
                 && Newest!.Members.Values.Count(each => !each.IsLearner) is > 2 and < 7:
-                // With a single voter, adding a second one is always accepted, as in etcd, and the quorum is lost if it never
-                // starts. Two voters are excluded too, because a removal that timed out can still be committed and leave one.
+                // This fault needs at least three voters. With one, adding a second is always accepted, as in etcd, and the
+                // quorum is lost if the new voter never starts. With two, a removal that timed out can still commit and leave
+                // one.
                 Change(cancellation => AddDeadVotersAsync(random, cancellation), TimeSpan.FromMinutes(10));
                 return true;
             case FaultKind.AddDeadLearner when MayChange && member.Cluster.Members.Count < 7:
@@ -90,7 +94,7 @@ internal sealed partial class Nemesis
             machine.Hold("applier", 4 * timeout * random.NextDouble());
         }
 
-        // Request changes on several members at once. Only one change may be in progress at a time.
+        // Request peer URL updates on several members at once, to test that Raft allows only one pending configuration change.
         foreach (Machine machine in cluster.Machines.Where(machine => machine.IsServing))
         {
             IMember member = machine.Member!;

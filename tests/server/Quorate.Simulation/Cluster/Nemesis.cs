@@ -299,7 +299,7 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         }
         else if (!HasStopped && random.Next(4) == 0)
         {
-            // In other cases, the machine loses power again while it catches up.
+            // Sometimes the restarted machine loses power again while it catches up.
             cluster.Scheduler.After(TimeSpan.FromMilliseconds(random.Next(200)), () =>
             {
                 if (!HasStopped)

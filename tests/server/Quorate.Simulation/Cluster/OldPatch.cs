@@ -2,12 +2,15 @@ using Quorate.Protocol;
 
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>The rules of etcd before 3.4.42, 3.5.28 and 3.6.9, which every second machine below 3.7 follows.</summary>
+/// <summary>
+/// Imitates the permission checks of etcd's patch releases before 3.4.42, 3.5.28 and 3.6.9. Machines with an even number use
+/// these checks while they run as a version below 3.7.
+/// </summary>
 internal static class OldPatch
 {
     /// <summary>
-    /// In a transaction, these versions check no permissions for nested transactions, or for the lease and prev_kv of a put
-    /// (spec 04 §7.6).
+    /// Returns a request without the parts for which the old patch releases check no permissions: nested transactions, and the
+    /// lease and prev_kv of a put in a transaction (spec 04 §7.6).
     /// </summary>
     public static InternalRaftRequest CheckedParts(InternalRaftRequest request)
     {

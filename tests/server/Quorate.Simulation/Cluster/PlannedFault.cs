@@ -1,7 +1,7 @@
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// One fault of a run. Its details come from its own seed, so that leaving out other faults does not change it.
+/// One fault of a run. Each fault has its own random seed, so that it stays the same when other faults are left out.
 /// </summary>
 /// <param name="Number">Its position in the plan, which identifies it on the command line.</param>
 /// <param name="At">The virtual time since the clients started.</param>

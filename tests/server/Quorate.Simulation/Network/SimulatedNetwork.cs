@@ -72,7 +72,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     internal SimulatedTransport? Reach(int from, int to) =>
         IsCut(from, to) || IsCut(to, from) ? null : _endpoints.GetValueOrDefault(to);
 
-    /// <param name="history">The identity of the sender's data history.</param>
+    /// <param name="history">Identifies the founding, restore or forced recovery that the sender's data comes from.</param>
     /// <param name="mayDouble">
     /// Whether the message may be duplicated. False for a proposal, which a real connection never delivers twice.
     /// </param>
@@ -101,7 +101,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     }
 
     /// <summary>
-    /// Runs a callback once, after the transfer time of a message. Its argument is null if the message is lost.
+    /// Calls back once, after the transfer time of a message, with the receiver's transport, or with null if the message is lost.
     /// </summary>
     internal void Deliver(int from, int to, int bytes, Action<SimulatedTransport?> arrive)
     {

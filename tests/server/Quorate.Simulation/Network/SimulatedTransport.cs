@@ -315,7 +315,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             }
             catch (SimulatedFaultException)
             {
-                // The sender gets a failure report and sends another snapshot.
+                // A disk error prevented storing the snapshot. The sender gets a failure report and sends another one.
             }
         });
         return taken;

@@ -41,7 +41,9 @@ internal static class Replay
         return failure is null ? 0 : 1;
     }
 
-    /// <summary>Prints the faults that a failure needs, the last events, and the command for the full trace.</summary>
+    /// <summary>
+    /// Prints the fewest faults that reproduce a failed run, its last events, and the command for the full trace.
+    /// </summary>
     public static void Explain(RunOptions options)
     {
         var timeline = new Timeline();

@@ -36,7 +36,7 @@ public sealed class Trace(Scheduler scheduler, TextWriter? output, Timeline? tim
         }
     }
 
-    /// <summary>Writes a line, and adds it to the picture too.</summary>
+    /// <summary>Writes a trace line, and also marks the event in the SVG timeline of the run.</summary>
     public void Mark(int machine, string line, string sign = "")
     {
         Write(machine, line);

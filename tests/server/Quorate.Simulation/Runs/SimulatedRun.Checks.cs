@@ -61,7 +61,7 @@ public sealed partial class SimulatedRun
         }
     }
 
-    /// <summary>N16: All members have the same key history, membership, users, leases and alarms.</summary>
+    /// <summary>Checks that all members have the same key history, membership, users, leases and alarms (N16).</summary>
     private void CheckStates()
     {
         Machine[] members = Members();
@@ -104,7 +104,7 @@ public sealed partial class SimulatedRun
         Truth.Expect(keys.Count == 0, keys.FirstOrDefault() ?? "");
     }
 
-    /// <summary>N18: No lease expired while it was renewed, and every lease expires in the end.</summary>
+    /// <summary>Checks that no lease expired while it was being renewed, and that every lease expires in the end (N18).</summary>
     private void CheckLeases()
     {
         // The clients have stopped renewing, so all leases must expire.

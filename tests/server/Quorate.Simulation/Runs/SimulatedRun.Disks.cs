@@ -31,7 +31,8 @@ public sealed partial class SimulatedRun
     }
 
     /// <summary>
-    /// Each sync takes longer than the election timeout. The leader stays, writes succeed, and a dead leader is still replaced.
+    /// Makes each sync take longer than the election timeout. The leader must not change, writes must succeed, and a dead leader
+    /// must still be replaced.
     /// </summary>
     private void SlowAllDisks(Machine[] members, Machine leader)
     {

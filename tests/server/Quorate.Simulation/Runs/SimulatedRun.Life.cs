@@ -51,7 +51,7 @@ public sealed partial class SimulatedRun
         },
             CancellationToken.None).AsTask());
 
-        // The subject becomes the leader and sends a snapshot. Then it receives one as a follower.
+        // The machine under test (Subject) becomes the leader and sends a snapshot. Then it receives one as a follower.
         Lead(Subject);
         MissWrites(_cluster.Machines[1], client);
         Lead(_cluster.Machines[1]);
@@ -78,7 +78,7 @@ public sealed partial class SimulatedRun
 
     private long Compact(IMember member) => _cluster.Compacted = Math.Max(_cluster.Compacted, member.Keyspace.Revision - 3);
 
-    /// <summary>The healthy majority must accept every write, whatever happens to the subject.</summary>
+    /// <summary>Checks that the healthy majority accepts writes, whatever happens to the machine under test.</summary>
     private void Write(KeyClient client)
     {
         for (int count = 0; count < WritesAtOnce; count++)
@@ -104,7 +104,7 @@ public sealed partial class SimulatedRun
         machine.Crash(CrashLoss.None);
         Write(client);
 
-        // Together these exceed the memory for entries, so the leader drops the ones that the machine needs.
+        // These four puts exceed the memory limit for log entries, so the leader drops entries that the stopped machine needs.
         for (int count = 0; count < 4; count++)
         {
             string text = $"{machine.Number}/{count}".PadRight((int)Settings.EntryBytes / 3);

@@ -40,7 +40,7 @@ public sealed partial class SimulatedRun
             machine.StartFromSnapshot(database.ToArray(), restored.Machines);
         }
 
-        // One member may have missed the restore, or have been restored with other options.
+        // Sometimes imitate an operator's mistake: one of three members is not restored, or is restored with a revision bump.
         Machine? wrong = restored.Machines.Except(right).SingleOrDefault();
         if (_random.Next(2) == 0)
         {

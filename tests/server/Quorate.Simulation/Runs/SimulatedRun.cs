@@ -13,7 +13,9 @@ public sealed partial class SimulatedRun
     private readonly Random _random;
     private readonly FailingCall? _failing;
 
-    /// <summary>The number of clients created for the final faults. Each needs its own number to write unique values.</summary>
+    /// <summary>
+    /// The number of clients created for the faults at the end of a run. Each client needs its own number to write unique values.
+    /// </summary>
     private int _lastClients;
 
     public SimulatedRun(RunOptions options)

@@ -75,7 +75,7 @@ public sealed class BoltModelTests
             reader.Dispose();
             if (random.Next(10) == 0)
             {
-                // A copy must also work while the background search for free pages is running.
+                // Copying the database must also work while the background search for free pages is running.
                 using (BoltReadTransaction source = database.BeginCopy())
                 using (FileStream target = File.Create(directory["copy"]))
                 {
@@ -169,7 +169,7 @@ public sealed class BoltModelTests
     }
 
     [Fact]
-    public void A_copy_is_a_database_with_the_same_content()
+    public void A_copy_of_a_database_opens_and_has_the_same_content()
     {
         using var directory = new TemporaryDirectory();
         using BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"]);

@@ -5,8 +5,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Storage.Tests.Bolt;
 
 /// <summary>
-/// The shrinker returns free space to the file system in small steps, and the background search finds the free pages after a
-/// restart.
+/// Tests BoltShrinker, which returns the database's free space to the file system in small steps, and the background search that
+/// finds the free pages after a restart.
 /// </summary>
 public sealed class BoltShrinkerTests
 {
@@ -121,7 +121,7 @@ public sealed class BoltShrinkerTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Free_pages_do_not_count_as_data_after_a_restart_even_before_the_search_finds_them(bool isCounted)
+    public void The_data_size_excludes_free_pages_after_a_restart_even_before_they_are_located(bool isCounted)
     {
         using var directory = new TemporaryDirectory();
         long size;
@@ -134,7 +134,7 @@ public sealed class BoltShrinkerTests
 
         if (!isCounted)
         {
-            // Earlier releases wrote zeros in place of the number of free pages.
+            // Imitate a file of an earlier Quorate release, whose meta pages have zeros in place of the number of free pages.
             using IFile file = LocalFileSystem.Instance.Open(directory["db"], OpenMode.ReadWrite);
             file.Write(BoltMeta.Offset + BoltMeta.SizeWithMarks - 8, new byte[8]);
             file.Write(4096 + BoltMeta.Offset + BoltMeta.SizeWithMarks - 8, new byte[8]);
@@ -172,7 +172,7 @@ public sealed class BoltShrinkerTests
             s_options with { HasStoredIndex = _ => true });
         for (int step = 1; opened.IsSearching; step++)
         {
-            // Each round adds more pages than the search visits, yet the search must finish.
+            // Each round adds more pages than one step of the free page search visits, yet the search must finish.
             Assert.InRange(step, 1, 20);
             Append(opened, step * 10_000, 2000);
             opened.SearchStep(200);
@@ -185,7 +185,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void The_search_finds_exactly_the_free_pages_despite_concurrent_writes()
+    public void The_background_search_for_free_pages_finds_exactly_those_despite_concurrent_writes()
     {
         for (int seed = 1; seed <= 40; seed++)
         {

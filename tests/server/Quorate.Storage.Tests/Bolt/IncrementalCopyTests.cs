@@ -11,7 +11,7 @@ public sealed class IncrementalCopyTests
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    public async Task The_copy_equals_the_final_state_despite_concurrent_commits_and_lost_parts(int seed)
+    public async Task An_incremental_database_copy_equals_its_source_despite_concurrent_commits_and_lost_chunks(int seed)
     {
         using var directory = new TemporaryDirectory();
         using BoltDatabase source = BoltDatabase.Open(LocalFileSystem.Instance, directory["source"], s_options);
@@ -29,7 +29,8 @@ public sealed class IncrementalCopyTests
             using var part = new MemoryStream();
             copy.Read(state, part, random.Next(1, 300_000));
 
-            // Each part is either lost, or stored but never confirmed, or confirmed now, or confirmed later.
+            // Pick what happens to this chunk of the copy: it is lost (0), stored by the receiver but never confirmed (1),
+            // confirmed now (2, 3), or confirmed later (4, 5).
             int fate = random.Next(6);
             await StoreAsync(fate == 0 ? [] : part.ToArray(), target);
             if (fate < 2)
@@ -62,7 +63,7 @@ public sealed class IncrementalCopyTests
     [InlineData("ffffffffffffffff00000001ff", typeof(FormatException))]
     [InlineData("7fffffffffffffff00000001ff", typeof(FormatException))]
     [InlineData("0000000000000000ffffffffff", typeof(FormatException))]
-    public async Task Malformed_records_are_refused(string records, Type error)
+    public async Task Malformed_records_of_an_incremental_database_copy_are_rejected(string records, Type error)
     {
         using var directory = new TemporaryDirectory();
         using IFile target = LocalFileSystem.Instance.Open(directory["target"], OpenMode.CreateNew);

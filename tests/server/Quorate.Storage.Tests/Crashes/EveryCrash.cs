@@ -8,7 +8,10 @@ namespace Quorate.Storage.Tests.Crashes;
 /// </summary>
 internal sealed class EveryCrash : IDisposable
 {
-    /// <summary>The first entry stands for a crash of only the process, after a failed sync.</summary>
+    /// <summary>
+    /// The kinds of crash to try before each disk operation. The first one is a process crash after a failed sync. Kinds with a
+    /// random outcome are listed several times.
+    /// </summary>
     private static readonly CrashLoss[] s_losses =
         [CrashLoss.None, CrashLoss.All, CrashLoss.None, CrashLoss.Tail, CrashLoss.Tail, CrashLoss.AnySector, CrashLoss.AnySector,
             CrashLoss.AnySector];

@@ -14,7 +14,7 @@ public sealed class LogCrashes
     private const long Segment = 16 * 1024;
 
     [Fact]
-    public void A_crash_at_any_disk_operation_keeps_all_synced_records_and_invents_none()
+    public void A_crash_at_any_disk_operation_keeps_all_synced_WAL_records_and_invents_none()
     {
         var disk = new SimulatedDisk(3);
         int count = Run(disk);
@@ -23,7 +23,7 @@ public sealed class LogCrashes
     }
 
     [Fact]
-    public void The_crash_check_fails_on_a_disk_that_ignores_syncs() =>
+    public void The_WAL_crash_test_detects_data_loss_on_a_disk_that_ignores_syncs() =>
         Assert.ThrowsAny<Exception>(() => Run(new SimulatedDisk(3) { LiesAboutSync = true }));
 
     private static int Run(SimulatedDisk disk)

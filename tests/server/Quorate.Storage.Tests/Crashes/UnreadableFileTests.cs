@@ -95,7 +95,7 @@ public sealed partial class UnreadableFileTests
     }
 
     [Fact]
-    public void A_copy_fails_when_it_reaches_a_page_with_a_wrong_checksum()
+    public void Copying_a_database_fails_at_a_page_with_a_wrong_checksum()
     {
         SimulatedDisk disk = Fill();
         using BoltDatabase database = BoltDatabase.Open(disk.Mount(), Path, s_options);
@@ -117,7 +117,7 @@ public sealed partial class UnreadableFileTests
     [InlineData(1000)]
     [InlineData(64 * 1024)]
     [InlineData(3 * PageSize)]
-    public void A_copy_read_in_chunks_of_any_size_is_a_database_with_the_same_content(int length)
+    public void A_database_copied_in_chunks_of_any_size_has_the_same_content(int length)
     {
         SimulatedDisk disk = Fill();
         SimulatedFileSystem files = disk.Mount();

@@ -6,7 +6,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Storage.Tests.Files;
 
 /// <summary>
-/// A deleted file is truncated in steps only if this process deleted it and no other link or open handle can still read it.
+/// Quorate frees the space of a deleted file gradually, by truncating it in steps. Tests that this happens only if this process
+/// deleted the file, and no other hard link or open handle can still read it.
 /// </summary>
 public sealed class DeletedFileTests : IDisposable
 {

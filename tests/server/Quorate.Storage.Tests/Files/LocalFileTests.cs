@@ -17,7 +17,7 @@ public sealed class LocalFileTests : IDisposable
     [Fact]
     public void A_failed_file_operation_throws_an_IOException_that_names_the_path()
     {
-        // These operations fail even for root.
+        // The test uses operations that fail even for root, such as opening a directory as a file.
         string path = _directory["directory"];
         s_files.CreateDirectory(path);
         Assert.Contains(path, Assert.Throws<IOException>(() => s_files.Open(path, OpenMode.ReadWrite)).Message);
@@ -95,7 +95,7 @@ public sealed class LocalFileTests : IDisposable
     [Fact]
     public void A_snapshot_file_that_cannot_be_opened_is_skipped_when_loading_the_newest()
     {
-        // Not even root can open a link to itself.
+        // The snapshot file is a symbolic link to itself, which not even root can open.
         string path = _directory["0000000000000001-0000000000000002.snap"];
         File.CreateSymbolicLink(path, path);
         Assert.Throws<StorageException>(() => new SnapshotFiles(s_files, _directory.Path).Load(path));

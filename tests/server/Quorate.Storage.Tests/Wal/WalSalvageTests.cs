@@ -23,7 +23,7 @@ public sealed class WalSalvageTests
     [InlineData(5, -40, 200, Last)]
     [InlineData(25, 0, 1, 24)]
     [InlineData(21, 0, 1, Applied)]
-    public void Salvage_keeps_unapplied_entries_up_to_the_first_damaged_one(ulong damaged, int offset, int length, ulong last)
+    public void WAL_salvage_keeps_unapplied_entries_up_to_the_first_damage(ulong damaged, int offset, int length, ulong last)
     {
         Write(Entries(2, 1, Last));
         Erase($"<2 {damaged}>", offset, length);
@@ -33,7 +33,7 @@ public sealed class WalSalvageTests
     }
 
     [Fact]
-    public void Salvage_drops_a_new_leaders_entries_if_the_first_of_them_is_damaged()
+    public void Salvaging_a_WAL_drops_a_new_leaders_entries_if_the_first_of_them_is_damaged()
     {
         Write([.. Entries(2, 1, 25), .. Entries(3, 25, Last)]);
         Erase("<3 25>", 0, 1);
@@ -58,7 +58,9 @@ public sealed class WalSalvageTests
     private static string[] Texts(IEnumerable<Entry> entries) =>
         [.. entries.Select(entry => Encoding.ASCII.GetString(entry.Data.Span))];
 
-    /// <summary>Writes one batch, which has no checksum records between its entries, like a log of etcd.</summary>
+    /// <summary>
+    /// Creates a WAL with all entries in one batch, so that, as in a WAL of etcd, no checksum records lie between them.
+    /// </summary>
     private void Write(Entry[] entries)
     {
         using WriteAheadLog log = WriteAheadLog.Create(_files, Directory, [1, 2, 3], segmentLimit: 8192);
