@@ -19,18 +19,23 @@ internal static class MembershipHistory
         HasWholeMembership(backend, snapshot) || snapshot.Data.Length == 0 ? null : V2Membership.Parse(snapshot.Data);
 
     /// <summary>
-    /// Whether the members in the database can be trusted although the file of the last snapshot is lost. They can if the log's
-    /// record of the snapshot lists the same ones, or if a program that stores client URLs has run since the last restore.
+    /// Whether the members in the database can be trusted although the file of the last snapshot is lost. They must be those of
+    /// the log's record of that snapshot, but for later additions and removals. The records of etcd 3.4 list no members.
     /// </summary>
-    public static bool IsKnownWithoutDocument(ClusterView stored, Backend backend, WalSnapshot snapshot)
+    public static bool IsKnownWithoutDocument(ClusterView stored, WalSnapshot snapshot, IEnumerable<Entry> laterEntries)
     {
-        if (snapshot.ConfState is { } recorded
-            && recorded.Voters.Concat(recorded.Learners).ToHashSet().SetEquals(stored.Members.Keys))
+        if (snapshot.ConfState is not { } state)
         {
-            return true;
+            return false;
         }
 
-        return HasClientUrls(backend) && !IsJustRestored(backend, snapshot.Term, snapshot.Index);
+        ulong[] recorded = [.. state.Voters, .. state.Learners];
+        ILookup<ConfChangeType, ulong> changed = laterEntries.Where(entry => entry.Type == EntryType.ConfChange)
+            .Select(entry => RaftWire.DecodeConfChange(entry.Data))
+            .ToLookup(change => change.Type, change => change.NodeId);
+        IEnumerable<ulong> added = changed[ConfChangeType.AddNode].Concat(changed[ConfChangeType.AddLearnerNode]);
+        return stored.Members.Keys.Except(recorded).All(added.Contains)
+            && recorded.Except(stored.Members.Keys).All(changed[ConfChangeType.RemoveNode].Contains);
     }
 
     /// <summary>Restores the membership at the database's index when a member restarts.</summary>
@@ -71,14 +76,12 @@ internal static class MembershipHistory
         backend.ReadAll(Buckets.Members).Any(row => row.Value.AsSpan().IndexOf("\"clientURLs\":[\""u8) >= 0);
 
     /// <summary>
-    /// The tools of 3.4 leave the old members in a newer database too. No member of the new cluster has published itself yet.
+    /// The tools of 3.4 leave the old members in a newer database too. Only a restore makes a snapshot of term 1, and no member
+    /// of the new cluster has published itself in it.
     /// </summary>
     private static bool HasMembersFromBeforeRestore(ClusterStore cluster, Backend backend, Snapshot? snapshot) =>
-        snapshot is { Data.Length: > 0 } && IsJustRestored(backend, snapshot.Metadata.Term, snapshot.Metadata.Index)
+        snapshot is { Metadata.Term: 1, Data.Length: > 0 } && backend.ConsistentIndex <= snapshot.Metadata.Index
         && cluster.View.Members.Values.Any(member => member.HasPublished);
-
-    /// <summary>Only a restore makes a snapshot of term 1.</summary>
-    private static bool IsJustRestored(Backend backend, ulong term, ulong index) => term == 1 && backend.ConsistentIndex <= index;
 
     private static void Apply(ClusterStore cluster, InternalRaftRequest request)
     {

@@ -157,7 +157,7 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         {
             MembershipHistory.Restore(cluster, backend, snapshot, contents.Entries);
         }
-        else if (!options.ForceNewCluster && !MembershipHistory.IsKnownWithoutDocument(cluster.View, backend, start))
+        else if (!options.ForceNewCluster && !MembershipHistory.IsKnownWithoutDocument(cluster.View, start, contents.Entries))
         {
             throw new BootstrapException($"the snapshot file {snapshots.PathOf(start.Term, start.Index)} is missing, damaged or "
                 + $"unreadable, and the database may list other members than it does; if it cannot be put back, {Remedy}");

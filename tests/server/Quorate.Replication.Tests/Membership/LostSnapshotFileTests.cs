@@ -1,9 +1,12 @@
 using Quorate.Mvcc.Backing;
+using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
+using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Tests.Membership;
 
@@ -51,5 +54,29 @@ public sealed class LostSnapshotFileTests
         BootstrapException error = Assert.Throws<BootstrapException>(() => _cluster[0].Start());
 
         Assert.Contains($"{_snapshots}/0000000000000001-0000000000000002.snap is missing", error.Message);
+    }
+
+    [Theory]
+    [InlineData("1 2", null, "", false)]
+    [InlineData("1 2 3", "1 2", "", false)]
+    [InlineData("1 2 3", "1 2", "AddLearnerNode 3", true)]
+    [InlineData("1", "1 2", "RemoveNode 2", true)]
+    [InlineData("1", "1 2", "UpdateNode 2", false)]
+    public void Stored_members_are_trusted_only_if_the_log_confirms_them(string stored, string? recorded, string change,
+        bool isTrusted)
+    {
+        static ulong[] Ids(string text) => [.. text.Split(' ').Select(ulong.Parse)];
+        Dictionary<ulong, ClusterMember> members =
+            Ids(stored).ToDictionary(key => key, key => new ClusterMember(key, [], "name", ["http://client"], false));
+        var snapshot = new WalSnapshot(5, 2, recorded is null ? null : new ConfState { Voters = [.. Ids(recorded)] });
+        var entries = new List<Entry>();
+        if (change.Split(' ') is [string type, string id])
+        {
+            var later = new ConfChange(0, Enum.Parse<ConfChangeType>(type), Ids(id)[0], default);
+            entries.Add(new Entry(2, 6, EntryType.ConfChange, RaftWire.Encode(later)));
+        }
+
+        var view = new ClusterView(1, members, new HashSet<ulong>(), null, null);
+        Assert.Equal(isTrusted, MembershipHistory.IsKnownWithoutDocument(view, snapshot, entries));
     }
 }
