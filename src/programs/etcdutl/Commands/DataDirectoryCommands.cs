@@ -41,9 +41,14 @@ internal static class DataDirectoryCommands
 
         foreach (string part in parts)
         {
-            if (!GoText.TryInt64(part, out _, out string fault))
+            if (!GoText.TryInt64(part, out long number, out string fault))
             {
                 throw CommandException.BadArguments($"failed to parse target version: {fault}");
+            }
+
+            if (number is < 0 or > int.MaxValue)
+            {
+                throw CommandException.BadArguments($"failed to parse target version: {part} is out of range");
             }
         }
 

@@ -22,6 +22,8 @@ public sealed class EtcdutlTests(OneMember member) : IClassFixture<OneMember>
         "Error: wrong target version format, expected \"X.Y\", got \"3.6.1\"\n")]
     [InlineData("migrate --data-dir /none --target-version 3.x", 128,
         "Error: failed to parse target version: strconv.ParseInt: parsing \"x\": invalid syntax\n")]
+    [InlineData("migrate --data-dir /none --target-version 3.-1", 128,
+        "Error: failed to parse target version: -1 is out of range\n")]
     [InlineData("migrate --data-dir /none --target-version 3.4", 128,
         "Error: target version \"3.4\" not supported. Minimal \"3.5\"\n")]
     [InlineData("migrate --data-dir /none --target-version 3.6", 1,
