@@ -158,6 +158,6 @@ internal static class UtlProgram
     private static FlagSet GlobalFlags() => new FlagSet()
         .Add("write-out", FlagSet.Kind.Text, "simple", "Output format: simple, json, fields or table", 'w')
         .Add("timeout", FlagSet.Kind.Duration, "10s",
-            "How long to wait for a database that a running member uses; 0 means no limit")
+            "Time limit for opening a database while a running member uses it; 0 means no limit")
         .Add("help", FlagSet.Kind.Boolean, "false", "Print the help for the command", 'h');
 }

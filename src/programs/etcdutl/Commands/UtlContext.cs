@@ -9,7 +9,7 @@ internal sealed record UtlContext(FlagSet Flags, IReadOnlyList<string> Arguments
     /// <summary>Lines for a console on the error stream; results go to standard output.</summary>
     public static EtcdLog Log { get; } = new(LogLevel.Info, ["stderr"], isConsole: true, TimeProvider.System);
 
-    /// <summary>How long to wait for a database that a running member uses; 0 for no limit.</summary>
+    /// <summary>Time limit for opening a database while a running member uses it; 0 for no limit.</summary>
     public TimeSpan Timeout => Flags.Duration("timeout");
 
     private string Format => Flags.Text("write-out");

@@ -57,7 +57,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Recovery_of_a_member_that_has_not_received_any_entry_uses_its_advertised_URL()
+    public void Force_new_cluster_on_a_member_with_an_empty_log_lists_the_member_with_its_advertised_peer_URL()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember joining = cluster.AddMachine("b");

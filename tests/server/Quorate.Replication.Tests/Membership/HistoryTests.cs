@@ -20,7 +20,7 @@ public sealed class HistoryTests
     [InlineData("restored-0-0", "inherited-0-a", true)]
     [InlineData("recovered-a-b", "founded-0-a", true)]
     [InlineData("recovered-a-b", null, false)]
-    public void Two_history_ids_differ_only_if_a_field_that_is_set_in_both_differs(string one, string? other, bool differ)
+    public void Comparing_history_ids_treats_a_zero_field_or_a_missing_id_as_a_wildcard(string one, string? other, bool differ)
     {
         Assert.Equal(one, History.Parse(one)!.ToString());
         Assert.Equal(differ, History.Differ(History.Parse(one), History.Parse(other)));
