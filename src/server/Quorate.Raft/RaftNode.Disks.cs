@@ -70,6 +70,20 @@ public sealed partial class RaftNode
         }
     }
 
+    /// <summary>
+    /// A request for a vote that shows a better log comes from a member that will never vote for this one. With slow disks, this
+    /// member's next election would interrupt that member's, term after term. So it waits twice as long each time.
+    /// </summary>
+    private void YieldToBetterLog(Message message)
+    {
+        if (message.Type is MessageType.Vote or MessageType.PreVote && Role == RaftRole.Candidate
+            && _log.IsUpToDate(message.Index, message.LogTerm)
+            && (message.Index, message.LogTerm) != (_log.LastIndex, _log.LastTerm))
+        {
+            AllowForVotes(2 * _voteTicks);
+        }
+    }
+
     private void AllowForVotes(int ticks) => _voteTicks = Math.Clamp(ticks, _voteTicks, SlowestVote * _options.ElectionTick);
 
     /// <summary>

@@ -39,6 +39,7 @@ public sealed partial class RaftNode
         }
 
         NoticeLateVote(message);
+        YieldToBetterLog(message);
         LearnCommitFromRefusal(message);
         StepLocal(message);
     }

@@ -44,7 +44,57 @@ public sealed class ElectionTimeoutTests
         Assert.True(conflicts < 300, $"{conflicts} of 1000 elections begin with two candidates");
     }
 
+    [Fact]
+    public void With_a_slow_disk_a_candidate_waits_longer_after_it_has_seen_a_rival_with_a_better_log()
+    {
+        int timeout = TicksToNextCampaign(syncTicks: 0, rivalIndex: 0);
+
+        Assert.Equal(timeout, TicksToNextCampaign(syncTicks: 0, rivalIndex: 1));
+        Assert.Equal(2 * timeout, TicksToNextCampaign(syncTicks: 6, rivalIndex: 0));
+        Assert.Equal(3 * timeout, TicksToNextCampaign(syncTicks: 6, rivalIndex: 1));
+    }
+
+    /// <param name="syncTicks">How long the candidate's own vote takes to reach its disk.</param>
+    /// <param name="rivalIndex">The last index in the rival's log. The candidate's log is empty.</param>
+    private static int TicksToNextCampaign(int syncTicks, ulong rivalIndex)
+    {
+        TestNode node = CreateNode(new Random(4));
+        node.SlowDisk = true;
+        node.Raft.Campaign();
+        node.Work();
+        for (int tick = 0; tick < syncTicks; tick++)
+        {
+            node.Raft.Tick();
+        }
+
+        node.SlowDisk = false;
+        node.Persist();
+        node.Raft.Step(
+            new Message { Type = MessageType.PreVote, From = 2, To = 1, Term = 2, LogTerm = rivalIndex, Index = rivalIndex });
+        node.Work();
+        int ticks = 0;
+        for (; node.Raft.Term == 1 && ticks < 100 * ElectionTick; ticks++)
+        {
+            node.Raft.Tick();
+        }
+
+        return ticks;
+    }
+
     private static int TicksToCampaign(Random random)
+    {
+        TestNode node = CreateNode(random);
+        int ticks = 0;
+        while (node.Raft.Role == RaftRole.Follower)
+        {
+            node.Raft.Tick();
+            ticks++;
+        }
+
+        return ticks;
+    }
+
+    private static TestNode CreateNode(Random random)
     {
         var disk = new TestDisk();
         disk.Write(new Append
@@ -54,20 +104,13 @@ public sealed class ElectionTimeoutTests
             Entries = [],
             MessagesAfter = [],
         });
-        var node = new TestNode(1, () => new RaftOptions
+        return new TestNode(1, () => new RaftOptions
         {
             Id = 1,
             ElectionTick = ElectionTick,
             PreVote = false,
-            Random = random
+            WaitsForSlowVotes = true,
+            Random = random,
         }, disk);
-        int ticks = 0;
-        while (node.Raft.Role == RaftRole.Follower)
-        {
-            node.Raft.Tick();
-            ticks++;
-        }
-
-        return ticks;
     }
 }
