@@ -59,6 +59,10 @@ public sealed class DamagedFilesTests
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         await PutMarkAsync(cluster.Members[0]);
         ClusterMember member = cluster.Members[1];
+
+        // A snapshot forces a commit. The first commit extends the file, and could undo a truncation that races with it.
+        await Ctl.To(member).RunAsync("get", "marked");
+        await Ctl.To(member).RunAsync("snapshot", "save", $"{member.DataDirectory}.db");
         await TruncateAsync(Path.Combine(member.DataDirectory, "member", "snap", "db"), 9000);
         using (var connection = new Connection(member))
         {
