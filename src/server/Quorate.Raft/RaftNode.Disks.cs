@@ -71,14 +71,13 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A request for a vote that shows a better log comes from a member that will never vote for this one. With slow disks, this
-    /// member's next election would interrupt that member's, term after term. So it waits twice as long each time.
+    /// With slow disks, two candidates can interrupt each other term after term, because each hears of the other too late. So the
+    /// one with the worse log, or with the lower id if the logs are equal, waits twice as long each time it meets the other.
     /// </summary>
-    private void YieldToBetterLog(Message message)
+    private void YieldToRival(Message message)
     {
         if (message.Type is MessageType.Vote or MessageType.PreVote && Role == RaftRole.Candidate
-            && _log.IsUpToDate(message.Index, message.LogTerm)
-            && (message.Index, message.LogTerm) != (_log.LastIndex, _log.LastTerm))
+            && (message.LogTerm, message.Index, message.From).CompareTo((_log.LastTerm, _log.LastIndex, Id)) > 0)
         {
             AllowForVotes(2 * _voteTicks);
         }

@@ -39,7 +39,7 @@ public sealed partial class RaftNode
         }
 
         NoticeLateVote(message);
-        YieldToBetterLog(message);
+        YieldToRival(message);
         LearnCommitFromRefusal(message);
         StepLocal(message);
     }

@@ -45,18 +45,20 @@ public sealed class ElectionTimeoutTests
     }
 
     [Fact]
-    public void With_a_slow_disk_a_candidate_waits_longer_after_it_has_seen_a_rival_with_a_better_log()
+    public void With_a_slow_disk_a_candidate_waits_longer_after_it_has_seen_a_rival_with_a_better_log_or_a_higher_id()
     {
         int timeout = TicksToNextCampaign(syncTicks: 0, rivalIndex: 0);
 
         Assert.Equal(timeout, TicksToNextCampaign(syncTicks: 0, rivalIndex: 1));
         Assert.Equal(2 * timeout, TicksToNextCampaign(syncTicks: 6, rivalIndex: 0));
         Assert.Equal(3 * timeout, TicksToNextCampaign(syncTicks: 6, rivalIndex: 1));
+        Assert.Equal(3 * timeout, TicksToNextCampaign(syncTicks: 6, rivalIndex: 0, rivalId: 3));
     }
 
     /// <param name="syncTicks">How long the candidate's own vote takes to reach its disk.</param>
     /// <param name="rivalIndex">The last index in the rival's log. The candidate's log is empty.</param>
-    private static int TicksToNextCampaign(int syncTicks, ulong rivalIndex)
+    /// <param name="rivalId">The candidate's own id is 2.</param>
+    private static int TicksToNextCampaign(int syncTicks, ulong rivalIndex, ulong rivalId = 1)
     {
         TestNode node = CreateNode(new Random(4));
         node.SlowDisk = true;
@@ -70,7 +72,7 @@ public sealed class ElectionTimeoutTests
         node.SlowDisk = false;
         node.Persist();
         node.Raft.Step(
-            new Message { Type = MessageType.PreVote, From = 2, To = 1, Term = 2, LogTerm = rivalIndex, Index = rivalIndex });
+            new Message { Type = MessageType.PreVote, From = rivalId, To = 2, Term = 2, LogTerm = rivalIndex, Index = rivalIndex });
         node.Work();
         int ticks = 0;
         for (; node.Raft.Term == 1 && ticks < 100 * ElectionTick; ticks++)
@@ -104,9 +106,9 @@ public sealed class ElectionTimeoutTests
             Entries = [],
             MessagesAfter = [],
         });
-        return new TestNode(1, () => new RaftOptions
+        return new TestNode(2, () => new RaftOptions
         {
-            Id = 1,
+            Id = 2,
             ElectionTick = ElectionTick,
             PreVote = false,
             WaitsForSlowVotes = true,
