@@ -21,6 +21,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
     private readonly IFile _file;
     private readonly BoltOptions _options;
+    private readonly long _sizeAtOpening;
     private readonly Lock _readersLock = new();
     private readonly SortedDictionary<ulong, (int Count, ulong HighWater)> _readers = [];
     private readonly FreePages _free = new();
@@ -53,6 +54,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
                 $"{Path}: the file has {_fileLength} bytes, its {_meta.HighWater} pages need {needed}: it was cut off");
         }
 
+        _sizeAtOpening = needed;
         _seals.AreComplete = _meta.IsSealed;
         _seals.Grow(_fileLength / PageSize);
         _mapping = Map(needed, options.ReadOnly ? needed : Math.Max(options.InitialMapSize, _fileLength));
@@ -79,6 +81,10 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// The bytes that the newest state needs. Unlike <see cref="SizeInUse"/>, it leaves out pages that only older readers keep.
     /// </summary>
     public long DataSize => (long)Volatile.Read(ref _dataCount) * PageSize;
+
+    /// <summary>The bytes by which the database has grown since it was opened, as far as it has that many without data.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public long Borrowed => Math.Max(Math.Min(Size - _sizeAtOpening, Size - DataSize), 0);
 
     private ulong _highWater;
     private ulong _freeCount;
