@@ -20,8 +20,10 @@ internal static class MembershipHistory
 
     /// <summary>
     /// Whether the members in the database can be trusted although the file of the last snapshot is lost. They must be those of
-    /// the log's record of that snapshot, but for later additions and removals. The records of etcd 3.4 list no members.
+    /// the log's record of that snapshot, but for later additions and removals. The records of etcd 3.4 list no members, and
+    /// early patches of 3.5 store a promoted voter as a learner.
     /// </summary>
+    /// <param name="laterEntries">The entries after the snapshot whose effects are in the database.</param>
     public static bool IsKnownWithoutDocument(ClusterView stored, WalSnapshot snapshot, IEnumerable<Entry> laterEntries)
     {
         if (snapshot.ConfState is not { } state)
@@ -34,8 +36,10 @@ internal static class MembershipHistory
             .Select(entry => RaftWire.DecodeConfChange(entry.Data))
             .ToLookup(change => change.Type, change => change.NodeId);
         IEnumerable<ulong> added = changed[ConfChangeType.AddNode].Concat(changed[ConfChangeType.AddLearnerNode]);
+        IEnumerable<ulong> voters = state.Voters.Concat(changed[ConfChangeType.AddNode]);
         return stored.Members.Keys.Except(recorded).All(added.Contains)
-            && recorded.Except(stored.Members.Keys).All(changed[ConfChangeType.RemoveNode].Contains);
+            && recorded.Except(stored.Members.Keys).All(changed[ConfChangeType.RemoveNode].Contains)
+            && !stored.Sorted.Any(member => member.IsLearner && voters.Contains(member.Id));
     }
 
     /// <summary>Restores the membership at the database's index when a member restarts.</summary>

@@ -157,7 +157,8 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         {
             MembershipHistory.Restore(cluster, backend, snapshot, contents.Entries);
         }
-        else if (!options.ForceNewCluster && !MembershipHistory.IsKnownWithoutDocument(cluster.View, start, contents.Entries))
+        else if (!options.ForceNewCluster && !MembershipHistory.IsKnownWithoutDocument(cluster.View, start,
+            contents.Entries.Where(entry => entry.Index <= backend.ConsistentIndex)))
         {
             throw new BootstrapException($"the snapshot file {snapshots.PathOf(start.Term, start.Index)} is missing, damaged or "
                 + $"unreadable, and the database may list other members than it does; if it cannot be put back, {Remedy}");

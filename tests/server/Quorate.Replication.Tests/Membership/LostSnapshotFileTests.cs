@@ -62,12 +62,16 @@ public sealed class LostSnapshotFileTests
     [InlineData("1 2 3", "1 2", "AddLearnerNode 3", true)]
     [InlineData("1", "1 2", "RemoveNode 2", true)]
     [InlineData("1", "1 2", "UpdateNode 2", false)]
+    [InlineData("1 9", "1", "AddLearnerNode 9", true)]
+    [InlineData("1 9", "1 9", "", false)]
+    [InlineData("1 9", "1", "AddNode 9", false)]
     public void Stored_members_are_trusted_only_if_the_log_confirms_them(string stored, string? recorded, string change,
         bool isTrusted)
     {
+        const ulong Learner = 9;
         static ulong[] Ids(string text) => [.. text.Split(' ').Select(ulong.Parse)];
         Dictionary<ulong, ClusterMember> members =
-            Ids(stored).ToDictionary(key => key, key => new ClusterMember(key, [], "name", ["http://client"], false));
+            Ids(stored).ToDictionary(key => key, key => new ClusterMember(key, [], "name", ["http://client"], key == Learner));
         var snapshot = new WalSnapshot(5, 2, recorded is null ? null : new ConfState { Voters = [.. Ids(recorded)] });
         var entries = new List<Entry>();
         if (change.Split(' ') is [string type, string id])
