@@ -25,6 +25,7 @@ public sealed partial class SimulatedRun
             return members.Length > 0 && members.Length == members[0].Member?.Cluster.Members.Count
                 && members.All(machine => machine.IsServing)
                 && members.Select(machine => machine.Member!.AppliedIndex).Distinct().Count() == 1
+                && members.Select(machine => machine.Member!.Term).Distinct().Count() == 1
                 && members.Count(machine => machine.Member!.IsLeader) == 1
                 && members.Single(machine => machine.Member!.IsLeader).Core!.Status().Progress.Values
                     .All(progress => progress.State == ProgressState.Replicate);
