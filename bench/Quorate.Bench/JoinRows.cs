@@ -68,7 +68,7 @@ internal sealed class JoinRows(ServerUnderTest server) : IDisposable
     {
         var watch = Stopwatch.StartNew();
         int[] indexes = [.. Enumerable.Range(server.Addresses.Count, count)];
-        string urls = string.Join(',', server.Addresses.Select(address => $"http://{address}:2379"));
+        string urls = string.Join(',', server.Addresses.Select(address => Tls.Url(address, 2379)));
         _processes.AddRange(indexes.Select(index => server.StartMember(AddressOf(index), index, "--join", urls)));
         foreach (string address in indexes.Select(AddressOf))
         {

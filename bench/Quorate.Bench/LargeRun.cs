@@ -158,7 +158,7 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
     private void AddMember()
     {
         string[] cluster = [server.Addresses[0], server.Addresses[0] + "0"];
-        var request = new MemberAddRequest { PeerURLs = { $"http://{cluster[1]}:2380" }, IsLearner = true };
+        var request = new MemberAddRequest { PeerURLs = { Tls.Url(cluster[1], 2380) }, IsLearner = true };
         ulong id = MemberAddResponse.Parser.ParseFrom(server.Ask(Requests.MemberAdd, request)).Member.ID;
         using Process member = server.StartMember(cluster, 1, "existing");
         try

@@ -29,6 +29,7 @@ public sealed class LeanConnection : IDisposable
     private const byte EndHeaders = 4;
 
     private readonly Socket _socket;
+    private readonly Stream _stream;
     private readonly byte[] _firstHeaders;
 
     /// <summary>Method and scheme, and the fields of the table.</summary>
@@ -55,6 +56,8 @@ public sealed class LeanConnection : IDisposable
         _socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         Patience = TimeSpan.FromHours(1);
         _socket.Connect(host, port);
+        var plain = new NetworkStream(_socket);
+        _stream = Tls.Current?.Secure(plain, host) ?? plain;
         _firstHeaders = EncodeHeaders(method, $"{host}:{port}", token);
         _laterHeaders = token is null ? [0x83, 0x86, 0xc1, 0xc0, 0xbf, 0xbe] : [0x83, 0x86, 0xc2, 0xc1, 0xc0, 0xbf, 0xbe];
         Queue("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8);
@@ -64,7 +67,7 @@ public sealed class LeanConnection : IDisposable
         Flush();
     }
 
-    /// <summary>How long the server may neither send nor receive before that is a <see cref="SocketException"/>.</summary>
+    /// <summary>How long the server may neither send nor receive before that is an <see cref="IOException"/>.</summary>
     public TimeSpan Patience
     {
         init => _socket.ReceiveTimeout = _socket.SendTimeout = (int)value.TotalMilliseconds;
@@ -136,13 +139,11 @@ public sealed class LeanConnection : IDisposable
 
     public void Flush()
     {
-        int sent = 0;
-        while (sent < _queued)
+        if (_queued > 0)
         {
-            sent += _socket.Send(_output.AsSpan(sent, _queued - sent));
+            _stream.Write(_output.AsSpan(0, _queued));
+            _queued = 0;
         }
-
-        _queued = 0;
     }
 
     /// <summary>Makes one call and waits for its end. Returns the number of bytes of the response.</summary>
@@ -251,7 +252,7 @@ public sealed class LeanConnection : IDisposable
             _start = 0;
         }
 
-        int count = _socket.Receive(_input.AsSpan(_end));
+        int count = _stream.Read(_input.AsSpan(_end));
         if (count == 0)
         {
             throw new IOException("the server closed the connection");

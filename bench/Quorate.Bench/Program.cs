@@ -5,18 +5,24 @@ using Quorate.Bench.Tenants;
 
 // Starts each program in turn with the same load on the same machine, and prints each figure with its ratio.
 const string Usage = """
-    usage: Quorate.Bench GO_ETCD OUR_ETCD [MEMBERS [SECONDS [ROWS [NODES]]]]
+    usage: Quorate.Bench [--tls] GO_ETCD OUR_ETCD [MEMBERS [SECONDS [ROWS [NODES]]]]
            Quorate.Bench --attach ADDRESS PROCESS_ID [SECONDS [ROWS]]
-           Quorate.Bench --large ETCD [GIGABYTES [NODES [TASKS]]]
+           Quorate.Bench [--tls] --large ETCD [GIGABYTES [NODES [TASKS]]]
     """;
 string[] defaults = ["put", "range", "serializable", "txn", "list1000", "list10000"];
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
+if (args is ["--tls", not "--attach", ..])
+{
+    Tls.Enable();
+    args = args[1..];
+}
+
 Row[] known =
 [
-    .. Rows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All,
+    .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All,
     .. KubernetesRows.For(args.Length > 5 && args[0] != "--attach" ? int.Parse(args[5]) : 0),
 ];
-if (args.Length < 2)
+if (args.Length < 2 || args[0] == "--tls")
 {
     Console.Error.WriteLine($"{Usage}\nrows: {string.Join(' ', known.Select(row => row.Name))}");
     return 2;
@@ -83,7 +89,7 @@ catch (Exception error) when (error is IOException or System.ComponentModel.Win3
 }
 
 Console.WriteLine($"{string.Join(" and ", rows.Select(row => row.Members ?? members).Distinct())} member(s), "
-    + $"{duration.TotalSeconds} s a row");
+    + $"{duration.TotalSeconds} s a row{(Tls.Current is null ? "" : ", TLS")}");
 Console.WriteLine("| row | figure | Go etcd | Quorate | ratio |\n|---|---|---|---|---|");
 foreach (Row row in rows)
 {

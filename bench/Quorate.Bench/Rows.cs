@@ -76,7 +76,8 @@ public static class Rows
     }
 
     /// <summary>
-    /// One client that waits for each answer, beside the least that this takes: a sync, and a call without work.
+    /// One client that waits for each answer, beside the least that this takes: a sync and a call without work. In a cluster
+    /// a second such call stands for the round trip to a peer.
     /// </summary>
     private static Figure[] PutAlone(ServerUnderTest server, TimeSpan duration)
     {
@@ -90,7 +91,7 @@ public static class Rows
         return
         [
             .. puts.Figures, new("fdatasync p50 ms", sync), new("bare call p50 ms", call),
-            new("put / (fdatasync + call)", puts.Percentile(0.5) / (sync + call)),
+            new("put / floor", puts.Percentile(0.5) / (sync + (server.Addresses.Count > 1 ? 2 * call : call))),
         ];
     }
 

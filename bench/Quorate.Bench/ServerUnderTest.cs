@@ -59,7 +59,7 @@ public sealed class ServerUnderTest : IDisposable
 
     /// <summary>Starts the process of one member of a cluster at some addresses.</summary>
     public Process StartMember(IReadOnlyList<string> cluster, int index, string state) => StartMember(cluster[index], index,
-        "--initial-cluster", string.Join(',', cluster.Select((each, number) => $"m{number}=http://{each}:2380")),
+        "--initial-cluster", string.Join(',', cluster.Select((each, number) => $"m{number}={Tls.Url(each, 2380)}")),
         "--initial-cluster-state", state);
 
     /// <summary>Starts the process of a member with the flags that lead it to its cluster.</summary>
@@ -68,10 +68,11 @@ public sealed class ServerUnderTest : IDisposable
         var start = new ProcessStartInfo(_program,
         [
             "--name", $"m{index}", "--data-dir", DirectoryOf(index),
-            "--listen-client-urls", $"http://{address}:2379", "--advertise-client-urls", $"http://{address}:2379",
-            "--listen-peer-urls", $"http://{address}:2380", "--initial-advertise-peer-urls", $"http://{address}:2380",
+            "--listen-client-urls", Tls.Url(address, 2379), "--advertise-client-urls", Tls.Url(address, 2379),
+            "--listen-peer-urls", Tls.Url(address, 2380), "--initial-advertise-peer-urls", Tls.Url(address, 2380),
             .. clusterFlags, "--quota-backend-bytes", $"{200L << 30}",
             "--log-level", _logLevel, "--log-outputs", $"{DirectoryOf(index)}.log", .. _flags,
+            .. Tls.Current?.MemberFlags(DirectoryOf(index), address) ?? [],
         ])
         {
             RedirectStandardError = true,
@@ -168,9 +169,28 @@ public sealed class ServerUnderTest : IDisposable
     }
 
     /// <summary>The first member's resident memory without the page cache, in MiB: what the system cannot reclaim.</summary>
-    public double OwnMiB() => double.Parse(
-        File.ReadLines($"/proc/{_processes[0].Id}/status").First(line => line.StartsWith("RssAnon:", StringComparison.Ordinal))
-            ["RssAnon:".Length..^"kB".Length], CultureInfo.InvariantCulture) / 1024;
+    public double OwnMiB() => MiBOf(_processes[0], "RssAnon");
+
+    /// <summary>The sum over all members of a field of /proc/PID/status, in MiB.</summary>
+    public double SumMiB(string field) => _processes.Sum(process => MiBOf(process, field));
+
+    /// <summary>Runs the <c>etcdctl</c> in the program's folder. Throws an <see cref="IOException"/> if it fails.</summary>
+    public void RunEtcdctl(params string[] arguments)
+    {
+        string program = Path.Combine(Path.GetDirectoryName(_program)!, "etcdctl");
+        string[] files = Tls.Current is null ? [] : Tls.ClientFlags(DirectoryOf(0));
+        var start = new ProcessStartInfo(program, [$"--endpoints={Tls.Url(Addresses[0], 2379)}", .. files, .. arguments])
+        {
+            RedirectStandardOutput = true,
+        };
+        using Process command = Process.Start(start)!;
+        command.StandardOutput.ReadToEnd();
+        command.WaitForExit();
+        if (command.ExitCode != 0)
+        {
+            throw new IOException($"{program} has ended with {command.ExitCode}");
+        }
+    }
 
     public void Dispose()
     {
@@ -180,6 +200,10 @@ public sealed class ServerUnderTest : IDisposable
             Directory.Delete(_directory, recursive: true);
         }
     }
+
+    private static double MiBOf(Process process, string field) => double.Parse(
+        File.ReadLines($"/proc/{process.Id}/status").First(line => line.StartsWith($"{field}:", StringComparison.Ordinal))
+            [(field.Length + 1)..^"kB".Length], CultureInfo.InvariantCulture) / 1024;
 
     private static bool Answers(string address, bool isSerializable)
     {
