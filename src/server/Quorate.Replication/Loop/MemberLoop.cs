@@ -276,6 +276,9 @@ internal sealed partial class MemberLoop : Worker
             {
                 _reads.Answer(read);
             }
+
+            // Reads that arrived during the answered round must not wait for whatever wakes the loop next.
+            _reads.Start();
         }
     }
 

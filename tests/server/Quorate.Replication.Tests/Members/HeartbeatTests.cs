@@ -2,6 +2,25 @@ namespace Quorate.Replication.Tests.Members;
 
 public sealed class HeartbeatTests
 {
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_read_that_arrives_during_the_round_of_another_does_not_wait_for_the_next_heartbeat(bool isAtLeader)
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        cluster.RunFor(TimeSpan.FromSeconds(1));
+        VirtualMember[] followers = [.. cluster.Machines.Where(machine => machine != cluster.Leader)];
+        VirtualMember reader = isAtLeader ? cluster.Leader : followers[0];
+        followers[1].IsConnected = false;
+
+        Task first = reader.Running.ReadBarrierAsync(CancellationToken.None).AsTask();
+        reader.Running.Step(null);
+        Task second = reader.Running.ReadBarrierAsync(CancellationToken.None).AsTask();
+        cluster.Settle();
+
+        Assert.Equal((true, true), (first.IsCompletedSuccessfully, second.IsCompletedSuccessfully));
+    }
+
     [Fact]
     public void Late_heartbeats_are_counted_and_logged()
     {
