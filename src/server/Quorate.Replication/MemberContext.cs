@@ -14,6 +14,7 @@ namespace Quorate.Replication;
 internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStore cluster, LocalHistory history, MemberLog log)
 {
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile CancellationTokenSource _nextLeader = new();
 
     public ulong Id => id;
 
@@ -53,6 +54,11 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
     /// <summary>0 if no leader is known.</summary>
     public ulong LeaderId => State.Leader;
 
+    /// <summary>
+    /// Is cancelled when this member next learns of a leader, or takes over the leases. Read it before <see cref="LeaderId"/>.
+    /// </summary>
+    public CancellationToken NextLeader => _nextLeader.Token;
+
     public bool IsLeader => State.Leads;
 
     public bool IsLearner => Cluster.Members.TryGetValue(id, out ClusterMember? own) && own.IsLearner;
@@ -71,6 +77,21 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
         options.HasThreads ? TaskCreationOptions.RunContinuationsAsynchronously : TaskCreationOptions.None;
 
     public void SetReady() => _ready.TrySetResult();
+
+    /// <summary>Cancels <see cref="NextLeader"/>. Only the member loop may call it.</summary>
+    public void AnnounceLeader()
+    {
+        CancellationTokenSource waiting = _nextLeader;
+        _nextLeader = new CancellationTokenSource();
+        if (options.HasThreads)
+        {
+            _ = waiting.CancelAsync();
+        }
+        else
+        {
+            waiting.Cancel();
+        }
+    }
 
     /// <summary>Runs a function on the member loop, which owns the core.</summary>
     public async Task<T> OnLoopAsync<T>(Func<RaftNode, T> function, CancellationToken cancellation)

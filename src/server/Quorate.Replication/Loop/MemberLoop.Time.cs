@@ -110,6 +110,10 @@ internal sealed partial class MemberLoop
             _state.Leader = now;
             _waiting.LeaderChanged();
             _owner.HandleLeaderChange(now);
+            if (now != 0)
+            {
+                _local.AnnounceLeader();
+            }
         }
 
         UpdateCanReadLocally();
@@ -136,15 +140,14 @@ internal sealed partial class MemberLoop
         }
 
         ProposeConfigurationAgain();
-        if (_node.Role != RaftRole.Leader || _node.Term != term)
+        if (_node.Role == RaftRole.Leader && _node.Term == term)
         {
-            return;
+            _leaderEntryApplied = true;
+            _lessor.Promote(_options.ElectionTimeout);
+            NoteConfiguration();
+            _owner.BeginLeading();
+            _local.AnnounceLeader();
         }
-
-        _leaderEntryApplied = true;
-        _lessor.Promote(_options.ElectionTimeout);
-        NoteConfiguration();
-        _owner.BeginLeading();
     }
 
     /// <summary>

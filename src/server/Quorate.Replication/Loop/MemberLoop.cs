@@ -34,6 +34,7 @@ internal sealed partial class MemberLoop : Worker
     private readonly Applier _applier;
     private readonly SnapshotSender _snapshots;
     private readonly LogRetention _retention;
+    private readonly MemberContext _local;
     private readonly MemberOptions _options;
     private readonly MemberState _state;
     private readonly IPeerTransport _transport;
@@ -47,6 +48,7 @@ internal sealed partial class MemberLoop : Worker
         Applier applier)
         : base("member")
     {
+        _local = local;
         _node = node;
         _owner = owner;
         _reads = reads;

@@ -18,6 +18,7 @@ internal sealed class LeaderLocator(MemberContext local)
     {
         while (true)
         {
+            CancellationToken nextLeader = local.NextLeader;
             if (local.IsLeader)
             {
                 return null;
@@ -38,7 +39,15 @@ internal sealed class LeaderLocator(MemberContext local)
                 throw EtcdErrors.NoLeader;
             }
 
-            await _time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
+            await PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>Waits before another attempt, but only until a new leader is known.</summary>
+    /// <param name="nextLeader">The value of <see cref="MemberContext.NextLeader"/> before the last attempt.</param>
+    public async Task PauseAsync(CancellationToken nextLeader, CancellationToken cancellation)
+    {
+        await _time.PauseAsync(s_retryInterval, nextLeader).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellation.ThrowIfCancellationRequested();
     }
 }

@@ -26,9 +26,15 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
         {
             if (await _leader.WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
             {
+                CancellationToken nextLeader = local.NextLeader;
                 try
                 {
                     return await RenewLocalAsync(id, cancellation).ConfigureAwait(false) ?? 0;
+                }
+                catch (NotPrimaryException) when (IsTakingOver(started))
+                {
+                    await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
+                    continue;
                 }
                 catch (NotPrimaryException error)
                 {
@@ -55,7 +61,17 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
         {
             if (await _leader.WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
             {
-                return await LocalTimeToLiveAsync(id, withKeys, cancellation).ConfigureAwait(false);
+                CancellationToken nextLeader = local.NextLeader;
+                try
+                {
+                    return await LocalTimeToLiveAsync(id, withKeys, cancellation).ConfigureAwait(false);
+                }
+                catch (Exception error) when (IsTakingOver(started)
+                    && error is NotPrimaryException or EtcdException { Kind: EtcdErrorKind.LeaderChanged })
+                {
+                    await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
+                    continue;
+                }
             }
 
             byte[] request = LeaseInternal.EncodeRequest(id, withKeys);
@@ -137,6 +153,10 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
 
     private static LeaseTimeToLiveResponse Unknown(long id) => new() { ID = id, TTL = -1 };
 
+    /// <summary>Whether a call may wait for this member, which leads but has not taken over the leases yet.</summary>
+    private bool IsTakingOver(long started) =>
+        local.IsLeader && _time.GetElapsedTime(started) < _options.RequestTimeout && !local.Ending.IsCancellationRequested;
+
     /// <summary>Deletes the stored remaining time of a lease, before the lease is renewed.</summary>
     private Task ForgetCheckpointAsync(long lease)
     {
@@ -145,6 +165,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
         return proposer.TryProposeAsync(new InternalRaftRequest { LeaseCheckpoint = request });
     }
 
+    /// <summary>Gives up when another leader is known, because a host that has fallen silent would keep it waiting.</summary>
     private async Task<(bool IsAnswered, byte[]? Body)> AskLeaderAsync(ClusterMember leader, string path, byte[] request,
         long started, CancellationToken cancellation)
     {
@@ -154,8 +175,14 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
             throw EtcdErrors.TimedOut;
         }
 
+        CancellationToken nextLeader = local.NextLeader;
+        if (local.LeaderId != leader.Id)
+        {
+            return (false, null);
+        }
+
         using var limit = new CancellationTokenSource(left, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellation, local.Ending);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellation, local.Ending, nextLeader);
         try
         {
             return (true, await local.Transport.PostLeaseAsync(leader, path, request, either.Token).ConfigureAwait(false));
@@ -174,7 +201,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
             }
         }
 
-        await _time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
+        await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
         return (false, null);
     }
 }

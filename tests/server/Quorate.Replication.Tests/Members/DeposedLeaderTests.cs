@@ -46,6 +46,20 @@ public sealed class DeposedLeaderTests
         Assert.IsType<NotPrimaryException>(renewing.Exception?.InnerException);
     }
 
+    [Fact]
+    public void A_renewal_that_waits_for_a_silent_leader_goes_to_the_next_one_as_soon_as_that_is_known()
+    {
+        Grant(ttl: 600);
+        _old.MayRun = _ => false;
+        Task<long>[] renewals = [.. _cluster.Machines.Where(machine => machine != _old)
+            .Select(follower => follower.Running.RenewLeaseAsync(Id, CancellationToken.None))];
+
+        Depose();
+        _cluster.Settle();
+
+        Assert.All(renewals, renewal => Assert.Equal(600, renewal.IsCompletedSuccessfully ? renewal.Result : -1));
+    }
+
     private void Grant(long ttl) => Propose(_old, new InternalRaftRequest
     {
         LeaseGrant = new LeaseGrantRequest { ID = Id, TTL = ttl },

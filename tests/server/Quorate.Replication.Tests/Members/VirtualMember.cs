@@ -223,7 +223,8 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         if (path == "/leases")
         {
             Protocol.LeaseKeepAliveRequest request = Protocol.LeaseKeepAliveRequest.Parser.ParseFrom(body);
-            return await running.RenewLocalLeaseAsync(request.ID, cancellation) is { } ttl
+            return await running.RenewLocalLeaseAsync(request.ID, cancellation).WaitAsync(cancellation).ConfigureAwait(false)
+                is { } ttl
                 ? Google.Protobuf.MessageExtensions.ToByteArray(
                 new Protocol.LeaseKeepAliveResponse { ID = request.ID, TTL = ttl })
                 : null;
