@@ -158,6 +158,13 @@ internal static class CtlProgram
         }
 
         using var context = new CtlContext(command, flags, positional, dashes, environment);
+
+        // Beside --cacert, only the destination of a mirror and a web proxy can need the system's authorities.
+        if (flags.Text("cacert").Length > 0 && flags.All.All(flag => flag.Name != "dest-cacert") && !context.Proxies.UsesTls)
+        {
+            SystemAuthorities.Skip();
+        }
+
         try
         {
             return await command.Run(context).ConfigureAwait(false);

@@ -21,6 +21,9 @@ internal sealed class WebProxies(string proxy, string direct, Action<string, str
         [.. direct.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(Rule.Parse)];
     private readonly ConcurrentDictionary<string, bool> _reported = new();
 
+    /// <summary>Whether the connection to the proxy itself has TLS.</summary>
+    public bool UsesTls => _proxy?.Scheme == Uri.UriSchemeHttps;
+
     public static WebProxies FromEnvironment(Action<string, string>? used = null) =>
         new(Variable("HTTPS_PROXY"), Variable("NO_PROXY"), used);
 
