@@ -22,12 +22,16 @@ public sealed class UnaryLoad(ServerUnderTest server, string method, int count, 
     {
         var latencies = new List<double>[Connections];
         int errors = 0, next = -1;
+
+        // Handshakes are not part of the load.
+        LeanConnection[] connections = [.. Enumerable.Range(0, Connections)
+            .Select(index => new LeanConnection(server.Addresses[index % server.Addresses.Count], 2379, method))];
         TimeSpan cpuBefore = server.CpuTime();
         var watch = Stopwatch.StartNew();
         Thread[] threads = [.. Enumerable.Range(0, Connections).Select(index => new Thread(() =>
         {
             latencies[index] = [];
-            using var connection = new LeanConnection(server.Addresses[index % server.Addresses.Count], 2379, method);
+            using LeanConnection connection = connections[index];
             var random = new Random(index);
             var sent = new Dictionary<uint, long>();
             var answered = new HashSet<uint>();
