@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Client.Leasing;
+using Quorate.Protocol;
 
 namespace Quorate.Client;
 
@@ -9,9 +10,6 @@ namespace Quorate.Client;
 /// </summary>
 internal sealed class LockQueueEntry
 {
-    /// <summary>The message of the error for a waiter whose session or key was lost.</summary>
-    public const string ExpiredText = "mutex: session is expired";
-
     /// <summary>Most locks are released sooner, and then they need no watch.</summary>
     private static readonly TimeSpan s_watchDelay = TimeSpan.FromMilliseconds(100);
 
@@ -66,8 +64,6 @@ internal sealed class LockQueueEntry
 
     public bool IsLost => _hasLeft ? _wasLost : _end.IsLoss;
 
-    private static EtcdException Expired => new(StatusCode.Unknown, ExpiredText);
-
     private EtcdClient Client => _session.Client;
 
     /// <summary>
@@ -93,7 +89,7 @@ internal sealed class LockQueueEntry
             cancellation.ThrowIfCancellationRequested();
             if (entry._end.Token.IsCancellationRequested)
             {
-                throw Expired;
+                throw EtcdErrors.SessionExpired;
             }
 
             throw;
@@ -294,7 +290,7 @@ internal sealed class LockQueueEntry
             try
             {
                 (KeyRange? blocking, long revision) = await _queue.ReadBlockingAsync(Client, Key, Revision, stop)
-                    .ConfigureAwait(false) ?? throw Expired;
+                    .ConfigureAwait(false) ?? throw EtcdErrors.SessionExpired;
                 if (blocking is null || isLast)
                 {
                     AcquiredAt = revision;

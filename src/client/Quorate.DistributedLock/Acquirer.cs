@@ -58,7 +58,7 @@ internal sealed class Acquirer(EtcdClient client, TimeSpan ttl, LockQueue queue,
         {
             return await LockQueueEntry.AcquireAsync(client, ttl, queue, role, wait.Token, cancellation).ConfigureAwait(false);
         }
-        catch (EtcdException error) when (error.Message == LockQueueEntry.ExpiredText && !role.Memory.IsEmpty)
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.SessionExpired && !role.Memory.IsEmpty)
         {
             // Only the exclusive lock has a counterpart in etcd whose error it keeps.
             throw new EtcdException(StatusCode.Unavailable,

@@ -13,7 +13,7 @@ internal static class ProgramHost
     {
         if (OperatingSystem.IsWindows())
         {
-            return RunOnWindows(program, mayBeService);
+            return RunOnWindows(() => RunAndReport(program), mayBeService);
         }
 
         StandardStreams.EnsureOpen();
@@ -23,7 +23,21 @@ internal static class ProgramHost
         }
 
         UnusedSignals.IgnoreAll();
-        return program();
+        return RunAndReport(program);
+    }
+
+    /// <summary>Any write to standard output or standard error can fail, for example if it goes to a full disk.</summary>
+    private static int RunAndReport(Func<int> program)
+    {
+        try
+        {
+            return program();
+        }
+        catch (IOException error)
+        {
+            TryConsole(() => Console.Error.WriteLine($"Error: {error.Message}"));
+            return ExitCodes.Error;
+        }
     }
 
     /// <summary>Text is UTF-8 and lines end with a line feed, as on other systems.</summary>
@@ -36,14 +50,14 @@ internal static class ProgramHost
         {
             Encoding before = Console.OutputEncoding;
             Console.OutputEncoding = utf8;
-            AppDomain.CurrentDomain.ProcessExit += (_, _) => Restore(() => Console.OutputEncoding = before);
+            AppDomain.CurrentDomain.ProcessExit += (_, _) => TryConsole(() => Console.OutputEncoding = before);
         }
 
         if (!Console.IsInputRedirected)
         {
             Encoding before = Console.InputEncoding;
             Console.InputEncoding = utf8;
-            AppDomain.CurrentDomain.ProcessExit += (_, _) => Restore(() => Console.InputEncoding = before);
+            AppDomain.CurrentDomain.ProcessExit += (_, _) => TryConsole(() => Console.InputEncoding = before);
         }
 
         Console.SetOut(new StreamWriter(Console.OpenStandardOutput(), utf8) { AutoFlush = true, NewLine = "\n" });
@@ -51,15 +65,15 @@ internal static class ProgramHost
         return mayBeService ? WindowsService.Run(program) : program();
     }
 
-    private static void Restore(Action setting)
+    private static void TryConsole(Action action)
     {
         try
         {
-            setting();
+            action();
         }
         catch (IOException)
         {
-            // The console was closed.
+            // The console was closed, or the disk to which it is redirected is full.
         }
     }
 }

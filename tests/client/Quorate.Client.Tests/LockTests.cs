@@ -223,12 +223,11 @@ public sealed class LockTests : MemberTests
 
         relay.Reconnect();
         Task<EtcdLock> waiting = Etcd.LockAsync("shared");
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (!waiting.IsCompleted)
+        await Eventually.HoldsAsync(() =>
         {
             time.Advance(TimeSpan.FromSeconds(1));
-            await Task.Delay(1, limit.Token);
-        }
+            return waiting.IsCompleted;
+        });
 
         await (await waiting).DisposeAsync();
     }

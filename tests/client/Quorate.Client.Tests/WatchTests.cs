@@ -294,11 +294,11 @@ public sealed class WatchTests
             {
             }
         });
-        while (!script.ResumedFrom.Task.IsCompleted)
+        await Eventually.HoldsAsync(() =>
         {
             time.Advance(TimeSpan.FromSeconds(1));
-            await Task.Delay(1);
-        }
+            return script.ResumedFrom.Task.IsCompleted;
+        });
 
         Assert.Equal(41, await script.ResumedFrom.Task);
         await stop.CancelAsync();

@@ -1,5 +1,4 @@
 using Medallion.Threading;
-using Quorate.Client.Tests;
 using Quorate.DistributedLock;
 
 namespace Quorate.Extensions.Tests;

@@ -3,7 +3,6 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Quorate.Client.DependencyInjection;
-using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests;
 

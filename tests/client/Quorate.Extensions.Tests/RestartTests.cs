@@ -1,5 +1,3 @@
-using Quorate.Client.Tests;
-
 namespace Quorate.Extensions.Tests;
 
 /// <summary>Watches, lock waiters and election candidates must survive a compaction and a restart of the only member.</summary>

@@ -1,5 +1,3 @@
-using Quorate.Client.Tests;
-
 namespace Quorate.Extensions.Tests;
 
 /// <summary>What real members tell clients, Prometheus and the console about each other.</summary>

@@ -16,6 +16,10 @@ public sealed class ErrorKindTests
 
     [Theory]
     [InlineData("etcdserver: requested lease not found", EtcdErrorKind.LeaseNotFound)]
+    [InlineData("grpc: received message larger than max (9 vs. 8)", EtcdErrorKind.MessageIsTooLarge)]
+    [InlineData("grpc: received message after decompression larger than max 8", EtcdErrorKind.MessageIsTooLarge)]
+    [InlineData("trying to send message larger than max (9 vs. 8)", EtcdErrorKind.MessageIsTooLarge)]
+    [InlineData("header list size larger than max (8 bytes)", EtcdErrorKind.Other)]
     [InlineData("etcdserver: an error of a later version", EtcdErrorKind.Other)]
     public void A_received_error_gets_its_kind_from_its_text(string text, EtcdErrorKind kind) =>
         Assert.Equal(kind, new EtcdException(StatusCode.NotFound, text).Kind);

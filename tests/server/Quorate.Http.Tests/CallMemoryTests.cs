@@ -51,7 +51,7 @@ public sealed class CallMemoryTests : CallTestBase
         await OpenAsync(1, Put);
         await SendBodyAsync(1, PutOf(500_000));
         Assert.Contains(StatusOk, await TrailersAsync(1));
-        await UntilAsync(() => Budget.Used < 1_000_000);
+        await Eventually.HoldsAsync(() => Budget.Used < 1_000_000);
     }
 
     [Fact]
@@ -87,7 +87,7 @@ public sealed class CallMemoryTests : CallTestBase
         await SendBodyAsync(1, PutOf(300_000));
         Assert.Contains(StatusOk, await TrailersAsync(1));
         Service.Release();
-        await UntilAsync(() => Budget.Used == 0);
+        await Eventually.HoldsAsync(() => Budget.Used == 0);
     }
 
     [Fact]
@@ -128,7 +128,7 @@ public sealed class CallMemoryTests : CallTestBase
         await PutAsync(3);
         Assert.InRange(Budget.Used, 5000 * 50, Limit);
         await CancelAsync(1);
-        await UntilAsync(() => Budget.Used == 0);
+        await Eventually.HoldsAsync(() => Budget.Used == 0);
     }
 
     [Fact]
@@ -144,7 +144,7 @@ public sealed class CallMemoryTests : CallTestBase
         await BeginAsync();
         await CallAsync(1, Get, new RangeRequest { Limit = 900_000 });
         Assert.Contains(StatusOk, await TrailersAsync(1));
-        await UntilAsync(() => Budget.Used == 0 && Service.Running == 0);
+        await Eventually.HoldsAsync(() => Budget.Used == 0 && Service.Running == 0);
     }
 
     [Theory]
@@ -176,7 +176,7 @@ public sealed class CallMemoryTests : CallTestBase
         Stream message = new MemoryStream(bytes[5..]);
         await using Stream plain = isCompressed ? new GZipStream(message, CompressionMode.Decompress) : message;
         Assert.True(PutRequest.Parser.ParseFrom(plain).Value.Span.SequenceEqual(expected));
-        await UntilAsync(() => Budget.Used == 0);
+        await Eventually.HoldsAsync(() => Budget.Used == 0);
     }
 
     [Theory]
@@ -190,7 +190,7 @@ public sealed class CallMemoryTests : CallTestBase
         await OpenAsync(1, path, s_gzip);
         await SendBodyAsync(1, Compress(PutOf(size)));
         Assert.Contains(outcome, await TrailersAsync(1));
-        await UntilAsync(() => Budget.Used == 0);
+        await Eventually.HoldsAsync(() => Budget.Used == 0);
     }
 
     [Fact]
@@ -213,7 +213,7 @@ public sealed class CallMemoryTests : CallTestBase
             await CallAsync(stream, Get, new RangeRequest { Limit = 2000 });
         }
 
-        await UntilAsync(() => Budget.Shortages > 0);
+        await Eventually.HoldsAsync(() => Budget.Shortages > 0);
         Assert.Contains(StatusOk, await TrailersAsync(199));
     }
 

@@ -126,13 +126,4 @@ public abstract class CallTestBase : IAsyncDisposable
             await Task.WhenAny(done, Task.Delay(1));
         }
     }
-
-    private protected static async Task UntilAsync(Func<bool> condition)
-    {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (!condition())
-        {
-            await Task.Delay(1, timeout.Token);
-        }
-    }
 }

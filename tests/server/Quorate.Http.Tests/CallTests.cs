@@ -104,7 +104,7 @@ public sealed class CallTests : CallTestBase
         }
 
         await PutAsync(End + 3);
-        await UntilAsync(() => Service.Running == 0 && Accounts.Budget.Used == 0);
+        await Eventually.HoldsAsync(() => Service.Running == 0 && Accounts.Budget.Used == 0);
     }
 
     [Fact]
@@ -163,13 +163,13 @@ public sealed class CallTests : CallTestBase
             await CallAsync(stream, Get, new RangeRequest { Limit = 2000 });
         }
 
-        await UntilAsync(() => Service.Gets == (End / 2) - 1);
+        await Eventually.HoldsAsync(() => Service.Gets == (End / 2) - 1);
         for (uint stream = 1; stream < End; stream += 2)
         {
             await CancelAsync(stream);
         }
 
-        await UntilAsync(() => Service.Running == 0);
+        await Eventually.HoldsAsync(() => Service.Running == 0);
     }
 
     [Fact]
@@ -201,7 +201,7 @@ public sealed class CallTests : CallTestBase
 
         (_, _, uint reset, byte[] error) = await NextAsync(FrameType.Reset);
         Assert.Equal((stream, (uint)Http2Error.Cancel), (reset, BinaryPrimitives.ReadUInt32BigEndian(error)));
-        await UntilAsync(() => Service.Running == 0);
+        await Eventually.HoldsAsync(() => Service.Running == 0);
     }
 
     [Fact]

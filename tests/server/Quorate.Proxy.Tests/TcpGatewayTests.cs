@@ -54,16 +54,14 @@ public sealed class TcpGatewayTests
         string local = localPort.ToString("X4", CultureInfo.InvariantCulture),
             remote = remotePort.ToString("X4", CultureInfo.InvariantCulture);
         string timer = "";
-        for (int attempt = 0; timer != KeepAlive; attempt++)
+        await Eventually.HoldsAsync(() =>
         {
-            Assert.True(attempt < 2000,
-                $"the timer of the connection from {localPort} to {remotePort} is {timer}, not {KeepAlive}");
-            await Task.Delay(10, TestContext.Current.CancellationToken);
             timer = File.ReadLines("/proc/net/tcp").Concat(File.ReadLines("/proc/net/tcp6"))
                 .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
                 .Single(parts => parts[1].EndsWith($":{local}", StringComparison.Ordinal)
                 && parts[2].EndsWith($":{remote}", StringComparison.Ordinal))[5]
                 .Split(':')[0];
-        }
+            return timer == KeepAlive;
+        }, () => $"the timer of the connection from {localPort} to {remotePort} is {timer}, not {KeepAlive}");
     }
 }

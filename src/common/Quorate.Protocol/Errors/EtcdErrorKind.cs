@@ -220,4 +220,13 @@ public enum EtcdErrorKind
     /// can serve it. The message says where the difference began. Only Quorate has this error.
     /// </summary>
     MemberDiverged,
+
+    /// <summary>
+    /// A request or a response exceeds the size limit of gRPC messages at a member or a proxy. For requests, a member also has a
+    /// lower limit: see <see cref="RequestIsTooLarge"/>.
+    /// </summary>
+    MessageIsTooLarge,
+
+    /// <summary>The key of a caller that waited for a lock was deleted, usually because its lease has ended.</summary>
+    SessionExpired,
 }

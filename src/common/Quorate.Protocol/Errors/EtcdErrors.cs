@@ -7,6 +7,9 @@ namespace Quorate.Protocol;
 /// </summary>
 public static class EtcdErrors
 {
+    /// <summary>Ends the text for a rate limit. Unlike the other limits, it allows the same call a moment later.</summary>
+    internal const string RateUnit = "writes per second";
+
     /// <summary>A member adds a colon and the limit to this text.</summary>
     private const string LimitText = "etcdserver: limit exceeded";
 
@@ -80,6 +83,7 @@ public static class EtcdErrors
         [ContextDeadlineExceeded.Message] = EtcdErrorKind.ContextDeadlineExceeded,
         [LimitExceeded.Message] = EtcdErrorKind.LimitExceeded,
         [MemberDiverged.Message] = EtcdErrorKind.MemberDiverged,
+        [SessionExpired.Message] = EtcdErrorKind.SessionExpired,
     };
 
     /// <inheritdoc cref="EtcdErrorKind.EmptyKey"/>
@@ -298,12 +302,28 @@ public static class EtcdErrors
     /// <inheritdoc cref="EtcdErrorKind.MemberDiverged"/>
     public static EtcdException MemberDiverged => new(StatusCode.Unavailable, DivergedText);
 
+    /// <inheritdoc cref="EtcdErrorKind.MessageIsTooLarge"/>
+    public static EtcdException MessageIsTooLarge => new(StatusCode.ResourceExhausted, "grpc: received message larger than max");
+
+    /// <inheritdoc cref="EtcdErrorKind.SessionExpired"/>
+    public static EtcdException SessionExpired => new(StatusCode.Unknown, "mutex: session is expired");
+
     /// <summary>Finds the kind of an error by its text, since etcd sends nothing else that tells its errors apart.</summary>
     public static EtcdErrorKind KindOf(string? text) => text switch
     {
         null => default,
         _ when text.StartsWith(LimitText + ":", StringComparison.Ordinal) => EtcdErrorKind.LimitExceeded,
         _ when text.StartsWith(DivergedText + ":", StringComparison.Ordinal) => EtcdErrorKind.MemberDiverged,
+        _ when IsAboutMessageSize(text) => EtcdErrorKind.MessageIsTooLarge,
         _ => s_kinds.GetValueOrDefault(text),
     };
+
+    /// <summary>Whether an error is <see cref="LimitExceeded"/> because of a user's rate of writes.</summary>
+    internal static bool IsRateLimit(EtcdException error) =>
+        error.Kind == EtcdErrorKind.LimitExceeded && error.Message.EndsWith(RateUnit, StringComparison.Ordinal);
+
+    /// <summary>gRPC has texts for sending, receiving and decompressing a message, and adds the sizes to them.</summary>
+    private static bool IsAboutMessageSize(string text) =>
+        (text.StartsWith("grpc: ", StringComparison.Ordinal) || text.StartsWith("trying to send ", StringComparison.Ordinal))
+        && text.Contains(" larger than max", StringComparison.Ordinal);
 }

@@ -29,7 +29,7 @@ internal sealed class UndoCommand
         _newLeaseTtl = ReadNewLeaseTtl(_flags.Text("ended-leases"));
         _output = new UndoOutput(terminal, PrefixArguments.IsJson(_flags), _newLeaseTtl);
         _commands = new UndoCommandLines(context);
-        if (FindFault() is { } fault)
+        if (GetValidationError() is { } fault)
         {
             throw CommandException.BadArguments(fault);
         }
@@ -93,7 +93,7 @@ internal sealed class UndoCommand
             $"--ended-leases must be skip, permanent or a time of at least 1s, not {GoText.Quote(text)}"),
     };
 
-    private string? FindFault() => _moment switch
+    private string? GetValidationError() => _moment switch
     {
         // An empty prefix is often a variable that is not set.
         _ when _prefix.IsEmpty != _flags.Boolean("all-keys") => "give either a prefix that is not empty, or --all-keys",

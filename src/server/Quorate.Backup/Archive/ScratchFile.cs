@@ -5,9 +5,9 @@ namespace Quorate.Backup.Archive;
 
 /// <summary>
 /// A temporary file that loses its name at once, so that no end of the process leaves it behind. It can be used as a stream, and
-/// be opened once as a database, for which this object is the file system. Opening it for writing closes the stream.
+/// be opened once as a database, through <see cref="Files"/>. Opening it for writing closes the stream.
 /// </summary>
-internal sealed class ScratchFile : IFileSystem, IDisposable
+internal sealed class ScratchFile : IDisposable
 {
     /// <summary>Unlike /tmp, it is on a disk on nearly all systems, and not in memory.</summary>
     private const string LargeTemporaryFiles = "/var/tmp";
@@ -32,6 +32,9 @@ internal sealed class ScratchFile : IFileSystem, IDisposable
     public string Path { get; }
 
     public FileStream Stream { get; }
+
+    /// <summary>A file system that has this file at <see cref="Path"/>.</summary>
+    public IFileSystem Files => new SingleFileSystem(Path, Open);
 
     /// <summary>
     /// Makes the file in TMPDIR. Without that variable, it is made in the system's directory or the folder of the backup,
@@ -69,7 +72,7 @@ internal sealed class ScratchFile : IFileSystem, IDisposable
         FolderFiles.TryCleanUp(Stream.Dispose);
     }
 
-    IFile IFileSystem.Open(string path, OpenMode mode)
+    private IFile Open(OpenMode mode)
     {
         Stream.Flush();
         if (mode != OpenMode.Read)
@@ -80,25 +83,4 @@ internal sealed class ScratchFile : IFileSystem, IDisposable
 
         return _file;
     }
-
-    bool IFileSystem.FileExists(string path) => path == Path;
-
-    bool IFileSystem.DirectoryExists(string path) => false;
-
-    IReadOnlyList<string> IFileSystem.List(string directory) => [];
-
-    long IFileSystem.FreeSpace(string path) => LocalFileSystem.Instance.FreeSpace(System.IO.Path.GetDirectoryName(Path)!);
-
-    void IFileSystem.SyncDirectory(string path)
-    {
-        // The file has no name that could be made durable.
-    }
-
-    void IFileSystem.CreateDirectory(string path) => throw new NotSupportedException();
-
-    void IFileSystem.Delete(string path) => throw new NotSupportedException();
-
-    void IFileSystem.DeleteDirectory(string path) => throw new NotSupportedException();
-
-    void IFileSystem.Move(string from, string to) => throw new NotSupportedException();
 }

@@ -23,7 +23,8 @@ internal sealed record SnapshotContent(long Revision, Sample Sample, IReadOnlyLi
     {
         try
         {
-            using var database = BoltDatabase.Open(file, file.Path, new BoltOptions { ReadOnly = true, InitialMapSize = 0 });
+            var options = new BoltOptions { ReadOnly = true, InitialMapSize = 0 };
+            using var database = BoltDatabase.Open(file.Files, file.Path, options);
             using BoltReadTransaction transaction = database.BeginRead();
             return Read(transaction, name);
         }

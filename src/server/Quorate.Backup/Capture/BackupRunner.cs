@@ -3,6 +3,7 @@ using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Stores;
 using Quorate.Protocol;
+using Quorate.Storage.Files;
 
 namespace Quorate.Backup.Capture;
 
@@ -79,7 +80,7 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
                 && error is IOException or UnauthorizedAccessException)
             {
                 Explain("disk", $"cannot write to {store.Location}", error.Message);
-                needsRoom = IsFull(error);
+                needsRoom = FileErrors.IsDiskFull(error) || BucketClient.IsFull(error);
             }
             finally
             {
@@ -92,10 +93,6 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
             pause = TimeSpan.FromTicks(Math.Clamp(2 * pause.Ticks, s_firstPause.Ticks, s_longestPause.Ticks));
         }
     }
-
-    /// <summary>The words of Linux, macOS and Windows for a full disk.</summary>
-    private static bool IsFull(Exception error) => ((string[])["no space left", "not enough space", "quota exceeded"])
-        .Any(words => error.Message.Contains(words, StringComparison.OrdinalIgnoreCase));
 
     private async Task FollowAsync(RunContext run, int member, CancellationToken cancellation)
     {

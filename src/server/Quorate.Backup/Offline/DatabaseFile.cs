@@ -111,9 +111,9 @@ internal sealed class DatabaseFile(string path, TimeSpan timeout)
         }
         catch (BoltException error)
         {
-            string known = ((string[])["version mismatch", "checksum error"])
-                .FirstOrDefault(text => error.Message.Contains(text, StringComparison.Ordinal))
-                ?? "invalid database";
+            string known = error.MetaPageError is BoltMeta.VersionMismatch or BoltMeta.ChecksumError
+                ? error.MetaPageError
+                : "invalid database";
             throw new BackupException($"{known} ({error.Message}); the file may be truncated or damaged");
         }
     }

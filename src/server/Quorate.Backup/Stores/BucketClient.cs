@@ -139,6 +139,11 @@ internal sealed class BucketClient : IDisposable
 
     public void Dispose() => Client.Dispose();
 
+    /// <summary>Whether a request has failed because the service, or the quota of the bucket, has no room left.</summary>
+    public static bool IsFull(Exception error) => error.InnerException is AmazonServiceException refusal
+        && (refusal.StatusCode == HttpStatusCode.InsufficientStorage
+            || refusal.ErrorCode is "QuotaExceeded" or "XMinioAdminBucketQuotaExceeded");
+
     private static bool IsTimeout(Exception error) => error is OperationCanceledException or TimeoutException;
 
     private static bool MayPass(Exception error) => error switch

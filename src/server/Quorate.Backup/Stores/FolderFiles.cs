@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using Quorate.Storage.Files;
 
 namespace Quorate.Backup.Stores;
@@ -6,12 +5,10 @@ namespace Quorate.Backup.Stores;
 /// <summary>Files and directories in folders that may be mounted from elsewhere.</summary>
 internal static class FolderFiles
 {
+    /// <summary>The answer of a file system that cannot sync directories, such as older ones for Windows' shares.</summary>
     private const int InvalidArgument = 22;
 
     private static readonly LocalFileSystem s_files = LocalFileSystem.Instance;
-
-    /// <summary>The answer of a file system that cannot sync directories, such as older ones for Windows' shares.</summary>
-    private static readonly string s_unsupported = Marshal.GetPInvokeErrorMessage(InvalidArgument);
 
     /// <summary>
     /// Creates a file, or empties the one that is there. Only its owner may read it, since it has the secrets of a cluster.
@@ -46,7 +43,7 @@ internal static class FolderFiles
         {
             s_files.SyncDirectory(directory);
         }
-        catch (IOException error) when (error.Message.EndsWith(s_unsupported, StringComparison.Ordinal))
+        catch (IOException error) when (FileErrors.HasCode(error, InvalidArgument))
         {
             // The server of the share decides that.
         }

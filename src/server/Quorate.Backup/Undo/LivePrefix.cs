@@ -157,8 +157,7 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
 
     private static int AttemptsFor(EtcdException error) => error switch
     {
-        { Kind: EtcdErrorKind.LimitExceeded } when error.Message.EndsWith("per second", StringComparison.Ordinal) =>
-            MaxAttemptsAtRateLimit,
+        _ when EtcdErrors.IsRateLimit(error) => MaxAttemptsAtRateLimit,
         { IsTransient: true } => MaxAttempts,
         _ => 1,
     };

@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
@@ -51,9 +50,8 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
 
     private static long SizeOf(UndoStep step) => (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0);
 
-    private static bool IsTooLarge(EtcdException error) => error.Kind == EtcdErrorKind.RequestIsTooLarge
-        || (error is { Code: StatusCode.ResourceExhausted, Kind: EtcdErrorKind.Other }
-            && error.Message.Contains("larger than max", StringComparison.Ordinal));
+    private static bool IsTooLarge(EtcdException error) =>
+        error.Kind is EtcdErrorKind.RequestIsTooLarge or EtcdErrorKind.MessageIsTooLarge;
 
     private long LeaseOf(UndoStep step) => step.HasLeaseEnded ? NewLease : step.Then?.Lease ?? 0;
 

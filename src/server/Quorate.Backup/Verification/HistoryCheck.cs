@@ -139,7 +139,7 @@ internal sealed class HistoryCheck
         _progress($"checking {file.Name}");
         try
         {
-            using Backend backend = Backend.Open(scratch, scratch.Path, new BoltOptions { UnsafeNoSync = true });
+            using Backend backend = Backend.Open(scratch.Files, scratch.Path, new BoltOptions { UnsafeNoSync = true });
             long compacted;
             using (BoltReadTransaction transaction = backend.BeginCopy())
             {

@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
-using Quorate.Diagnostics.Threads;
 using Quorate.Fairness;
 
 namespace Quorate.Http.Http2;

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
-using Quorate.Diagnostics.Threads;
+using Quorate.Fairness;
 using Quorate.Http.Callers;
 
 namespace Quorate.Http.Http2;

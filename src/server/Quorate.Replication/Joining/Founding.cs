@@ -31,7 +31,7 @@ internal static class Founding
 
         Outcome<WaitingMember>[] outcomes = await Outcome<WaitingMember>.OfAllAsync(network, own.JoinUrls,
             endpoint => network.DescribeAsync(endpoint, cancellation), cancellation).ConfigureAwait(false);
-        string[] faults = [.. outcomes.Select(outcome => FindFault(outcome, own)).OfType<string>()];
+        string[] faults = [.. outcomes.Select(outcome => GetRefusalReason(outcome, own)).OfType<string>()];
         if (faults.Length > 0)
         {
             throw NotYet(string.Join("; ", faults));
@@ -65,7 +65,7 @@ internal static class Founding
 
     private static EtcdException Refused(string reason) => new(StatusCode.FailedPrecondition, reason);
 
-    private static string? FindFault(Outcome<WaitingMember> outcome, WaitingMember own)
+    private static string? GetRefusalReason(Outcome<WaitingMember> outcome, WaitingMember own)
     {
         if (outcome.Answer is not { } member)
         {

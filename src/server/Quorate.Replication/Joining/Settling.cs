@@ -155,7 +155,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
                 $"run `etcdctl member remove {listed.HexId}`, move {_options.DataDirectory} away, and start it again");
         }
 
-        if (await FindFaultOfUrlsAsync(listing, listed).ConfigureAwait(false) is { } fault)
+        if (await GetUrlErrorAsync(listing, listed).ConfigureAwait(false) is { } fault)
         {
             string urls = string.Join(',', _options.PeerUrls);
             throw new WaitException("waiting for an operator, because the new peer URL of this member may not work",
@@ -172,7 +172,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
     /// A member whose URL does not work still looks healthy, because it calls the others. If all members stored such URLs, they
     /// would have no quorum to correct them.
     /// </summary>
-    private async Task<string?> FindFaultOfUrlsAsync(MemberListing listing, ClusterMember listed)
+    private async Task<string?> GetUrlErrorAsync(MemberListing listing, ClusterMember listed)
     {
         ClusterMember moved = listed with { PeerUrls = _options.PeerUrls };
         if (IsOnLoopback(moved) && !listing.Members.All(each => each.Id == member.Id || IsOnLoopback(each)))

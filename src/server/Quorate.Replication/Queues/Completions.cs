@@ -1,4 +1,4 @@
-using Quorate.Diagnostics.Threads;
+using Quorate.Fairness;
 
 namespace Quorate.Replication.Queues;
 

@@ -1,6 +1,6 @@
 using System.IO.Pipelines;
 using System.Runtime.ExceptionServices;
-using Quorate.Diagnostics.Threads;
+using Quorate.Fairness;
 using Quorate.Http.Listening;
 using Quorate.Raft;
 

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading.Channels;
-using Quorate.Diagnostics.Threads;
+using Quorate.Fairness;
 using Quorate.Raft;
 using Quorate.Replication.Membership;
 using Quorate.Server.Replication;

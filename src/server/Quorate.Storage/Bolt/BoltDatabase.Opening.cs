@@ -98,7 +98,10 @@ public sealed unsafe partial class BoltDatabase
         if (first is null && second is null)
         {
             throw new BoltException($"{cause?.Message ?? firstError}: {Path} at offset {BoltMeta.Offset}: "
-                + "neither of the two meta pages is valid", cause);
+                + "neither of the two meta pages is valid", cause)
+            {
+                MetaPageError = cause is null ? firstError : null,
+            };
         }
 
         if (first is { } one && second is { } other)

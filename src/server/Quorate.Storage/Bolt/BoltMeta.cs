@@ -8,6 +8,9 @@ namespace Quorate.Storage.Bolt;
 /// </summary>
 internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeList, ulong HighWater, ulong Transaction)
 {
+    public const string VersionMismatch = "version mismatch";
+    public const string ChecksumError = "checksum error";
+
     public const ulong NoFreeList = ulong.MaxValue;
     public const int Offset = 16;
     public const int Size = 64;
@@ -58,13 +61,13 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
 
         if (BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]) != Version)
         {
-            fault = "version mismatch";
+            fault = VersionMismatch;
             return null;
         }
 
         if (BinaryPrimitives.ReadUInt64LittleEndian(bytes[56..]) != Checksum(bytes[..56]))
         {
-            fault = "checksum error";
+            fault = ChecksumError;
             return null;
         }
 

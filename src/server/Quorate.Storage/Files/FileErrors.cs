@@ -15,6 +15,21 @@ internal static class FileErrors
     public static FileNotFoundException NotFound(string call, string path) =>
         new($"{call} {path}: no such file or directory", path);
 
+    /// <summary>Whether the disk, or the user's quota on it, has no room left.</summary>
+    public static bool IsDiskFull(Exception error)
+    {
+        const int NoSpace = 28;
+        const int Win32 = unchecked((int)0x80070000), DiskFull = 112, HandleDiskFull = 39, QuotaExceeded = 1295;
+        int overQuota = OperatingSystem.IsMacOS() ? 69 : 122;
+        return OperatingSystem.IsWindows()
+            ? HasCode(error, Win32 | DiskFull) || HasCode(error, Win32 | HandleDiskFull) || HasCode(error, Win32 | QuotaExceeded)
+            : HasCode(error, NoSpace) || HasCode(error, overQuota);
+    }
+
+    /// <summary>Whether an error or its cause has a code. As in .NET itself, that is the value of errno on Unix.</summary>
+    public static bool HasCode(Exception? error, int code) =>
+        error is IOException && (error.HResult == code || HasCode(error.InnerException, code));
+
     public static T Run<T>(string call, string path, Func<T> operation)
     {
         try

@@ -76,7 +76,8 @@ internal static partial class FileSync
         return 0;
     }
 
-    private static IOException Failure(string path, int error) => new($"fsync {path}: {Marshal.GetPInvokeErrorMessage(error)}");
+    private static IOException Failure(string path, int error) =>
+        new($"fsync {path}: {Marshal.GetPInvokeErrorMessage(error)}", error);
 
     [LibraryImport("libc", SetLastError = true)]
     private static partial int fcntl(SafeFileHandle handle, int command);

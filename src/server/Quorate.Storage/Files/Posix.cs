@@ -184,7 +184,7 @@ internal static unsafe partial class Posix
     {
         NotFound => FileErrors.NotFound(call, path),
         Access or NotPermitted => FileErrors.Translate(call, path, new UnauthorizedAccessException()),
-        _ => new IOException($"{call} {path}: {Marshal.GetPInvokeErrorMessage(error)}"),
+        _ => new IOException($"{call} {path}: {Marshal.GetPInvokeErrorMessage(error)}", error),
     };
 
     /// <summary>The C structure "flock" on 64-bit Linux.</summary>

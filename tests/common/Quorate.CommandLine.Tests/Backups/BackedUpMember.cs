@@ -109,15 +109,9 @@ internal sealed class BackedUpMember : IAsyncDisposable
             .Any(segment => history.TryRead(segment.Name, record => record.Hash?.Revision == revision) is not null));
     }
 
-    public async Task UntilAsync(Func<bool> condition)
-    {
-        using var limit = new CancellationTokenSource(s_patience);
-        while (!condition())
-        {
-            await (_run?.Task is { IsFaulted: true } failed ? failed : Task.Delay(15));
-            Assert.False(limit.IsCancellationRequested, Report.Log);
-        }
-    }
+    /// <summary>Waits for a condition, but throws at once if the backup has failed.</summary>
+    public Task UntilAsync(Func<bool> condition) => Eventually.HoldsAsync(
+        () => condition() || (_run?.Task.Exception is { } failure ? throw failure : false), () => Report.Log);
 
     /// <summary>Makes a data directory. The cluster is not changed.</summary>
     public Restored Restore(RestoreRequest request, bool isExact = false, int members = 1)

@@ -24,9 +24,9 @@ public sealed class GatewayTests
             await ctl.UntilAsync(output => output == "OK\n", "put", "k", $"{call}");
         }
 
-        await WaitForOutputAsync(gateway, "deactivated endpoint");
+        await gateway.PrintedAsync("deactivated endpoint");
         cluster.Members[0].Restart();
-        await WaitForOutputAsync(gateway, "\"msg\":\"activated\"");
+        await gateway.PrintedAsync("\"msg\":\"activated\"");
         Assert.Equal("k\n2\n", await ctl.RunAsync("get", "k", "--command-timeout=60s"));
         Assert.Equal(RunningProgram.EndedByTerminate, await gateway.StopAsync());
     }
@@ -55,9 +55,6 @@ public sealed class GatewayTests
         Assert.Equal((theirs.ExitCode, theirs.Output), (ours.ExitCode, ours.Output));
         Assert.Equal(Messages(theirs.Error), Messages(ours.Error));
     }
-
-    private static Task WaitForOutputAsync(RunningProgram program, string text) => Eventually.HoldsAsync(
-        () => Task.FromResult(program.Output.Contains(text, StringComparison.Ordinal)), () => program.Output);
 
     /// <summary>The error lines, without log lines and without the help text, which is worded differently in Quorate.</summary>
     private static string[] Messages(string error) => [.. error.Split('\n').Where(line => line.Length > 0

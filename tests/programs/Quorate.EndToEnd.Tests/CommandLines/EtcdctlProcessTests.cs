@@ -19,6 +19,19 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
         Assert.Equal(ByBrokenPipe, command.ExitCode);
     }
 
+    [Theory]
+    [InlineData("etcd", "--version")]
+    [InlineData("etcdctl", "--help")]
+    [InlineData("etcdutl", "--help")]
+    public async Task Each_program_exits_with_code_1_if_its_output_goes_to_a_full_disk(string name, string flag)
+    {
+        string line = $"\"{Programs.Ours(name)}\" {flag} > /dev/full";
+        Command command = await member.TypeAsync(line);
+        Assert.Equal(1, command.ExitCode);
+        Assert.Matches("^Error: .*No space left on device\n$", command.Error);
+        Assert.Equal(1, (await member.TypeAsync($"{line} 2>&1")).ExitCode);
+    }
+
     /// <summary>With stdin, stdout or stderr closed, etcdctl behaves like Go's etcdctl.</summary>
     [Theory]
     [Interop]

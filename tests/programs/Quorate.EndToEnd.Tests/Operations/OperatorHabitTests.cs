@@ -35,7 +35,7 @@ public sealed class OperatorHabitTests
                     $"--wal-dir={log}",
                 "--discovery-password=geheim",
             ]);
-            await UntilAsync(member, "ready to serve client requests");
+            await member.PrintedAsync("ready to serve client requests");
             Assert.Contains("use --feature-gates=InitialCorruptCheck=true instead", member.Output, StringComparison.Ordinal);
             Assert.Contains("use --watch-progress-notify-interval instead", member.Output, StringComparison.Ordinal);
             Assert.DoesNotContain("check file permission", member.Output, StringComparison.Ordinal);
@@ -137,10 +137,4 @@ public sealed class OperatorHabitTests
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains(cause, refused.Error, StringComparison.Ordinal);
     }
-
-    private static Task UntilAsync(RunningProgram program, string text) => Eventually.HoldsAsync(() =>
-    {
-        Assert.False(program.HasExited, program.Output);
-        return Task.FromResult(program.Output.Contains(text, StringComparison.Ordinal));
-    }, () => program.Output);
 }

@@ -21,7 +21,7 @@ public static class Ballast
         {
             new Random(key).NextBytes(value);
             var put = new PutRequest { Key = ByteString.CopyFromUtf8($"ballast/{key}"), Value = ByteString.CopyFrom(value) };
-            await Eventually.AnswerAsync(deadline => connection.Kv.PutAsync(put, deadline: deadline));
+            await RetriedCall.AnswerAsync(deadline => connection.Kv.PutAsync(put, deadline: deadline));
         }
     }
 }

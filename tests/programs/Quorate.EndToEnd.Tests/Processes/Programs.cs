@@ -21,7 +21,8 @@ public static class Programs
         return path;
     }
 
-    private static string Ours(string name)
+    /// <summary>Returns the path of a program of Quorate.</summary>
+    public static string Ours(string name)
     {
         string? published = Environment.GetEnvironmentVariable("QUORATE_BIN");
         if (!string.IsNullOrEmpty(published))

@@ -76,6 +76,19 @@ public sealed partial class RunningProgram : IAsyncDisposable
         return program;
     }
 
+    /// <summary>Waits until the output contains a text. Fails at once if the program has exited without printing it.</summary>
+    public Task PrintedAsync(string text) => Eventually.HoldsAsync(async () =>
+    {
+        if (HasExited)
+        {
+            // This waits for the rest of the output too.
+            await ExitAsync();
+            Assert.True(Output.Contains(text, StringComparison.Ordinal), $"the program ended without \"{text}\":\n{Output}");
+        }
+
+        return Output.Contains(text, StringComparison.Ordinal);
+    }, () => Output);
+
     /// <summary>Sends SIGKILL, and waits until the process has exited.</summary>
     public async Task KillAsync()
     {

@@ -154,7 +154,7 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
         }
     }
 
-    private static async Task<long> MarkAsync(Connection connection) => (await Eventually.AnswerAsync(deadline =>
+    private static async Task<long> MarkAsync(Connection connection) => (await RetriedCall.AnswerAsync(deadline =>
         connection.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("mark") }, deadline: deadline))).Header.Revision;
 
     /// <summary>Derives the changes from the keys at each revision, so that the history does not depend on a watch.</summary>

@@ -36,7 +36,7 @@ public sealed partial class JoinStory : IAsyncDisposable
 
         var init = RunningProgram.Start(Programs.Etcdctl, commands[1]);
         _programs.Add(init);
-        await UntilAsync(init, $"{hosts[2].ClientUrl} has not answered that it is empty");
+        await init.PrintedAsync($"{hosts[2].ClientUrl} has not answered that it is empty");
         StartMember(2);
 
         Assert.True(await init.ExitAsync(seconds: 150) == 0, init.Output);
@@ -62,7 +62,7 @@ public sealed partial class JoinStory : IAsyncDisposable
         foreach (bool losesDisk in (bool[])[false, true, false])
         {
             RunningProgram member = Start("new", host, ["--join", cluster.Members[0].Host.ClientUrl]);
-            await UntilAsync(member, Voter);
+            await member.PrintedAsync(Voter);
             var own = new Ctl(Programs.Etcdctl, host.ClientUrl);
             Assert.Contains("value", await own.RunAsync("get", "key"));
             Assert.Contains($", {version}.", await own.RunAsync("endpoint", "status"));
@@ -80,10 +80,6 @@ public sealed partial class JoinStory : IAsyncDisposable
         Assert.Equal(listed[0], listed[1]);
         Assert.NotEqual(listed[1], listed[2]);
     }
-
-    private static Task UntilAsync(RunningProgram program, string text) =>
-        Eventually.HoldsAsync(() => Task.FromResult(program.Output.Contains(text, StringComparison.Ordinal)),
-            () => program.Output);
 
     /// <summary>All members share one host here, so each has to be told its address.</summary>
     private RunningProgram Start(string name, Host host, string[] flags)

@@ -133,14 +133,8 @@ public sealed class StallTests
 
     private static async Task<(int Status, string Body)> WaitForStatusAsync(TestServer server, string path, int status)
     {
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        (int Status, string Body) answer;
-        do
-        {
-            answer = await GetAsync(server, path);
-        }
-        while (answer.Status != status && !limit.IsCancellationRequested);
-
+        (int Status, string Body) answer = default;
+        await Eventually.HoldsAsync(async () => (answer = await GetAsync(server, path)).Status == status, () => $"{answer}");
         return answer;
     }
 

@@ -146,10 +146,8 @@ public sealed class JoinTests : IDisposable
         options.Flags["max-request-bytes"] = "1";
         using var crash = CancellationTokenSource.CreateLinkedTokenSource(_limit.Token);
         Task<EtcdServer> start = EtcdServer.StartAsync(options, crash.Token);
-        while ((await first.Member.StatusAsync(_limit.Token)).Progress.GetValueOrDefault(spent).Match == 0)
-        {
-            await Task.Delay(10, _limit.Token);
-        }
+        await Eventually.HoldsAsync(async () =>
+            (await first.Member.StatusAsync(_limit.Token)).Progress.GetValueOrDefault(spent).Match > 0);
 
         await crash.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => start);

@@ -24,8 +24,19 @@ public sealed class LinuxFileTests : IDisposable
         string path = $"/dev/shm/quorate-{Guid.NewGuid():n}";
         using IFile file = s_files.Open(path, OpenMode.CreateNew);
         s_files.Delete(path);
-        Assert.Equal($"fallocate {path}: No space left on device",
-            Assert.Throws<IOException>(() => file.Preallocate(2 * memory.TotalSize)).Message);
+        IOException error = Assert.Throws<IOException>(() => file.Preallocate(2 * memory.TotalSize));
+        Assert.Equal($"fallocate {path}: No space left on device", error.Message);
+        Assert.True(FileErrors.IsDiskFull(error));
+    }
+
+    [Fact]
+    public void A_full_disk_is_recognized_by_the_error_code_and_not_by_the_message()
+    {
+        IOException error = Assert.Throws<IOException>(() => File.WriteAllBytes("/dev/full", [1]));
+        Assert.True(FileErrors.IsDiskFull(error));
+        Assert.True(FileErrors.IsDiskFull(FileErrors.Translate("write", "other", error)));
+        IOException missing = Assert.ThrowsAny<IOException>(() => s_files.Open("/no space left/db", OpenMode.Read));
+        Assert.False(FileErrors.IsDiskFull(missing));
     }
 
     [Fact]

@@ -57,7 +57,7 @@ internal sealed class LockService(ServiceContext services) : Protocol.Locks.Lock
 
         if ((await _queue.RangeAsync(context, new RangeRequest { Key = key }).ConfigureAwait(false)).Kvs.Count == 0)
         {
-            throw new RpcException(new Status(StatusCode.Unknown, "mutex: session is expired"));
+            throw EtcdErrors.SessionExpired;
         }
 
         return new LockResponse { Header = services.Fill(entered.Header), Key = key };

@@ -27,7 +27,7 @@ internal sealed class WriteRateLimit(LimitRole role, TimeProvider time) : Active
         }
     }
 
-    protected override string Rule => $"is limited to {Role.Max} writes per second";
+    protected override string Rule => $"is limited to {Role.Max} {EtcdErrors.RateUnit}";
 
     protected override long CostOfLease => 1;
 

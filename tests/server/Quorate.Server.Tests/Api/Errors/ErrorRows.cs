@@ -103,6 +103,10 @@ internal static class ErrorRows
             ["etcdserver: limit exceeded"]),
         (nameof(DivergedMemberTests.Calls_are_refused_except_those_that_inspect_the_member),
             ["etcdserver: member has diverged"]),
+        (nameof(ErrorTableTests.A_put_above_the_gRPC_message_limit_is_rejected),
+            ["grpc: received message larger than max"]),
+        (nameof(ErrorTableTests.A_lock_request_fails_if_its_lease_is_revoked_while_it_waits),
+            ["mutex: session is expired"]),
     }.SelectMany(test => test.Texts, (test, text) => (text, test.Test)).ToDictionary();
 
     /// <summary>

@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
+using Quorate.Protocol.Locks;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
@@ -242,7 +243,35 @@ public sealed class ErrorTableTests
         ErrorRows.Check([error.Message]);
     }
 
-    /// <summary>The test blocks the applier, so that committed entries pile up until the member rejects a request.</summary>
+    [Fact]
+    public async Task A_put_above_the_gRPC_message_limit_is_rejected()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        (int code, string text) =
+            Outcome(() => server.Keys.Put(new PutRequest { Key = Bytes("a"), Value = ByteString.CopyFrom(new byte[3 << 20]) }));
+        Assert.Equal((8, EtcdErrorKind.MessageIsTooLarge), (code, EtcdErrors.KindOf(text)));
+        ErrorRows.Check([text.Split(" (")[0]]);
+    }
+
+    [Fact]
+    public async Task A_lock_request_fails_if_its_lease_is_revoked_while_it_waits()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        var leases = new Lease.LeaseClient(server.Channel);
+        var locks = new Protocol.Locks.Lock.LockClient(server.Channel);
+        leases.LeaseGrant(new LeaseGrantRequest { ID = 1, TTL = 1000 });
+        leases.LeaseGrant(new LeaseGrantRequest { ID = 2, TTL = 1000 });
+        locks.Lock(new LockRequest { Name = Bytes("lock"), Lease = 1 });
+        using AsyncUnaryCall<LockResponse> waiter = locks.LockAsync(new LockRequest { Name = Bytes("lock"), Lease = 2 });
+        await Eventually.HoldsAsync(() => server.Keys.Range(new RangeRequest { Key = Bytes("lock/2") }).Count > 0);
+        leases.LeaseRevoke(new LeaseRevokeRequest { ID = 2 });
+        leases.LeaseRevoke(new LeaseRevokeRequest { ID = 1 });
+        RpcException error = await Assert.ThrowsAsync<RpcException>(() => waiter.ResponseAsync);
+        Assert.Equal(StatusCode.Unknown, error.StatusCode);
+        ErrorRows.Check([error.Status.Detail]);
+    }
+
+    /// <summary>Makes each call, and expects it to fail with the code and text of its row.</summary>
     private void Check(params (int Code, string Text, Action Call)[] rows)
     {
         Assert.Equal(rows.Select(row => (row.Code, row.Text)), rows.Select(row => Outcome(row.Call)));

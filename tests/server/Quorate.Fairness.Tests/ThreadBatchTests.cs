@@ -1,6 +1,4 @@
-using Quorate.Diagnostics.Threads;
-
-namespace Quorate.Replication.Tests.Members;
+namespace Quorate.Fairness.Tests;
 
 /// <summary>ThreadBatch defers actions until the current thread ends its batch.</summary>
 public sealed class ThreadBatchTests

@@ -1,4 +1,4 @@
-namespace Quorate.Diagnostics.Threads;
+namespace Quorate.Fairness;
 
 /// <summary>
 /// Defers actions to the end of the current step of a thread, where one run serves all requests of the step. For example, an
