@@ -4,13 +4,16 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Quorate.Repository.Tests;
 
-/// <summary>Finds folders of one project that use each other's types. The root and each nested folder count on their own.</summary>
+/// <summary>
+/// Finds folders of one project that use each other's types. The root folder and each nested folder are treated as separate
+/// folders.
+/// </summary>
 internal static class FolderCycles
 {
     /// <summary>Returns each use that is part of a cycle, with the types that cause it.</summary>
     public static IEnumerable<string> Find(IReadOnlyList<SourceFile> project)
     {
-        // Without references only the project's own types resolve, and only those matter.
+        // The project is compiled without its references, because only uses of its own types matter.
         var compilation = CSharpCompilation.Create("project", project.Select(file => file.Syntax.SyntaxTree));
         Dictionary<string, string> folders = project.ToDictionary(file => file.Path, file => file.Folder);
         ILookup<(string From, string To), string> uses = project

@@ -1,6 +1,8 @@
 namespace Quorate.Repository.Tests;
 
-/// <summary>The source follows the rules of CONTRIBUTING.md, and each check finds a violation that is planted.</summary>
+/// <summary>
+/// Checks that the source follows the rules of CONTRIBUTING.md, and that each check reports a deliberate violation.
+/// </summary>
 public sealed class LayoutTests
 {
     private static readonly string s_longText = new('x', StyleRules.MaxLineLength);
@@ -20,15 +22,15 @@ public sealed class LayoutTests
         AssertNone(Checkout.Sources.SelectMany(StyleRules.FindSharedFieldDeclarations));
 
     [Fact]
-    public void Folders_of_a_project_form_no_cycle() =>
+    public void The_folders_of_a_project_do_not_depend_on_each_other_in_a_cycle() =>
         AssertNone(Checkout.Sources.GroupBy(file => file.Project).SelectMany(project => FolderCycles.Find([.. project])));
 
     [Fact]
-    public void A_long_file_is_found() =>
+    public void The_check_reports_a_file_that_is_too_long() =>
         Assert.Equal(["p/A.cs"], StyleRules.FindLongFile(new("p/A.cs", new string('\n', StyleRules.MaxFileLines + 1))));
 
     [Fact]
-    public void A_long_line_is_found_unless_it_is_inside_a_raw_string()
+    public void The_check_reports_a_long_line_unless_it_is_inside_a_raw_string()
     {
         var file = new SourceFile("p/A.cs", $""""
             string a = "{s_longText}";
@@ -45,17 +47,17 @@ public sealed class LayoutTests
     [InlineData("x = a ? 1 : b ? 2 : 3;", 1)]
     [InlineData("x = a ? (b ? 1 : 2) : 3;", 1)]
     [InlineData("x = F(a ? 1 : 2, b ? 3 : 4);", 0)]
-    public void A_nested_conditional_expression_is_found(string code, int count) =>
+    public void The_check_reports_a_nested_conditional_expression(string code, int count) =>
         Assert.Equal(count, StyleRules.FindNestedConditionals(new("p/A.cs", code)).Count());
 
     [Fact]
-    public void A_declaration_of_two_fields_is_found() =>
+    public void The_check_reports_a_declaration_of_two_fields() =>
         Assert.Equal(["p/A.cs:2"], StyleRules.FindSharedFieldDeclarations(new("p/A.cs", "class A { int _a;\nint _b, _c; }")));
 
     [Theory]
     [InlineData("p", "p/Inner")]
     [InlineData("p/Api", "p/Api/Rpc")]
-    public void A_cycle_through_the_root_or_a_nested_folder_is_found(string outer, string inner)
+    public void The_check_reports_a_dependency_cycle_through_the_root_or_a_nested_folder(string outer, string inner)
     {
         SourceFile[] project =
         [

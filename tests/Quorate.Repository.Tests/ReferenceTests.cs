@@ -6,7 +6,7 @@ namespace Quorate.Repository.Tests;
 public sealed partial class ReferenceTests
 {
     [Fact]
-    public void Every_section_that_is_cited_exists()
+    public void Every_cited_section_of_the_specification_exists()
     {
         ILookup<string, string> sections = Directory.EnumerateFiles(Path.Combine(Checkout.Root, "spec"), "0*.md")
             .SelectMany(path => Heading().Matches(File.ReadAllText(path))

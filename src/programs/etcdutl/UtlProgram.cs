@@ -24,7 +24,7 @@ internal static class UtlProgram
             ("migrate", "Changes the storage version of a data directory, for another version of etcd"),
             ("recover", "Recovers a cluster that has lost its quorum"),
             ("snapshot", "Inspects and restores snapshot files"),
-            ("undo", "Puts the keys with a prefix back to an earlier state, in the running cluster"),
+            ("undo", "Reverts the keys with a prefix to an earlier state in a running cluster"),
             ("version", "Prints the version of etcdutl")),
     ];
 
@@ -33,7 +33,8 @@ internal static class UtlProgram
         "Works on etcd's data directories, snapshots and backups.", s_sections,
     [
         new("backup accept", "<backup> <history>",
-            "Confirms that the newest history of a backup replaces the earlier ones, which may then expire",
+            "Confirms that the cluster was wiped or replaced on purpose, so that the backup's histories (series of snapshots "
+            + "and changes) from before that may expire",
             "etcdutl backup accept /backup/etcd history-0002", StoreFlags.Add, BackupAcceptCommand.Run),
         new("backup extract", "<backup> <name> <output>", "Copies a file out of a backup, decrypted and unpacked",
             "etcdutl backup extract /backup/etcd history-0001/base-000000000042.db snapshot.db",
@@ -47,11 +48,15 @@ internal static class UtlProgram
         new("backup run", "", "Takes a snapshot of a cluster and saves all later changes, until the command is stopped",
             "etcdutl backup run --endpoints 127.0.0.1:2379 --to /backup/etcd --keep 7d",
             BackupRunCommand.Flags, BackupRunCommand.Run),
-        new("backup verify", "<backup>", "Checks that a backup is whole, and that it has the keys which the cluster had",
+        new("backup verify", "<backup>",
+            "Checks that no file of a backup is missing or damaged, and that its keys match the hashes recorded from the "
+            + "cluster",
             "etcdutl backup verify /backup/etcd --max-age 10m", BackupVerifyCommand.Flags, BackupVerifyCommand.Run),
         new("changes", "[prefix]", "Lists the changes of the keys with a prefix, from a running cluster or from a backup",
             "etcdutl changes /config/ --since -10m", ChangesCommand.Flags, ChangesCommand.Run),
-        new("check", "<data-dir>", "Checks whether a version of etcd can start on a data directory and sees the same members",
+        new("check", "<data-dir>",
+            "Checks whether a given version of etcd can start on a data directory, and would find the same list of members in "
+            + "it",
             "etcdutl check m1.etcd --target-version 3.6", CheckCommand.Flags, CheckCommand.Run),
         new("completion", "bash|zsh|fish|powershell", "Generates a completion script for a shell",
             "source <(etcdutl completion bash)", _ => { }, context => Print(CompletionScript.For(Table!, context.Arguments))),
@@ -76,7 +81,7 @@ internal static class UtlProgram
             "Checks a snapshot file, and prints its hash, revision, number of keys, size and storage version",
             "etcdutl --write-out=table snapshot status backup.db", _ => { }, SnapshotStatusCommand.Run),
         new("undo", "<prefix>",
-            "Puts the keys with a prefix back to an earlier state in the running cluster, after it has shown the plan",
+            "Reverts the keys with a prefix to an earlier state in a running cluster; it shows the planned writes first",
             "etcdutl undo /config/ --revision 41", UndoCommand.Flags, UndoCommand.Run),
         new("version", "", "Prints the version of etcdutl", "etcdutl version", _ => { },
             _ => Print($"etcdutl version: {Version}\nAPI version: 3.7\n")),

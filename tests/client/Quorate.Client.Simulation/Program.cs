@@ -45,7 +45,7 @@ if (seeds <= 0 && minutes <= 0)
     return 2;
 }
 
-// Everything from here on runs on the only thread of the pool.
+// The rest of the program runs on the only thread of the thread pool.
 await Task.Yield();
 Console.WriteLine($"first seed {first}");
 var watch = Stopwatch.StartNew();

@@ -7,7 +7,7 @@ namespace Quorate.Client.Tests;
 public sealed class AuthChangeTests
 {
     [Fact]
-    public async Task A_client_without_a_user_or_token_repeats_the_write()
+    public async Task A_client_without_credentials_retries_a_write_that_failed_because_users_or_roles_changed()
     {
         var keys = new Keys(refusals: 10);
         await using FakeServer server = await FakeServer.StartAsync(keys);
@@ -22,7 +22,8 @@ public sealed class AuthChangeTests
     [InlineData(null, false, 51)]
     [InlineData("an old web token", false, 1)]
     [InlineData(null, true, 1)]
-    public async Task Attempts_are_limited_and_a_given_token_gets_only_one(string? token, bool forwardsTokens, int attempts)
+    public async Task Retries_after_an_auth_change_are_limited_and_a_client_with_a_fixed_token_does_not_retry(
+        string? token, bool forwardsTokens, int attempts)
     {
         var keys = new Keys(refusals: int.MaxValue);
         await using FakeServer server = await FakeServer.StartAsync(keys);

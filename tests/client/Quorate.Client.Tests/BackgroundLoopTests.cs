@@ -6,7 +6,7 @@ public sealed class BackgroundLoopTests
     private readonly RecordingLogs _logs = new();
 
     [Fact]
-    public async Task Work_starts_again_after_any_error_and_an_error_that_repeats_is_logged_once()
+    public async Task Background_work_restarts_after_any_error_and_a_repeated_error_is_logged_once()
     {
         var full = new EtcdException(Grpc.Core.StatusCode.ResourceExhausted, "full");
         await RunAsync([full, full, full, new TaskCanceledException("timeout"), new FormatException("typo")]);
@@ -15,7 +15,7 @@ public sealed class BackgroundLoopTests
     }
 
     [Fact]
-    public async Task Pauses_grow_up_to_a_limit_and_a_lasting_error_is_logged_again()
+    public async Task The_retry_delay_grows_up_to_a_limit_and_a_persistent_error_is_logged_again()
     {
         await RunAsync(Enumerable.Repeat(new FormatException("typo"), 40));
         Assert.InRange(_time.Pauses[0].TotalSeconds, 0.1, 0.25);
@@ -30,7 +30,7 @@ public sealed class BackgroundLoopTests
             _ => errors.TryDequeue(out Exception? error) ? Task.FromException(error) : Task.CompletedTask, default);
     }
 
-    /// <summary>A clock that jumps to the end of each pause.</summary>
+    /// <summary>A fake clock that skips each delay by advancing to its end.</summary>
     private sealed class SkippingTime : TimeProvider
     {
         public List<TimeSpan> Pauses { get; } = [];

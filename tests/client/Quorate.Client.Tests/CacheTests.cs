@@ -3,7 +3,7 @@ namespace Quorate.Client.Tests;
 public sealed class CacheTests : MemberTests
 {
     [Fact]
-    public async Task A_cache_reads_smaller_pages_if_its_range_is_larger_than_a_message_may_be()
+    public async Task A_cache_loads_smaller_pages_if_its_range_exceeds_the_message_size_limit()
     {
         for (int key = 0; key < 10; key++)
         {

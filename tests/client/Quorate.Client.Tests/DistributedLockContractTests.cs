@@ -14,12 +14,12 @@ public sealed class DistributedLockContractTests : MemberTests
     [Theory]
     [InlineData(-2)]
     [InlineData(int.MaxValue + 1L)]
-    public void An_invalid_timeout_is_thrown_by_the_call_and_not_by_its_task(long milliseconds)
+    public void An_invalid_timeout_throws_synchronously_instead_of_faulting_the_task(long milliseconds)
     {
         TimeSpan timeout = TimeSpan.FromMilliseconds(milliseconds);
         IDistributedLock exclusive = new EtcdDistributedSynchronizationProvider(Etcd).CreateLock("a");
 
-        // With this token, a call that accepts the timeout ends at once too.
+        // The token is already cancelled, so that a call which wrongly accepts the timeout does not block.
         var cancelled = new CancellationToken(canceled: true);
         Assert.All<Action>(
         [
@@ -32,7 +32,7 @@ public sealed class DistributedLockContractTests : MemberTests
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task A_free_lock_is_acquired_within_any_timeout_and_its_release_is_no_loss(string kind)
+    public async Task A_free_lock_is_acquired_with_any_timeout_and_releasing_it_does_not_cancel_HandleLostToken(string kind)
     {
         IDistributedSynchronizationHandle? held = await TryAcquireAsync(Etcd, kind, s_shortest);
         Assert.NotNull(held);
@@ -53,7 +53,7 @@ public sealed class DistributedLockContractTests : MemberTests
     }
 
     [Fact]
-    public async Task A_timeout_is_an_error_if_the_cluster_does_not_say_who_holds_the_lock()
+    public async Task A_timeout_throws_if_the_cluster_never_confirmed_that_someone_else_holds_the_lock()
     {
         await using IDistributedSynchronizationHandle? held = await TryAcquireAsync(Etcd, "lock", TimeSpan.Zero);
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);

@@ -5,7 +5,9 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Old versions of etcd report a revision before they have sent its changes (spec 02 §7.5).</summary>
+/// <summary>
+/// Old versions of etcd can send a progress notification for a revision before they have sent its events (spec 02 §7.5).
+/// </summary>
 public sealed class EarlyProgressTests
 {
     private const long Listed = 5;
@@ -14,7 +16,8 @@ public sealed class EarlyProgressTests
     [Theory]
     [InlineData("3.4.23", false)]
     [InlineData("3.5.7", true)]
-    public async Task A_cache_waits_for_a_change_that_a_report_has_overtaken(string version, bool isDelete)
+    public async Task A_cache_waits_for_an_event_that_arrives_after_the_progress_notification_for_its_revision(
+        string version, bool isDelete)
     {
         var change = new Event
         {
@@ -29,7 +32,7 @@ public sealed class EarlyProgressTests
     [InlineData("3.4.23", true)]
     [InlineData("3.4.25", false)]
     [InlineData("3.7.0-rc.1", false)]
-    public async Task A_cache_checks_only_the_reports_of_old_versions(string version, bool isChecked)
+    public async Task A_cache_verifies_progress_notifications_only_from_old_etcd_versions(string version, bool isChecked)
     {
         var keys = new Keys(hasNewerKey: false, count: 1);
         Assert.Equal("old", await ReadAsync(version, keys, change: null));
@@ -73,7 +76,7 @@ public sealed class EarlyProgressTests
         }
     }
 
-    /// <summary>Answers each progress request at once, and sends the change only after the third.</summary>
+    /// <summary>Answers each progress request at once, but sends the event only after the third request.</summary>
     private sealed class Watches(Event? change) : Watch.WatchBase
     {
         public override async Task Watch(IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses,

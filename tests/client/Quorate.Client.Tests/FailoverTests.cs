@@ -5,7 +5,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Calls when members cannot be reached or connections are lost during a call.</summary>
+/// <summary>Tests calls when members are unreachable or a connection is lost during the call.</summary>
 public sealed class FailoverTests
 {
     [Fact]

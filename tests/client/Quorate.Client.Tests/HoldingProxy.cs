@@ -5,21 +5,21 @@ using Quorate.Protocol;
 namespace Quorate.Client.Tests;
 
 /// <summary>
-/// Forwards calls to a member. It can hold back transactions like a member that is paused: the caller gets an error, and the
-/// request arrives when the test says so.
+/// A proxy in front of a member that can delay transactions, like a paused member. The caller gets an error, and the request
+/// reaches the member only when the test releases it.
 /// </summary>
 internal sealed class HoldingProxy(EtcdClient member) : IAsyncDisposable
 {
     private readonly ConcurrentQueue<TxnRequest> _held = [];
     private FakeServer _server = null!;
 
-    /// <summary>Chooses the transactions to hold back.</summary>
+    /// <summary>Selects the transactions to delay.</summary>
     public Func<TxnRequest, bool> Holds { get; set; } = _ => false;
 
-    /// <summary>Chooses the transactions that arrive, but whose answer is lost.</summary>
+    /// <summary>Selects the transactions that reach the member, but whose response is lost.</summary>
     public Func<TxnRequest, bool> LosesAnswer { get; set; } = _ => false;
 
-    /// <summary>Watches receive nothing.</summary>
+    /// <summary>If true, watches receive no responses.</summary>
     public bool SilencesWatches { get; set; }
 
     public TaskCompletionSource HasWatch { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -33,7 +33,7 @@ internal sealed class HoldingProxy(EtcdClient member) : IAsyncDisposable
         return proxy;
     }
 
-    /// <summary>Chooses the next transaction and no other.</summary>
+    /// <summary>Returns a filter that selects only the next transaction.</summary>
     public static Func<TxnRequest, bool> Next()
     {
         int seen = 0;
@@ -43,7 +43,7 @@ internal sealed class HoldingProxy(EtcdClient member) : IAsyncDisposable
     public EtcdClient Connect(TimeProvider? time = null) =>
         new(member.Options with { Endpoints = [_server.Endpoint], TimeProvider = time ?? TimeProvider.System });
 
-    /// <summary>Lets the transactions arrive that were held back. Returns how many of them had an effect.</summary>
+    /// <summary>Delivers the delayed transactions. Returns how many of them took effect.</summary>
     public async Task<int> DeliverAsync()
     {
         Assert.NotEmpty(_held);
@@ -56,7 +56,7 @@ internal sealed class HoldingProxy(EtcdClient member) : IAsyncDisposable
             }
             catch (RpcException error) when (error.StatusCode == StatusCode.NotFound)
             {
-                // The lease of the request has ended.
+                // The request has failed because its lease has ended.
             }
         }
 

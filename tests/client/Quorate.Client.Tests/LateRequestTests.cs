@@ -2,13 +2,15 @@ using Quorate.DistributedLock;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Requests of locks, elections and registrations that arrive after the client has repeated or abandoned them.</summary>
+/// <summary>
+/// Tests requests of locks, elections and registrations that reach the member after the client has retried or abandoned them.
+/// </summary>
 public sealed class LateRequestTests : MemberTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
     [Fact]
-    public async Task Late_requests_of_a_failed_attempt_do_not_delete_the_key_of_the_next_one()
+    public async Task Delayed_requests_of_a_failed_lock_attempt_do_not_delete_the_key_of_the_next_attempt()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();
@@ -25,7 +27,7 @@ public sealed class LateRequestTests : MemberTests
     }
 
     [Fact]
-    public async Task A_late_release_does_not_delete_the_key_of_the_next_attempt()
+    public async Task A_delayed_unlock_request_does_not_delete_the_key_of_the_next_lock_attempt()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();
@@ -67,7 +69,7 @@ public sealed class LateRequestTests : MemberTests
     }
 
     [Fact]
-    public async Task A_late_proclamation_does_not_replace_a_newer_one()
+    public async Task A_delayed_update_of_the_leaders_value_does_not_replace_a_newer_one()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();
@@ -88,7 +90,7 @@ public sealed class LateRequestTests : MemberTests
         await using EtcdClient client = proxy.Connect();
         await using EtcdRegistration registration = await client.RegisterAsync("service/me", "one");
 
-        // The first update arrives without an answer, so the second one has to read the key before it can write.
+        // The first update takes effect but its response is lost, so the second update has to read the key before it can write.
         proxy.LosesAnswer = _ => true;
         await Assert.ThrowsAsync<EtcdException>(() => registration.UpdateAsync("two"));
         proxy.LosesAnswer = _ => false;

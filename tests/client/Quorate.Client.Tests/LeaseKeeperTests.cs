@@ -20,7 +20,8 @@ public sealed class LeaseKeeperTests
         EtcdSession[] sessions = await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => client.OpenSessionAsync(s_ttl)));
         time.Advance(s_ttl / 2);
 
-        // The keeper may have started its timer after the time has moved. A new lease wakes it in that case.
+        // The renewal loop may have started its timer only after the clock was advanced. Opening another session wakes the loop
+        // in that case.
         await (await client.OpenSessionAsync(s_ttl)).DisposeAsync();
         await leases.RenewedAsync([.. sessions.Select(session => session.LeaseId)]);
         Assert.Equal(1, leases.Streams);
@@ -33,7 +34,7 @@ public sealed class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task A_lease_is_renewed_after_a_sixth_of_its_time()
+    public async Task A_lease_is_renewed_after_a_sixth_of_its_TTL()
     {
         await using FakeServer server = await FakeServer.StartAsync(new Leases());
         var time = new FakeTimeProvider();
@@ -69,7 +70,7 @@ public sealed class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task A_logger_that_throws_does_not_keep_a_session_from_being_lost()
+    public async Task A_session_reports_its_loss_even_if_the_logger_throws()
     {
         var time = new FakeTimeProvider();
         using var log = new RecordingLogs { IsBroken = true };

@@ -3,19 +3,21 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>How holders learn that their key is gone or their lease is in danger, and how they recover.</summary>
+/// <summary>Tests how lock holders learn that their key was deleted or their lease may expire, and how they recover.</summary>
 public sealed class LockLossTests : MemberTests
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
-    /// <summary>No renewal is due during a test, so a holder can learn of a loss only from its key.</summary>
+    /// <summary>
+    /// The TTL is so long that no lease is renewed during a test. A holder can therefore notice a loss only by watching its key.
+    /// </summary>
     private static readonly TimeSpan s_ttl = TimeSpan.FromHours(1);
 
     [Theory]
     [InlineData("delete")]
     [InlineData("revoke")]
     [InlineData("detach")]
-    public async Task A_holder_is_told_when_an_operator_breaks_the_lock(string how)
+    public async Task A_lock_holder_is_notified_when_an_operator_removes_the_lock(string how)
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync(s_ttl);
         await using EtcdLock held = await session.LockAsync("build");
@@ -33,9 +35,11 @@ public sealed class LockLossTests : MemberTests
         Assert.False(next.Lost.IsCancellationRequested);
     }
 
-    /// <summary>Behind a proxy, a restore does not interrupt the renewal of the lease.</summary>
+    /// <summary>
+    /// A restore can bring back a released key unnoticed: behind a proxy, it does not interrupt the renewal of the lease.
+    /// </summary>
     [Fact]
-    public async Task A_released_key_that_comes_back_unnoticed_is_deleted_again()
+    public async Task The_key_of_a_released_lock_is_deleted_again_if_it_reappears()
     {
         var time = new FakeTimeProvider();
         await using var client = new EtcdClient(Etcd.Options with { TimeProvider = time });
@@ -52,7 +56,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_waiter_is_told_when_its_key_is_deleted()
+    public async Task A_client_that_waits_for_a_lock_is_notified_when_its_key_is_deleted()
     {
         await using EtcdLock held = await Etcd.LockAsync("build", s_ttl);
         await using EtcdSession session = await Etcd.OpenSessionAsync(s_ttl);
@@ -63,7 +67,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_holder_whose_watch_hangs_finds_that_its_key_is_deleted()
+    public async Task A_lock_holder_notices_the_deletion_of_its_key_even_if_its_watch_hangs()
     {
         var time = new FakeTimeProvider();
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
@@ -89,7 +93,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_holder_that_is_cut_off_is_told_while_a_fifth_of_its_lease_is_left()
+    public async Task A_disconnected_lock_holder_is_notified_while_a_fifth_of_its_lease_TTL_remains()
     {
         var time = new FakeTimeProvider();
         await using var relay = new Relay(Server.Endpoint);
@@ -106,7 +110,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task Callbacks_that_throw_or_block_neither_hide_the_end_of_a_session_nor_keep_its_locks()
+    public async Task A_lost_session_is_reported_and_its_locks_are_released_even_if_callbacks_throw_or_block()
     {
         using var log = new RecordingLogs();
         await using var client = new EtcdClient(Etcd.Options with { LoggerFactory = log });
@@ -153,7 +157,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_candidate_outlasts_a_quota_alarm()
+    public async Task An_election_candidate_keeps_campaigning_through_a_NOSPACE_alarm()
     {
         using var log = new RecordingLogs();
         await using var client = new EtcdClient(Etcd.Options with { LoggerFactory = log });
@@ -176,7 +180,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_user_who_may_only_write_can_register_but_not_campaign()
+    public async Task A_user_with_only_write_permission_can_register_a_key_but_cannot_campaign()
     {
         await Etcd.AddUserAsync("root", "secret");
         await Etcd.AddRoleAsync("root");
@@ -207,7 +211,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_registration_waits_before_it_puts_back_a_key_that_is_deleted_again()
+    public async Task A_registration_backs_off_if_its_key_is_deleted_repeatedly()
     {
         var time = new FakeTimeProvider();
         using var log = new RecordingLogs();
@@ -217,7 +221,8 @@ public sealed class LockLossTests : MemberTests
         await Eventually.HoldsAsync(() => !log.Lines.IsEmpty);
         await Etcd.DeleteAsync("me");
 
-        // Another registration goes through the same steps several times, so there was time enough for a put.
+        // Let another registration restore its key five times. If the first one did not back off, it would have restored its key
+        // by now.
         for (int round = 0; round < 5; round++)
         {
             await using EtcdRegistration other = await Etcd.RegisterAsync("other", "", s_ttl);
@@ -246,13 +251,13 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_registration_leaves_its_key_to_a_later_one_until_that_one_ends()
+    public async Task A_registration_does_not_overwrite_a_newer_registration_of_its_key_until_that_one_ends()
     {
         await using EtcdRegistration first = await Etcd.RegisterAsync("service/me", "first", s_ttl);
         await (await Etcd.RegisterAsync("service/me", "second", s_ttl)).DisposeAsync();
         await Eventually.HoldsAsync(async () => (await Etcd.GetAsync("service/me"))?.ValueText == "first");
 
-        // Two puts, a deletion and a third put follow the empty revision 1.
+        // An empty store has revision 1. It is followed by two puts, a deletion and a third put.
         Assert.Equal(5, (await Etcd.GetAsync("service/me"))!.ModRevision);
     }
 

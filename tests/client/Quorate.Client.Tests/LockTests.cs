@@ -6,7 +6,7 @@ namespace Quorate.Client.Tests;
 public sealed class LockTests : MemberTests
 {
     [Fact]
-    public async Task A_release_in_a_shared_session_leaves_Lost_to_the_end_of_the_session()
+    public async Task After_a_lock_of_a_shared_session_is_released_its_Lost_token_fires_only_when_the_session_ends()
     {
         EtcdSession session = await Etcd.OpenSessionAsync();
         EtcdLock held = await session.LockAsync("build");
@@ -37,7 +37,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task A_leader_that_resigns_in_its_function_is_not_cancelled_before_it_returns()
+    public async Task A_leader_that_resigns_inside_its_callback_is_not_cancelled_before_the_callback_returns()
     {
         CancellationToken lost = default;
         await Etcd.RunAsLeaderAsync("primary", "me", async (leadership, term) =>
@@ -53,7 +53,7 @@ public sealed class LockTests : MemberTests
     [Theory]
     [InlineData("jobs/data", false)]
     [InlineData("jobs/cleanup/1", true)]
-    public async Task The_queue_of_etcdctl_waits_for_every_older_key(string key, bool hasLease)
+    public async Task A_lock_in_the_mode_of_etcdctl_waits_for_every_older_key_under_its_prefix(string key, bool hasLease)
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         await Etcd.PutAsync(key, "", hasLease ? session.LeaseId : 0);
@@ -113,7 +113,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task A_lock_waits_for_its_holder_but_not_for_data_or_longer_names()
+    public async Task A_lock_waits_for_its_holder_but_not_for_other_keys_or_locks_under_its_prefix()
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         await Etcd.PutAsync("jobs/17", "data");
@@ -129,7 +129,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task The_leader_of_a_longer_name_is_not_the_leader_of_an_election()
+    public async Task An_election_ignores_the_leader_of_another_election_whose_name_extends_its_own()
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         await using Leadership earlier = await session.CampaignAsync("jobs/earlier", "nested");
@@ -143,7 +143,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task The_client_and_the_lock_service_wait_for_each_other()
+    public async Task Locks_of_the_client_library_and_of_the_lock_service_exclude_each_other()
     {
         var request = new Protocol.Locks.LockRequest { Name = Google.Protobuf.ByteString.CopyFromUtf8("deploy") };
         EtcdLock held = await Etcd.LockAsync("deploy");
@@ -200,7 +200,7 @@ public sealed class LockTests : MemberTests
     }
 
     /// <summary>
-    /// The lease has an hour to live after the outage, so the lock is free only if the client revokes the lease.
+    /// The lease has an hour left after the outage, so the lock becomes free only if the client revokes the lease.
     /// </summary>
     [Fact]
     public async Task The_locks_of_a_lost_session_are_released_when_the_cluster_answers_again()
@@ -245,7 +245,8 @@ public sealed class LockTests : MemberTests
         EtcdLock held = await first.LockAsync("build");
         Task<EtcdLock> waiting = second.LockAsync("build");
 
-        // The holder has one watch. The waiter's key exists before the waiter has heard of that, so its watch is the sign.
+        // Wait for a second watch besides the holder's. The waiter's key is no proof that it is waiting, because the key exists
+        // before the waiter gets the response.
         await Eventually.HoldsAsync(() => Server.WatcherCount >= 2);
         relay.Cut();
         await Etcd.PutAsync("other", "1");

@@ -2,7 +2,7 @@ using Quorate.Client.Members;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Replacing, adding and judging members, against <see cref="ModelCluster"/>.</summary>
+/// <summary>Tests replacing and adding members, and reporting their health, against <see cref="ModelCluster"/>.</summary>
 public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
 {
     private const int NewHost = 9;
@@ -17,7 +17,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
         { 3, false, true, "remove 3, add 9, promote 9" },
         { 5, false, true, "remove 5, add 9, promote 9" },
 
-        // Go etcd does not confirm the death, but it takes the learner.
+        // Go etcd cannot confirm that the old member is dead, but it accepts the learner, so the old member is removed last.
         { 5, false, false, "add 9, promote 9, remove 5" },
     };
 
@@ -25,7 +25,8 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void Each_step_is_done_once_although_every_answer_is_lost(int voters, bool runs, bool tellsContacts, string changes)
+    public void Each_step_of_a_member_replacement_happens_once_even_if_every_response_is_lost(
+        int voters, bool runs, bool tellsContacts, string changes)
     {
         var cluster = new ModelCluster(voters) { TellsContacts = tellsContacts, LosesAnswers = true };
         cluster[voters].IsRunning = runs;
@@ -38,7 +39,8 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void A_new_run_continues_after_each_step_and_after_the_end(int voters, bool runs, bool tellsContacts, string changes)
+    public void A_member_replacement_can_be_run_again_after_any_step_and_after_it_has_finished(
+        int voters, bool runs, bool tellsContacts, string changes)
     {
         var cluster = new ModelCluster(voters) { TellsContacts = tellsContacts };
         cluster[voters].IsRunning = runs;
@@ -58,7 +60,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_new_member_that_is_down_is_not_taken_for_the_old_one()
+    public void A_new_member_that_is_down_is_not_mistaken_for_the_member_being_replaced()
     {
         var cluster = new ModelCluster(3);
         Replace(cluster, "m3", NewHost, () => cluster.Start(NewHost, "m3"));
@@ -72,7 +74,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void By_its_id_a_dead_member_is_replaced_at_its_own_URL_and_only_once()
+    public void A_dead_member_given_by_id_is_replaced_at_the_same_URL_and_only_once()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsRunning = false;
@@ -88,7 +90,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void Without_URLs_a_dead_member_is_removed_and_its_successor_adds_itself()
+    public void Without_new_peer_URLs_a_dead_member_is_removed_and_its_replacement_adds_itself()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsRunning = false;
@@ -105,7 +107,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_only_the_client_cannot_reach_is_not_removed_first(bool tellsContacts)
+    public void A_member_that_only_the_client_cannot_reach_is_not_removed_before_its_replacement_is_added(bool tellsContacts)
     {
         var cluster = new ModelCluster(3) { TellsContacts = tellsContacts };
         cluster[3].IsHidden = true;
@@ -118,7 +120,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_member_that_keeps_coming_back_is_not_taken_for_dead()
+    public void A_member_that_fails_and_recovers_repeatedly_is_not_treated_as_dead()
     {
         var cluster = new ModelCluster(3);
         int steps = 0;
@@ -130,7 +132,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_running_member_stays_while_another_voter_is_down()
+    public void A_running_member_is_not_replaced_while_another_voter_is_down()
     {
         var cluster = new ModelCluster(5);
         cluster[2].IsRunning = false;
@@ -149,7 +151,8 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [InlineData(false, null, true, "add 9")]
     [InlineData(false, null, false, "add 9")]
     [InlineData(true, null, false, "add 9, remove 3")]
-    public void A_new_member_that_lags_or_has_died_changes_nothing(bool runs, ulong? applied, bool isLearner, string changes)
+    public void The_old_member_is_kept_if_its_replacement_lags_or_has_died(
+        bool runs, ulong? applied, bool isLearner, string changes)
     {
         var cluster = new ModelCluster(3);
 
@@ -163,7 +166,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void After_a_lost_quorum_the_way_back_is_named_and_nothing_is_changed()
+    public void Without_a_quorum_a_replacement_changes_nothing_and_explains_how_to_recover()
     {
         var cluster = new ModelCluster(3);
         cluster[2].IsRunning = cluster[3].IsRunning = false;
@@ -184,7 +187,8 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [InlineData("m3", null, null, "m3 is running")]
     [InlineData("m4", NewHost, null, "m4 is a learner")]
     [InlineData("m4", null, null, "m4 is a learner")]
-    public void A_mistake_is_refused_before_any_change(string member, int? host, string? name, string message)
+    public void A_replacement_with_invalid_arguments_is_rejected_before_any_change(
+        string member, int? host, string? name, string message)
     {
         var cluster = new ModelCluster(4);
         cluster[4].IsLearner = true;
@@ -194,7 +198,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_name_that_two_members_have_is_refused()
+    public void A_name_that_two_members_share_is_rejected_as_ambiguous()
     {
         var cluster = new ModelCluster(3);
         cluster[2].Name = "m3";
@@ -204,7 +208,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void The_settings_for_the_new_member_list_its_namesake_under_its_id()
+    public void The_settings_for_a_new_member_list_the_old_member_of_the_same_name_by_its_id()
     {
         Replace(new ModelCluster(1), "m1", NewHost);
 
@@ -228,7 +232,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_dead_voter_does_not_count_as_added()
+    public void Adding_a_member_does_not_report_success_for_an_existing_voter_that_is_dead()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsRunning = false;
@@ -241,7 +245,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_successor_that_has_joined_under_its_name_ends_an_interrupted_replacement()
+    public void An_interrupted_replacement_finishes_if_the_new_member_has_joined_under_the_same_name()
     {
         var cluster = new ModelCluster(4);
 
@@ -250,7 +254,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_voter_whose_disk_hangs_is_not_up_unless_the_leader_cannot_read_either()
+    public void A_voter_whose_disk_hangs_counts_as_down_unless_reads_fail_on_the_leader_too()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsStalled = true;
@@ -264,7 +268,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_diverged_member_needs_attention_although_it_votes()
+    public void A_member_with_diverged_data_is_reported_as_a_problem_although_it_votes()
     {
         var cluster = new ModelCluster(3) { TellsContacts = true };
         cluster[3].HasDiverged = true;
@@ -279,7 +283,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [Theory]
     [InlineData(30, true)]
     [InlineData(2, false)]
-    public void Adding_waits_for_a_healthy_cluster_as_long_as_it_may(int seconds, bool succeeds)
+    public void Adding_a_member_waits_for_a_healthy_cluster_until_its_time_limit(int seconds, bool succeeds)
     {
         var cluster = new ModelCluster(3);
         using EtcdClient client = cluster.Connect(1);
@@ -295,7 +299,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void Waiting_for_a_member_outlasts_the_lost_quorum_that_its_start_ends()
+    public void Waiting_for_a_new_member_continues_while_the_cluster_has_no_quorum_without_it()
     {
         var cluster = new ModelCluster(1);
         using EtcdClient client = cluster.Connect(1);
@@ -311,7 +315,8 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [Theory]
     [InlineData(false, "Running 0 0, Running 0 30, Running 0 0, Silent  , Silent  ", 0)]
     [InlineData(true, "Running 0 0, Running 0 30, Running 0 0, Connected 20 , Down 60000 ", 1)]
-    public void The_verdict_uses_what_members_tell_of_each_other(bool tellsContacts, string members, int tolerance)
+    public void The_cluster_health_report_uses_what_members_report_about_each_other(
+        bool tellsContacts, string members, int tolerance)
     {
         var cluster = new ModelCluster(5) { TellsContacts = tellsContacts };
         (cluster[2].Applied, cluster[4].IsHidden, cluster[5].IsRunning) = (70, true, false);
@@ -325,7 +330,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void Members_compare_and_print_by_content()
+    public void Member_objects_have_value_equality_and_a_readable_ToString()
     {
         static MemberInfo Member(string peer) => new(0xab, "m1", [peer, "http://b:1"], ["http://a:2"], false);
 

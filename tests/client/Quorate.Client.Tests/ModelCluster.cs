@@ -34,10 +34,10 @@ internal sealed class ModelCluster : ICallTransport
 
     public ulong Committed { get; set; } = 100;
 
-    /// <summary>Whether the members tell their contacts, as those of Quorate do.</summary>
+    /// <summary>Whether members report when they last heard from each peer, as Quorate members do.</summary>
     public bool TellsContacts { get; init; }
 
-    /// <summary>Whether every change is answered with a timeout after it was made.</summary>
+    /// <summary>Whether every membership change takes effect but returns a timeout error.</summary>
     public bool LosesAnswers { get; init; }
 
     public List<string> Changes { get; } = [];
@@ -185,15 +185,15 @@ internal sealed class ModelCluster : ICallTransport
 
         public bool IsRunning { get; set; }
 
-        /// <summary>Its peers reach it, but the client does not.</summary>
+        /// <summary>Whether the member is unreachable for the client, although its peers reach it.</summary>
         public bool IsHidden { get; set; }
 
-        /// <summary>It answers, but its disk hangs.</summary>
+        /// <summary>Whether the member's disk hangs while the member still responds.</summary>
         public bool IsStalled { get; set; }
 
         public bool HasDiverged { get; set; }
 
-        /// <summary>Null if it has applied everything.</summary>
+        /// <summary>The index of the last applied entry; null if the member has applied all entries.</summary>
         public ulong? Applied { get; set; }
 
         public Member Message => new()

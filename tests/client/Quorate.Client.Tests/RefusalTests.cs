@@ -4,7 +4,7 @@ using Status = Grpc.Core.Status;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Locks and elections at a member that refuses every request for keys.</summary>
+/// <summary>Tests locks and elections against a member that rejects every key-value request.</summary>
 public sealed class RefusalTests
 {
     public static TheoryData<StatusCode, string> Refusals => new()
@@ -17,7 +17,7 @@ public sealed class RefusalTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public async Task A_refused_put_does_not_retire_the_key_of_a_lock(StatusCode code, string text)
+    public async Task A_lock_key_whose_put_was_rejected_is_not_recorded_for_later_cleanup(StatusCode code, string text)
     {
         await using FakeServer server = await FakeServer.StartAsync(new Keys(new Status(code, text)), new FakeLeases());
         await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = [server.Endpoint], CallTimeout = null });

@@ -1,7 +1,8 @@
 namespace Quorate.Client.Tests;
 
 /// <summary>
-/// A restore gives a cluster another history under the same id. The tests imitate it: a relay leads to a second member instead.
+/// A restored cluster has the same id as before, but a different history. The tests imitate a restore by switching a relay to a
+/// second member.
 /// </summary>
 public sealed class RestoreTests : MemberTests
 {
@@ -41,7 +42,7 @@ public sealed class RestoreTests : MemberTests
     }
 
     [Fact]
-    public async Task A_watch_of_one_key_ends_when_a_restore_with_a_higher_revision_brings_back_an_older_value()
+    public async Task A_watch_of_one_key_ends_when_a_restore_raises_the_revision_but_brings_back_an_older_value()
     {
         await PutAsync(Etcd, "k", Writes);
         await using var relay = new Relay(Server.Endpoint);
@@ -84,7 +85,7 @@ public sealed class RestoreTests : MemberTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_released_key_that_a_restore_brings_back_neither_blocks_nor_is_used_again(bool isSameSession)
+    public async Task A_released_lock_key_that_a_restore_brings_back_does_not_block_the_lock_and_is_not_reused(bool isSameSession)
     {
         await using var relay = new Relay(Server.Endpoint);
         await using var client = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });

@@ -5,7 +5,7 @@ using Status = Grpc.Core.Status;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Members that can be reached but cannot serve, and members that are replaced.</summary>
+/// <summary>Tests members that are reachable but cannot serve requests, and members that are replaced.</summary>
 public sealed class UnusableMemberTests
 {
     private static readonly TimeSpan s_long = TimeSpan.FromSeconds(60);
@@ -47,7 +47,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task Calls_that_need_no_leader_stay_at_their_member_while_the_others_hang()
+    public async Task Calls_that_need_no_leader_stay_on_the_current_member_while_the_other_members_hang()
     {
         FakeMember alone = new() { HasLeader = false }, hung = new() { Hangs = true };
         await using FakeServer first = await alone.StartAsync(), second = await hung.StartAsync();
@@ -60,7 +60,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task A_refused_write_is_not_sent_to_a_member_that_hangs()
+    public async Task A_rejected_write_is_not_retried_on_a_member_that_hangs()
     {
         FakeMember electing = new() { HasLeader = false }, hung = new() { Hangs = true };
         await using FakeServer first = await electing.StartAsync(), second = await hung.StartAsync();
@@ -73,7 +73,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task A_read_leaves_a_member_that_loses_its_leader_during_the_call()
+    public async Task A_read_fails_over_when_its_member_loses_the_leader_during_the_call()
     {
         FakeMember cut = new() { LosesLeaderAtRead = true }, good = new();
         var time = new FakeTimeProvider();
@@ -90,7 +90,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task A_write_that_a_diverged_member_refuses_is_repeated_at_the_next()
+    public async Task A_write_that_a_member_with_diverged_data_rejects_is_retried_on_the_next_member()
     {
         await using FakeServer diverged = await new FakeMember { HasDiverged = true }.StartAsync();
         await using FakeServer good = await new FakeMember().StartAsync();
@@ -104,7 +104,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task The_refusal_of_a_learner_is_transient_and_has_no_effect()
+    public async Task A_call_that_a_learner_rejects_fails_with_a_transient_error_and_has_no_effect()
     {
         await using FakeServer learner = await new FakeMember { IsLearner = true }.StartAsync();
         await using var client = new EtcdClient(Options(learner));
@@ -113,7 +113,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task A_client_that_makes_no_calls_refreshes_its_members()
+    public async Task An_idle_client_still_refreshes_its_member_list()
     {
         var time = new FakeTimeProvider();
         await using FakeServer old = await FakeServer.StartAsync(new Members("unix:/new"));
@@ -125,7 +125,7 @@ public sealed class UnusableMemberTests
     private static EtcdClientOptions Options(params FakeServer[] servers) =>
         new() { Endpoints = [.. servers.Select(server => server.Endpoint)], CallTimeout = s_long, ConnectTimeout = s_long };
 
-    /// <summary>Refuses calls as a member does (spec 02 §12). A call that would wait for a leader fails at once.</summary>
+    /// <summary>Rejects calls as a real member does (spec 02 §12). A call that would wait for a leader fails at once.</summary>
     private sealed class FakeMember : KV.KVBase
     {
         public bool IsLearner { get; init; }

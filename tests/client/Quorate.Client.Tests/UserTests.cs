@@ -7,7 +7,7 @@ namespace Quorate.Client.Tests;
 public sealed class UserTests
 {
     [Fact]
-    public async Task Permissions_roles_and_users_can_be_taken_away_one_by_one()
+    public async Task Permissions_and_roles_can_be_revoked_and_users_deleted()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();

@@ -2,11 +2,14 @@ using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>etcd's proxy confirms a shared watch with the revision after the current one. That is no sign of a restore.</summary>
+/// <summary>
+/// etcd's proxy confirms a shared watch with a revision that is one higher than the current one. The client must not take the
+/// next, lower revision as evidence of a restore.
+/// </summary>
 public sealed class WatchHistoryTests : MemberTests
 {
     [Fact]
-    public async Task A_confirmation_that_is_one_revision_ahead_does_not_make_the_next_one_look_like_a_restore()
+    public async Task A_watch_response_that_is_one_revision_ahead_is_not_later_mistaken_for_a_restore()
     {
         long now = await Etcd.PutAsync("k", "v");
         WatchHistory history = await ConfirmAsync(KeyRange.Prefix("k"), now + 1);
@@ -14,7 +17,7 @@ public sealed class WatchHistoryTests : MemberTests
     }
 
     [Fact]
-    public async Task A_watch_of_an_unchanged_key_outlasts_a_compaction_although_its_first_read_failed()
+    public async Task A_watch_of_an_unchanged_key_survives_a_compaction_even_if_its_initial_read_failed()
     {
         long now = await Etcd.PutAsync("k", "v");
         WatchHistory history = await ConfirmAsync("k", now + 1);

@@ -109,7 +109,7 @@ public sealed class ConfigurationTests
     [InlineData("Endpoints:0=http://a:1;Endpoints:1=http://b:2", "http://a:1 http://b:2")]
     [InlineData("//=a comment;Endpoints:0=http://a:1", "http://a:1")]
     [InlineData("ConnectionString=http://a:1;Endpoints=", "http://a:1")]
-    public void A_section_has_its_endpoints_as_one_value_or_as_a_list(string section, string endpoints) =>
+    public void A_configuration_section_can_give_endpoints_as_one_value_or_as_a_list(string section, string endpoints) =>
         Assert.Equal(endpoints.Split(' '), OptionsOf(section).Endpoints);
 
     [Theory]
@@ -125,7 +125,8 @@ public sealed class ConfigurationTests
     [Theory]
     [InlineData("etcd:Endpoints:0=http://a:1", "etcd:Endpoints=http://b:2")]
     [InlineData("etcd:Endpoints=http://a:1", "etcd:Endpoints:0=http://b:2")]
-    public void The_endpoints_of_the_later_provider_win(string earlier, string later) => Assert.Equal(["http://b:2"],
+    public void Endpoints_from_a_later_configuration_provider_override_earlier_ones(
+        string earlier, string later) => Assert.Equal(["http://b:2"],
         new ConfigurationBuilder().AddCommandLine([earlier]).AddCommandLine([later]).Build().GetEtcdClientOptions().Endpoints);
 
     [Fact]
@@ -133,7 +134,7 @@ public sealed class ConfigurationTests
         new ConfigurationBuilder().AddCommandLine(["ConnectionStrings:etcd="]).Build().GetEtcdClientOptions());
 
     [Fact]
-    public void Pings_and_sizes_can_be_set_in_a_section_and_in_a_connection_string()
+    public void Keepalive_and_message_size_options_can_be_set_in_a_section_and_in_a_connection_string()
     {
         var expected = new EtcdClientOptions
         {

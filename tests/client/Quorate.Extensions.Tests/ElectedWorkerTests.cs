@@ -54,7 +54,7 @@ public sealed class ElectedWorkerTests
     }
 
     [Fact]
-    public async Task A_worker_that_does_not_stop_is_fenced_out_and_its_host_campaigns_again()
+    public async Task The_writes_of_a_worker_that_does_not_stop_are_rejected_and_its_host_campaigns_again()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         using Candidate host = await StartAsync(etcd);
@@ -71,7 +71,7 @@ public sealed class ElectedWorkerTests
     }
 
     [Fact]
-    public async Task A_worker_that_is_cut_off_is_stopped_before_its_lease_can_expire()
+    public async Task A_disconnected_worker_is_stopped_before_its_lease_can_expire()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         using Candidate host = await StartAsync(etcd, options => options.Ttl = TimeSpan.FromHours(1));

@@ -48,7 +48,7 @@ public sealed class HostingTests
         builder.Services.AddEtcdRegistration("web", "http://10.0.0.7", options => options.Ttl = s_ttl);
         using IHost host = builder.Build();
 
-        // The host may start before the cluster.
+        // The host must be able to start while the cluster is still down.
         await etcd.StopAsync(0);
         await host.StartAsync();
         await etcd.StartAsync(0);

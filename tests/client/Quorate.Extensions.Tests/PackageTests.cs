@@ -16,9 +16,9 @@ public sealed class PackageTests
     public void The_public_API_matches_the_checked_in_file(string project, Type type) =>
         PublicApi.IsUnchanged(project, type);
 
-    /// <summary>This project refers to the packages, so its list of dependencies has all of theirs.</summary>
+    /// <summary>This test project references all packages, so its dependency list includes all of their dependencies.</summary>
     [Fact]
-    public void No_package_brings_a_library_of_a_later_version_of_dotnet()
+    public void No_package_depends_on_a_library_from_a_later_dotnet_version()
     {
         using var list = JsonDocument.Parse(File.ReadAllText(Path.ChangeExtension(GetType().Assembly.Location, "deps.json")));
         Assert.DoesNotContain(list.RootElement.GetProperty("libraries").EnumerateObject().Select(each => each.Name.Split('/')),

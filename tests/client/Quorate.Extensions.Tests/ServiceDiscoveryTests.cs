@@ -40,7 +40,7 @@ public sealed class ServiceDiscoveryTests
     [InlineData(null)]
     [InlineData("https")]
     [InlineData("http")]
-    public async Task Names_and_schemes_resolve_as_with_the_provider_of_the_platform(string? onlyScheme)
+    public async Task Service_names_and_schemes_resolve_as_with_the_built_in_provider_of_dotnet(string? onlyScheme)
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         IConfiguration configuration = new ConfigurationBuilder().AddInMemoryCollection().Build();

@@ -1,10 +1,10 @@
 namespace Quorate.Extensions.Tests;
 
-/// <summary>What real members tell clients, Prometheus and the console about each other.</summary>
+/// <summary>Tests the health of members as real members report it to clients, to Prometheus and to the console.</summary>
 public sealed class VerdictTests
 {
     [Fact]
-    public async Task Client_metric_and_console_agree_on_a_stopped_member()
+    public async Task The_client_the_metrics_and_the_console_all_report_a_stopped_member()
     {
         await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync(members: 3);
         using var http = new HttpClient { BaseAddress = new Uri(cluster.Endpoints[0]) };

@@ -101,12 +101,15 @@ public sealed class ClusteringTests
         Assert.Null(await table.ReadRow(grains[0], "wake up"));
     }
 
-    /// <summary>The default methods of Orleans only stop waiting, and leave the request running.</summary>
+    /// <summary>
+    /// Orleans' default implementations of these methods only stop waiting when they are cancelled, and leave the request
+    /// running.
+    /// </summary>
     [Theory]
     [InlineData(typeof(EtcdMembershipTable), typeof(IMembershipTable))]
     [InlineData(typeof(EtcdGatewayList), typeof(global::Orleans.Messaging.IGatewayListProvider))]
     [InlineData(typeof(EtcdReminderTable), typeof(IReminderTable))]
-    public void Every_request_with_a_cancellation_token_is_implemented(Type store, Type contract) =>
+    public void Every_Orleans_method_that_takes_a_cancellation_token_is_overridden(Type store, Type contract) =>
         Assert.Empty(store.GetInterfaceMap(contract).TargetMethods.Where(method => method.DeclaringType != store)
             .Select(method => method.Name).Except(["StartAsync", "StopAsync", "Init"]));
 

@@ -8,7 +8,7 @@ namespace Quorate.Orleans.Clustering.Tests;
 public sealed class ProviderTypeTests
 {
     [Fact]
-    public async Task A_silo_its_reminders_and_a_client_use_the_clusters_that_their_sections_name()
+    public async Task A_silo_its_reminders_and_a_client_each_use_the_etcd_cluster_from_their_configuration_section()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         HostApplicationBuilder server = Builder($"ConnectionStrings:main={etcd.Endpoints[0]}",

@@ -7,7 +7,7 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>What etcdutl finds in a data directory that has lost its .snap file.</summary>
+/// <summary>Tests what "etcdutl check" reports for a data directory that has lost its .snap file.</summary>
 public sealed class DirectoryCheckTests : IDisposable
 {
     private const string SnapshotFile = "0000000000000001-0000000000000002.snap";
@@ -26,7 +26,7 @@ public sealed class DirectoryCheckTests : IDisposable
     public void Dispose() => Directory.Delete(_path, recursive: true);
 
     [Fact]
-    public void If_the_log_confirms_the_stored_members_only_etcd_up_to_3_6_needs_the_file()
+    public void If_the_WAL_confirms_the_stored_members_only_etcd_up_to_3_6_needs_the_snap_file()
     {
         DirectoryReport report = DirectoryReader.Read(_path, "", TimeSpan.Zero);
 
@@ -36,7 +36,7 @@ public sealed class DirectoryCheckTests : IDisposable
     }
 
     [Fact]
-    public void If_the_log_lists_other_members_than_the_database_the_check_fails_and_names_the_file()
+    public void If_the_WAL_and_the_database_list_different_members_the_check_fails_and_names_the_snap_file()
     {
         using (Backend backend = OpenDatabase())
         {

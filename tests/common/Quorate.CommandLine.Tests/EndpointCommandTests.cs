@@ -6,7 +6,9 @@ using Quorate.Protocol;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>The commands that visit each member, in a cluster with users, a learner and a broken member.</summary>
+/// <summary>
+/// Tests the "etcdctl endpoint" commands, which query each member, in a cluster with users, a learner and a broken member.
+/// </summary>
 [Collection("console")]
 public sealed class EndpointCommandTests : IAsyncLifetime
 {
@@ -64,7 +66,7 @@ public sealed class EndpointCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_login_passes_by_a_member_that_hangs()
+    public async Task Logging_in_skips_a_member_that_hangs()
     {
         using var hanging = new TcpListener(IPAddress.Loopback, 0);
         hanging.Start();

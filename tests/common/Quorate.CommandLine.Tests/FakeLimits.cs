@@ -4,7 +4,9 @@ using Quorate.Protocol.Tenants;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>Returns the limits of each request with a fixed use. A request without any is answered as Go etcd answers.</summary>
+/// <summary>
+/// A fake limits service. It returns the requested limits with a fixed usage, and rejects an empty request as Go etcd does.
+/// </summary>
 public sealed class FakeLimits : Limits.LimitsBase
 {
     public override Task<LimitResponse> LimitSet(LimitRequest request, ServerCallContext context) => Echo(request);

@@ -4,11 +4,11 @@ using Quorate.Etcdutl;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>Where flags may stand among the words of a command (spec 07 §1).</summary>
+/// <summary>Tests where flags may be placed among the words of a command (spec 07 §1).</summary>
 public sealed class FlagPositionTests
 {
     [Fact]
-    public void Every_global_flag_may_stand_before_between_and_after_the_words_of_every_command()
+    public void Every_global_flag_is_accepted_before_between_and_after_the_words_of_every_command()
     {
         AssertGlobalFlags(CtlProgram.Table);
         AssertGlobalFlags(UtlProgram.Table);
@@ -23,7 +23,7 @@ public sealed class FlagPositionTests
     [InlineData("--cluster=true endpoint health", "endpoint health")]
     [InlineData("--cluster --hex endpoint status", "endpoint status")]
     [InlineData("endpoint health --cluster", "endpoint health")]
-    public void The_flag_of_a_group_may_precede_the_last_word(string line, string expected)
+    public void A_flag_of_a_command_group_may_precede_the_subcommand(string line, string expected)
     {
         (CtlCommand? command, _, IReadOnlyList<string> others) = CtlProgram.Table.Find(line.Split(' '));
 

@@ -15,9 +15,12 @@ public sealed class LockCommandTests
 {
     private static RpcException NoAnswer => new(new Status(StatusCode.Unavailable, "etcdserver: request timed out"));
 
-    /// <summary>The member that had the first call of the lock service would later delete the key of the second.</summary>
+    /// <summary>
+    /// Retrying the lock service would be unsafe: the member that received the first call could later delete the key of the
+    /// second call.
+    /// </summary>
     [Fact]
-    public async Task A_waiter_repeats_only_a_conditional_put_and_no_call_of_the_lock_service()
+    public async Task Etcdctl_lock_retries_with_a_conditional_put_and_never_calls_the_lock_service()
     {
         (Keys keys, Locks locks) = (new(), new());
         await using FakeServer server = await FakeServer.StartAsync(keys, locks, new Leases());
@@ -31,7 +34,7 @@ public sealed class LockCommandTests
     }
 
     [Fact]
-    public async Task A_lease_is_asked_for_again_after_a_timeout_and_a_ttl_of_zero_means_a_minute()
+    public async Task The_lease_grant_is_retried_after_a_timeout_and_a_TTL_of_zero_means_one_minute()
     {
         var leases = new Leases { FailsOnce = true };
         await using FakeServer server = await FakeServer.StartAsync(new Keys(), leases);

@@ -7,7 +7,9 @@ using Quorate.Protocol;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>Names of members, "member status" and the output of "member replace". Only the member m1 answers.</summary>
+/// <summary>
+/// Tests member names as arguments, "member status", and the output of "member replace". Only the member m1 responds.
+/// </summary>
 [Collection("console")]
 public sealed class MemberCommandTests : IAsyncLifetime
 {
@@ -33,7 +35,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
     [InlineData("member update db1 --peer-urls=http://a:1", "b2 updated")]
     [InlineData("member promote twin", "e5 promoted")]
     [InlineData("move-leader db1", "from a1 to b2")]
-    public async Task A_name_stands_for_an_id_unless_a_member_has_that_id(string line, string printed)
+    public async Task A_member_can_be_given_by_name_unless_the_name_is_also_the_id_of_a_member(string line, string printed)
     {
         AddNamed();
 
@@ -45,7 +47,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
     [InlineData("member update twin --peer-urls=http://a:1")]
     [InlineData("member replace twin --wait=60s")]
     [InlineData("move-leader twin")]
-    public async Task A_name_of_two_members_is_refused_with_their_ids(string line)
+    public async Task A_name_that_two_members_share_is_rejected_with_both_ids(string line)
     {
         AddNamed();
 
@@ -79,11 +81,11 @@ public sealed class MemberCommandTests : IAsyncLifetime
         "Version" : "3.5.30"
 
         """)]
-    public async Task The_status_of_a_sound_cluster_has_the_exit_code_0(string format, string output) =>
+    public async Task Member_status_exits_with_code_0_for_a_healthy_cluster(string format, string output) =>
         Assert.Equal((0, output, ""), await RunAsync($"member status -w {format}"));
 
     [Fact]
-    public async Task A_fault_and_a_lost_quorum_have_their_own_exit_codes()
+    public async Task Member_status_has_different_exit_codes_for_a_faulty_member_and_a_lost_quorum()
     {
         _status.Errors.Add("memberID:161 alarm:NOSPACE ");
         (int code, string output, _) = await RunAsync("member status -w table");
@@ -98,12 +100,12 @@ public sealed class MemberCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Replacing_prints_both_ways_to_start_the_new_member_and_stops_at_its_time_limit()
+    public async Task Member_replace_prints_both_ways_to_start_the_new_member_and_stops_at_its_time_limit()
     {
         _members.Add(new Member { ID = 0xb2, IsLearner = true, PeerURLs = { "http://b2:2380" } });
         _members[0].Name = "$m1";
 
-        // The first look of a slow machine can take longer than a short limit.
+        // On a slow machine, the command can time out before it prints anything. Retry with a longer limit in that case.
         (int Code, string Output, string Error) result = (0, "", "");
         for (int limit = 50; limit < 60_000 && result.Output.Length == 0; limit *= 4)
         {
@@ -130,7 +132,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Replacing_a_member_by_itself_says_that_nothing_was_changed() => Assert.Equal(
+    public async Task Replacing_a_member_with_itself_reports_that_nothing_was_changed() => Assert.Equal(
         (0, "Nothing was changed: m1 (a1) is a voter at http://a1:2380\n", ""),
         await RunAsync("member replace m1 --peer-urls=http://a1:2380"));
 
@@ -142,7 +144,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
         Add(0xe5, "twin").IsLearner = true;
     }
 
-    /// <summary>Its client URL is a socket that does not exist.</summary>
+    /// <summary>Adds an unreachable member: its client URL is a socket that does not exist.</summary>
     private Member Add(ulong id, string name)
     {
         _members.Add(new Member

@@ -18,7 +18,7 @@ public sealed class MigrateTests : IDisposable
     [InlineData("3.7", "3.8")]
     [InlineData("3.8", "3.7")]
     [InlineData("4.0", "3.7")]
-    public void An_unknown_storage_version_is_set_or_replaced_only_by_force(string stored, string target)
+    public void Migrating_to_or_from_an_unknown_storage_version_requires_force(string stored, string target)
     {
         Directory.CreateDirectory($"{_path}/member/snap");
         using (Backend backend = Open())

@@ -299,7 +299,7 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("limit set prefix /a/ --bytes=x", 128, "--bytes needs a size such as 4096, 500kB, 1.5GB or 64MiB, not \"x\"")]
     [InlineData("limit delete user u watcher", 128, "a user has no limit \"watcher\", only writes-per-second, watchers, leases")]
     [InlineData("limit list", 1, "this server has no limits: use --endpoints with members that run a current version of Quorate")]
-    public async Task A_limit_command_that_fails_says_why(string line, int code, string error) =>
+    public async Task A_failed_limit_command_prints_the_reason(string line, int code, string error) =>
         Assert.Equal((code, "", $"Error: {error}\n"), await RunAsync(line));
 
     private Task<(int Code, string Output, string Error)> RunAsync(string line, string input = "", bool asHex = false,

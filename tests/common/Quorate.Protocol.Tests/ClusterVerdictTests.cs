@@ -1,6 +1,6 @@
 namespace Quorate.Protocol.Tests;
 
-/// <summary>In the texts that describe a cluster, each letter is a member: see <see cref="Member"/>.</summary>
+/// <summary>The test data describes a cluster as a string with one letter for each member: see <see cref="Member"/>.</summary>
 public sealed class ClusterVerdictTests
 {
     [Theory]
@@ -16,7 +16,8 @@ public sealed class ClusterVerdictTests
     [InlineData("RSS", true, 0, "cannot lose a member", "member_down member_down")]
     [InlineData("RSSr", false, -1, "has no quorum", "no_quorum member_down member_down")]
     [InlineData("RRR", false, -1, "has no leader", "no_leader")]
-    public void Only_voters_that_are_up_count(string members, bool hasLeader, int tolerance, string summary, string concerns)
+    public void Only_running_voters_count_towards_the_quorum(
+        string members, bool hasLeader, int tolerance, string summary, string concerns)
     {
         var verdict = new ClusterVerdict([.. members.Select(Member)], hasLeader);
 
@@ -35,7 +36,7 @@ public sealed class ClusterVerdictTests
     [InlineData("RRRr", true, "etcdctl member promote m4 --wait=1m")]
     [InlineData("RR", true, "etcd --name NAME --join http://m1:2379,http://m2:2379")]
     [InlineData("RDD", false, "etcdutl recover DIR...")]
-    public void The_first_concern_has_the_command_that_ends_it(string members, bool hasLeader, string? command) =>
+    public void The_first_reported_problem_includes_the_command_that_fixes_it(string members, bool hasLeader, string? command) =>
         Assert.Equal(command, new ClusterVerdict([.. members.Select(Member)], hasLeader).Concerns[0].Command);
 
     [Theory]
@@ -43,7 +44,7 @@ public sealed class ClusterVerdictTests
     [InlineData("a1")]
     [InlineData("x; reboot")]
     [InlineData("--help")]
-    public void A_command_has_the_id_if_the_name_could_mean_something_else(string name) =>
+    public void A_suggested_command_uses_the_member_id_if_the_name_is_ambiguous(string name) =>
         Assert.Equal("etcdctl member replace a3",
             new ClusterVerdict([Member('R', 0), Member('R', 1), Member('D', 2) with { Name = name }], true).Concerns[0].Command);
 
@@ -53,7 +54,7 @@ public sealed class ClusterVerdictTests
     [InlineData(-1L, -2L, false)]
     [InlineData(100L, 200L, true)]
     [InlineData(100L, -1L, true)]
-    public void Known_quotas_are_compared(long first, long? second, bool differ)
+    public void The_quotas_of_members_are_compared_if_they_are_known(long first, long? second, bool differ)
     {
         MemberObservation[] members =
             [Member('R', 0), Member('R', 1) with { Quota = first }, Member('R', 2) with { Quota = second }];
@@ -62,11 +63,11 @@ public sealed class ClusterVerdictTests
     }
 
     [Fact]
-    public void An_alarm_of_several_members_is_one_fault() => Assert.True(
+    public void An_alarm_on_several_members_is_reported_as_one_problem() => Assert.True(
         new ClusterVerdict([Member('R', 0)], true, ["NOSPACE", "NOSPACE"]).Concerns
             is [{ Kind: ConcernKind.Alarm, IsFault: true }]);
 
-    /// <param name="letter">The first letter of its condition; a small one for a learner.</param>
+    /// <param name="letter">The first letter of the member's condition, in lower case for a learner.</param>
     private static MemberObservation Member(char letter, int index)
     {
         MemberCondition condition =

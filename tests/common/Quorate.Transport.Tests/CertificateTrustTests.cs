@@ -5,7 +5,7 @@ using Quorate.Transport.Tls;
 
 namespace Quorate.Transport.Tests;
 
-/// <summary>Any certificate can be in the file of trusted ones, but only an authority may issue others.</summary>
+/// <summary>Any certificate can be listed as trusted, but only a CA certificate may issue other certificates.</summary>
 [LinuxOnly]
 public sealed class CertificateTrustTests : IDisposable
 {
@@ -23,7 +23,7 @@ public sealed class CertificateTrustTests : IDisposable
     [InlineData(false, X509KeyUsageFlags.KeyCertSign, false)]
     [InlineData(null, X509KeyUsageFlags.None, false)]
     [InlineData(null, X509KeyUsageFlags.KeyCertSign, false)]
-    public void A_trusted_certificate_is_accepted_itself_but_issues_others_only_as_an_authority(bool? isAuthority,
+    public void Any_trusted_certificate_is_accepted_itself_but_can_issue_others_only_if_it_is_a_CA(bool? isAuthority,
         X509KeyUsageFlags usage, bool mayIssue)
     {
         var request = new CertificateRequest(s_trusted, _key, HashAlgorithmName.SHA256);
@@ -44,9 +44,9 @@ public sealed class CertificateTrustTests : IDisposable
         Assert.Equal(mayIssue, Verify(issued, trusted) is null);
     }
 
-    /// <summary>A certificate of version 1 has no extensions, so it cannot say that it is an authority.</summary>
+    /// <summary>An X.509 version 1 certificate has no extensions, so it cannot be marked as a CA.</summary>
     [Fact]
-    public void A_trusted_certificate_of_version_1_issues_others()
+    public void A_trusted_X509_version_1_certificate_can_issue_other_certificates()
     {
         using X509Certificate2 newer = Sign(new CertificateRequest(s_trusted, _key, HashAlgorithmName.SHA256));
         using X509Certificate2 trusted = WithoutVersion(newer), issued = Issue();

@@ -73,7 +73,7 @@ public sealed class AppliedPermissionsTests
     [Theory]
     [InlineData("deleted")]
     [InlineData("u")]
-    public void The_entry_of_a_login_is_refused_if_its_user_is_gone_or_has_no_password(string user)
+    public void A_login_is_rejected_when_it_is_applied_if_its_user_was_deleted_or_has_no_password(string user)
     {
         var login = new InternalAuthenticateRequest { Name = user, SimpleToken = _store.NewTokenPrefix() };
 

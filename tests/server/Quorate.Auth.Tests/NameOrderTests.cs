@@ -7,7 +7,7 @@ public sealed class NameOrderTests
     [Fact]
     public void Users_and_roles_are_listed_in_the_order_of_their_bytes()
     {
-        // In UTF-16, the last name would come before the second.
+        // The names are chosen so that sorting by UTF-16 code units would put the last name before the second.
         string[] names = ["a", "\uff21", "\U0001f600"];
         AuthStore store = TestStore.Create();
         foreach (string name in names.Reverse())

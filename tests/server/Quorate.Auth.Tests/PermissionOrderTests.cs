@@ -8,7 +8,9 @@ public sealed class PermissionOrderTests
 {
     private const string Labels = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-    /// <param name="keys">The key of each grant. Its range ends with the next one of <see cref="Labels"/>.</param>
+    /// <param name="keys">
+    /// The key of each granted permission. The permissions get the entries of <see cref="Labels"/> as their range ends, in order.
+    /// </param>
     /// <param name="order">The labels in the order in which etcd 3.5.30 lists the permissions.</param>
     [Theory]
     [InlineData("cbcbccccabac", "8A139024567B")]

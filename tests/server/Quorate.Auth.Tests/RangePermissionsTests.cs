@@ -77,7 +77,7 @@ public sealed class RangePermissionsTests
     [InlineData("d", "c", "b", false, false)]
     [InlineData("b", "d", "d", true, true)]
     [InlineData("d", "b", "\0", true, false)]
-    public void For_an_empty_range_3_7_orders_permissions_with_the_same_key_by_their_ends(string first, string second,
+    public void Etcd_3_7_checks_an_empty_range_against_same_key_permissions_sorted_by_range_end(string first, string second,
         string third, bool from37, bool before37)
     {
         var permissions = Of(Grant(Both, "a", first), Grant(Both, "a", second), Grant(Both, "a", third));

@@ -2,7 +2,9 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Quorate.Fairness.Tests;
 
-/// <summary>Tests the order of turns. The scheduler has no threads here, and each step takes one turn of virtual time.</summary>
+/// <summary>
+/// Tests the order in which the scheduler runs jobs. It has no threads here, and each step takes one time slice of virtual time.
+/// </summary>
 public sealed class FairSchedulerTests
 {
     private readonly FakeTimeProvider _time = new();
@@ -31,7 +33,7 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
-    public void An_account_with_long_steps_gets_fewer_of_them()
+    public void An_account_whose_steps_take_longer_is_scheduled_less_often()
     {
         _ = WorkAsync("long", 'l', steps: 100, turnsPerStep: 9);
         _ = WorkAsync("short", 's', steps: 1000);
@@ -41,7 +43,7 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
-    public void A_new_job_comes_before_the_long_jobs_of_its_own_account()
+    public void A_new_job_runs_before_the_long_running_jobs_of_the_same_account()
     {
         for (int job = 0; job < 10; job++)
         {
@@ -70,7 +72,7 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
-    public void An_account_saves_up_no_time_while_it_is_idle()
+    public void An_idle_account_does_not_accumulate_credit_for_later()
     {
         _ = WorkAsync("early", 'e', steps: 1000);
         _ = WorkAsync("early", 'e', steps: 1000);

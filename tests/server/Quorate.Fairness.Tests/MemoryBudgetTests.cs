@@ -2,7 +2,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Quorate.Fairness.Tests;
 
-/// <summary>Tests who loses memory when the budget of 100 bytes is used up.</summary>
+/// <summary>Tests which reservation is refused or evicted when a memory budget of 100 bytes is used up.</summary>
 public sealed class MemoryBudgetTests
 {
     private readonly FakeTimeProvider _time = new();
@@ -11,7 +11,7 @@ public sealed class MemoryBudgetTests
     public MemoryBudgetTests() => _accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(100, _time));
 
     [Fact]
-    public void The_largest_holder_is_refused()
+    public void When_memory_runs_out_the_caller_that_holds_the_most_is_refused()
     {
         Reservation small = Hold("small", 20), large = Hold("large", 70);
 
@@ -20,7 +20,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task A_small_holder_evicts_the_least_active_reservation_of_the_largest_holder()
+    public async Task A_caller_with_little_memory_evicts_the_least_active_reservation_of_the_caller_with_the_most()
     {
         var evicted = new TaskCompletionSource();
         Reservation active = Hold("large", 45), idle = Hold("large", 45, evicted.SetResult);
@@ -34,7 +34,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void Many_small_holders_give_way_to_a_larger_one_only_when_they_have_stalled()
+    public void Many_small_reservations_are_evicted_for_a_larger_one_only_after_they_have_stalled()
     {
         Reservation[] small = [.. Enumerable.Range(0, 10).Select(number => Hold($"small{number}", 10))];
         Reservation large = _accounts.Of("large").Reserve(() => { });
@@ -48,7 +48,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void Memory_that_cannot_be_taken_away_is_never_evicted()
+    public void A_reservation_that_is_not_evictable_is_never_evicted()
     {
         Reservation proposal = _accounts.Of("large").Reserve(evict: null);
         Assert.True(proposal.TryAdd(95));
@@ -78,7 +78,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task A_wait_for_memory_ends_when_some_is_given_back_or_after_a_short_time()
+    public async Task Waiting_for_memory_ends_when_some_is_released_or_after_a_short_timeout()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         Reservation held = Hold("a", 90);

@@ -9,7 +9,9 @@ using static Quorate.Http.Tests.Calls;
 
 namespace Quorate.Http.Tests;
 
-/// <summary>Requests and responses count in the memory budget, and a caller that takes too much does not hurt others.</summary>
+/// <summary>
+/// Requests and responses are charged to the memory budget, and a caller that uses too much memory does not affect others.
+/// </summary>
 public sealed class CallMemoryTests : CallTestBase
 {
     private const int Limit = 2 << 20;
@@ -21,7 +23,7 @@ public sealed class CallMemoryTests : CallTestBase
     private MemoryBudget Budget => Accounts.Budget;
 
     [Fact]
-    public async Task An_incomplete_request_counts_with_its_received_bytes_not_its_announced_length()
+    public async Task An_incomplete_request_is_charged_for_its_received_bytes_and_not_its_announced_length()
     {
         await BeginAsync();
         for (uint stream = 1; stream < 20; stream += 2)
@@ -37,7 +39,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task An_upload_that_does_not_fit_is_refused_and_a_smaller_caller_takes_memory_from_the_largest()
+    public async Task An_upload_over_the_budget_is_refused_and_a_small_caller_evicts_the_caller_with_the_most_memory()
     {
         await BeginAsync();
         for (uint stream = 1; stream <= 5; stream += 2)
@@ -55,7 +57,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task The_last_piece_of_an_upload_that_has_lost_its_memory_is_not_taken_for_a_request()
+    public async Task The_last_frame_of_an_evicted_upload_is_not_mistaken_for_a_new_request()
     {
         Accounts = new Accounts(20_000);
         var method = new SlowToRefuse();
@@ -69,7 +71,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task Cancelled_calls_count_until_their_work_ends_and_leave_room_for_other_callers()
+    public async Task Cancelled_calls_are_charged_until_their_work_ends_but_leave_memory_for_other_callers()
     {
         const uint End = 4000;
         await BeginAsync();
@@ -91,7 +93,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task Callers_that_fill_the_budget_with_idle_streams_lose_a_connection_to_a_smaller_one()
+    public async Task If_idle_streams_fill_the_budget_one_of_their_connections_is_closed_to_serve_another_caller()
     {
         var time = new FakeTimeProvider();
         Accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(Limit, time));
@@ -108,7 +110,7 @@ public sealed class CallMemoryTests : CallTestBase
             Assert.Contains(Refused, await TrailersAsync(399));
         }
 
-        // Until they have kept the memory for a while, they may be calls that are about to end.
+        // The streams are not evicted until they have held their memory for a while, because they might be about to end.
         Assert.False(Accounts.Create().Reserve(evict: null).TryAdd(300_000));
         time.Advance(MemoryBudget.StallTime);
         await BeginAsync();
@@ -120,7 +122,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task Requests_that_wait_on_a_stream_count_until_the_stream_ends()
+    public async Task Requests_queued_on_a_stream_are_charged_to_the_budget_until_the_stream_ends()
     {
         await BeginAsync();
         await OpenAsync(1, Deaf);
@@ -132,7 +134,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_response_counts_while_it_waits_for_the_client_and_is_refused_if_it_does_not_fit()
+    public async Task An_unsent_response_is_charged_to_the_budget_and_is_refused_if_it_does_not_fit()
     {
         await BeginAsync(window: 10);
         await CallAsync(1, Get, new RangeRequest { Limit = 1_500_000 });
@@ -140,7 +142,7 @@ public sealed class CallMemoryTests : CallTestBase
         await CallAsync(3, Get, new RangeRequest { Limit = 1_500_000 });
         Assert.Contains(Refused, await TrailersAsync(3));
 
-        // A caller that holds less takes the memory.
+        // A caller that holds less memory evicts this one.
         await BeginAsync();
         await CallAsync(1, Get, new RangeRequest { Limit = 900_000 });
         Assert.Contains(StatusOk, await TrailersAsync(1));
@@ -184,7 +186,7 @@ public sealed class CallMemoryTests : CallTestBase
     [InlineData(Echo, 500_000, StatusOk)]
     [InlineData(Put, 2_000_000, MemoryBudget.ShortageText)]
     [InlineData(Echo, 2_000_000, MemoryBudget.ShortageText)]
-    public async Task A_compressed_request_counts_with_its_size_after_decompression(string path, int size, string outcome)
+    public async Task A_compressed_request_is_charged_for_its_decompressed_size(string path, int size, string outcome)
     {
         await BeginAsync();
         await OpenAsync(1, path, s_gzip);
@@ -194,7 +196,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_client_that_provokes_acknowledgements_and_reads_none_loses_its_connection()
+    public async Task A_client_that_triggers_acknowledgements_without_reading_them_is_disconnected()
     {
         await BeginAsync(unreadLimit: 1000);
         byte[] settings = Frame(FrameType.Settings, 0, 0);
@@ -218,7 +220,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task Streams_leave_room_for_the_other_calls_of_their_caller()
+    public async Task Streaming_calls_leave_memory_for_the_other_calls_of_the_same_caller()
     {
         await BeginAsync();
         for (uint stream = 1; stream < 400; stream += 2)
@@ -247,7 +249,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task The_frame_in_which_a_body_fails_is_not_sent()
+    public async Task If_writing_a_response_body_fails_the_incomplete_frame_is_not_sent()
     {
         await BeginAsync(only: new FailsInSecondFrame());
         await CallAsync(1, Get, new RangeRequest());
@@ -291,7 +293,10 @@ public sealed class CallMemoryTests : CallTestBase
         public override void RefuseTooLarge(CallStream stream, long size) => throw new NotSupportedException();
     }
 
-    /// <summary>Leaves a refused stream open, as it is until the thread that evicts its request has ended the call.</summary>
+    /// <summary>
+    /// A method that leaves a refused stream open. A real stream stays open like this until the thread that evicts its request
+    /// has ended the call.
+    /// </summary>
     private sealed class SlowToRefuse : DirectMethod
     {
         public int Starts { get; private set; }

@@ -18,7 +18,7 @@ public abstract class CallTestBase : IAsyncDisposable
 
     private protected Calls Service { get; } = new();
 
-    /// <summary>The accounts for the connections that are opened from now on.</summary>
+    /// <summary>The accounts (shares of memory and processor time) that new connections are charged to.</summary>
     private protected Accounts Accounts { get; set; } = new(256 << 20);
 
     /// <summary>The connection that was opened last.</summary>

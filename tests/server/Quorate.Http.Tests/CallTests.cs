@@ -88,7 +88,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_client_may_give_up_thousands_of_waiting_calls_and_each_handler_learns_of_it()
+    public async Task A_client_can_cancel_thousands_of_pending_calls_and_each_handler_is_notified()
     {
         const uint End = 5000;
         await BeginAsync();
@@ -108,7 +108,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task Large_requests_wait_for_a_turn_and_never_start_if_their_call_ends_first()
+    public async Task Large_requests_wait_to_be_scheduled_and_never_start_if_they_are_cancelled_first()
     {
         var scheduler = new FairScheduler(maxThreads: 0, TimeProvider.System);
         Accounts = new Accounts(scheduler, Accounts.Budget);

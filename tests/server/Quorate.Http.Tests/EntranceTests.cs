@@ -9,7 +9,7 @@ using Quorate.Http.Http2;
 
 namespace Quorate.Http.Tests;
 
-/// <summary>Which account a call is charged to.</summary>
+/// <summary>Tests which account, that is, whose share of memory and processor time, a call is charged to.</summary>
 public sealed class EntranceTests
 {
     private readonly Entrance _entrance = new(new Accounts()) { UserOfToken = token => token == "valid" ? "ann" : null };
@@ -36,7 +36,7 @@ public sealed class EntranceTests
     }
 
     [Fact]
-    public void While_logins_are_required_all_connections_without_an_identity_share_an_account()
+    public void While_auth_is_enabled_all_unauthenticated_connections_share_one_account()
     {
         bool isOn = false;
         var entrance = new Entrance(new Accounts()) { RequiresLogin = () => isOn };
@@ -48,7 +48,7 @@ public sealed class EntranceTests
         Assert.Same(first.ChargesOf(null).Account, second.ChargesOf("forged").Account);
         Assert.NotSame(first.Own, entrance.Connect(certificate, null).Own);
 
-        // A login on a new connection is served although the others have taken all memory.
+        // A login on a new connection is served although the other connections have used up the memory budget.
         Assert.True(first.Own.Reserve(evict: null).TryAdd(entrance.Accounts.Budget.Limit));
         Assert.True(entrance.Connect(null, null).ChargesOf(null).TryAdd(10_000));
     }

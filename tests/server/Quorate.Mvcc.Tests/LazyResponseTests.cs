@@ -8,7 +8,9 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>Tests what a response holds while it waits for its turns or its client.</summary>
+/// <summary>
+/// Tests which memory and read transactions a response holds while it waits to be scheduled or to be read by its client.
+/// </summary>
 public sealed class LazyResponseTests : IDisposable
 {
     private const int Keys = 2000;
@@ -47,7 +49,7 @@ public sealed class LazyResponseTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void The_applier_does_not_read_the_lists_of_a_transaction(bool hasCaller)
+    public void The_apply_loop_does_not_read_the_range_results_of_a_transaction(bool hasCaller)
     {
         TxnRequest request = PutAndFiftyLists;
         long before = GC.GetAllocatedBytesForCurrentThread();
@@ -58,7 +60,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task A_list_that_is_larger_than_the_memory_budget_is_sent_whole()
+    public async Task A_range_response_larger_than_the_memory_budget_is_sent_completely()
     {
         using LazyResponse response = await PlanAsync(_store.Keyspace.BeginRange(All));
 
@@ -68,7 +70,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public void A_waiting_read_of_one_key_counts_about_one_kilobyte()
+    public void A_pending_read_of_one_key_uses_about_one_kilobyte_of_the_memory_budget()
     {
         using LazyResponse response = _store.Keyspace.BeginRange(new RangeRequest { Key = TestStore.Bytes("k0000") });
         response.Account = _accounts.Of("a");
@@ -90,7 +92,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task A_write_whose_response_finds_no_memory_reports_that_it_was_applied()
+    public async Task A_write_whose_response_does_not_fit_into_the_memory_budget_reports_that_it_was_applied()
     {
         Assert.True(_accounts.Of("a").Reserve(evict: null).TryAdd(_accounts.Budget.Limit));
         using var response = (LazyResponse)_store.Keyspace.Write(PutAndFiftyLists, hasCaller: true);
@@ -130,7 +132,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public void Previous_values_survive_a_compaction_for_thirty_seconds_and_then_fail_with_a_code_after_which_clients_resume()
+    public void Previous_values_survive_a_compaction_for_thirty_seconds_and_then_fail_with_a_retryable_code()
     {
         Overwrite();
         var change = new WatchEvent(new Change([.. "k0000"u8], null, 0), _store.Keyspace.Revision);
@@ -147,7 +149,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task A_cancelled_list_stops_at_its_next_turn()
+    public async Task A_cancelled_range_read_stops_when_it_is_next_scheduled()
     {
         using LazyResponse response = _store.Keyspace.BeginRange(All);
         response.Account = _accounts.Of("a");

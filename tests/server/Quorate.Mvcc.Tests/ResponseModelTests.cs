@@ -11,8 +11,8 @@ using SortTarget = Quorate.Protocol.RangeRequest.Types.SortTarget;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// Compares the responses to random transactions with those of a plain dictionary. Each response is read only after later writes,
-/// a commit and a renewal of its view.
+/// Compares the responses to random transactions with those of a plain dictionary. Each response is read only after later writes
+/// and a commit, and after it has switched to a newer read transaction.
 /// </summary>
 public sealed class ResponseModelTests : IDisposable
 {

@@ -6,7 +6,7 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>The watchers of one caller take their time in its turns, and their memory from the budget.</summary>
+/// <summary>The watchers of a caller are charged to that caller's share of processor time and to the memory budget.</summary>
 public sealed class WatchFairnessTests : IDisposable
 {
     private const int Budget = 8 << 20;
@@ -26,7 +26,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task The_events_of_one_caller_do_not_wait_for_the_many_watchers_of_another()
+    public async Task Events_for_one_caller_are_not_delayed_by_another_caller_with_many_watchers()
     {
         const int Many = 5000;
         using WatchStream greedy = Open(), other = Open();
@@ -40,7 +40,7 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.Equal(3, (await other.ReadAsync(Cancellation))!.Revision);
         Assert.InRange(_store.Watches.PendingEventCount, 0, Many / 10);
 
-        // The hub's thread may still be about to queue the first turn.
+        // The thread that dispatches watch events may not have scheduled the first job yet.
         var ids = new List<long>();
         while (ids.Count < Many)
         {
@@ -53,7 +53,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void Catching_up_and_closing_a_stream_with_many_watchers_wait_for_the_callers_turns()
+    public void Catching_up_and_closing_a_stream_with_many_watchers_use_the_scheduler_time_of_its_caller()
     {
         _store.Put("a", "1");
         _ = _store.Watches.RunAsync(_ended.Token);
@@ -70,7 +70,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task A_caller_that_gets_no_turns_holds_little_memory_and_misses_no_event()
+    public async Task A_caller_that_is_never_scheduled_uses_little_memory_and_misses_no_event()
     {
         const int Watchers = 200;
         const int Puts = 40;
@@ -86,7 +86,7 @@ public sealed class WatchFairnessTests : IDisposable
         stream.RequestProgress();
         Assert.InRange(_budget.Used, 1, Budget / 4);
 
-        // Without the hub's thread the stream catches up while it is read.
+        // Stop the thread that dispatches watch events. The stream then catches up only while it is being read.
         await _ended.CancelAsync();
         var outputs = new List<WatchOutput>();
         for (int events = 0; events < Watchers * Puts;)
@@ -103,7 +103,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void Queued_events_that_the_budget_takes_back_are_read_again_from_the_store()
+    public void Queued_events_that_are_evicted_from_memory_are_read_again_from_the_store()
     {
         using WatchStream stream = Open();
         Watch(stream, "a");
@@ -127,7 +127,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void While_memory_is_short_a_watcher_gets_small_events_and_falls_behind_at_a_large_one()
+    public void While_memory_is_short_a_watcher_receives_small_events_but_is_delayed_at_a_large_one()
     {
         using WatchStream stream = Open();
         Watch(stream, "a");
@@ -145,7 +145,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void An_event_is_counted_once_for_all_streams_until_the_last_has_sent_it()
+    public void An_event_is_charged_to_the_budget_once_for_all_streams_until_the_last_one_has_sent_it()
     {
         const int Size = 1_000_000;
         WatchStream[] streams = [.. Enumerable.Range(0, 50).Select(_ => Open())];
@@ -165,7 +165,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void A_large_revision_is_read_from_the_history_only_when_there_is_room_for_all_of_it()
+    public void A_large_revision_is_read_from_the_history_only_when_all_of_it_fits_into_the_memory_budget()
     {
         const int Size = Budget * 15 / 32;
         _store.Put("a", "small");
@@ -183,7 +183,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void Memory_that_idle_streams_keep_does_not_stop_the_events_of_others()
+    public void Memory_held_by_idle_streams_does_not_block_the_events_of_other_streams()
     {
         using WatchStream stream = Open();
         Watch(stream, "a");
@@ -197,7 +197,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void The_lists_of_watchers_that_want_only_some_events_of_the_history_are_counted()
+    public void The_event_lists_of_filtered_watchers_that_replay_history_are_charged_to_the_memory_budget()
     {
         const int Keys = 2000, Streams = 10;
         IEnumerable<PutRequest> puts =
@@ -220,13 +220,14 @@ public sealed class WatchFairnessTests : IDisposable
             return used;
         }
 
-        // More than eight watchers share one reading of all rows.
+        // With more than eight watchers, the rows are read once for all of them, and each filtered watcher needs its own list of
+        // events.
         Assert.InRange(UsedBy(wantsAll: false) - UsedBy(wantsAll: true), Streams * Keys * 4, Budget);
         Assert.Equal(0, _budget.Used);
     }
 
     [Fact]
-    public async Task A_stream_gets_a_callback_if_the_budget_takes_back_the_response_that_it_sends()
+    public async Task A_stream_gets_a_callback_if_the_response_that_it_is_sending_is_evicted_from_memory()
     {
         var evicted = new TaskCompletionSource();
         using WatchStream stream = Open();
@@ -271,7 +272,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task A_stream_takes_no_request_and_adds_no_progress_while_many_answers_are_unread()
+    public async Task A_stream_accepts_no_request_and_queues_no_progress_notification_while_many_responses_are_unread()
     {
         using WatchStream stream = Open();
         stream.Create(new WatchCreateRequest { ProgressNotify = true });
@@ -297,9 +298,11 @@ public sealed class WatchFairnessTests : IDisposable
     [InlineData("b", "\0", "b bz c d")]
     [InlineData("bb", "bzz", "bz")]
     [InlineData("b", "c", "b bz")]
-    public void A_range_gets_only_its_own_keys_as_they_change_and_from_the_history(string key, string end, string expected)
+    public void A_range_watch_receives_only_keys_in_its_range_both_live_and_from_the_history(
+        string key, string end, string expected)
     {
-        // Keys of the second round share a start that is longer than any route.
+        // The second round gives all keys a common prefix of 300 bytes, which is longer than the prefixes by which watchers are
+        // looked up.
         foreach (string start in end == "\0" ? [""] : (string[])["", new string('x', 300)])
         {
             var request = new WatchCreateRequest

@@ -60,7 +60,7 @@ public sealed class AnswerQueueTests
     }
 
     [Fact]
-    public void Queues_that_nobody_reads_stay_within_the_budget_together_and_give_their_memory_back()
+    public void Unread_queues_together_stay_within_the_memory_budget_and_release_their_memory()
     {
         Account account = _accounts.Create();
         AnswerQueue[] queues = [.. Enumerable.Range(0, 100).Select(_ => new AnswerQueue(1_000_000, account, () => { }))];
@@ -71,7 +71,7 @@ public sealed class AnswerQueueTests
     }
 
     [Fact]
-    public async Task A_response_counts_in_the_budget_while_it_is_sent()
+    public async Task A_response_is_charged_to_the_memory_budget_while_it_is_being_sent()
     {
         using var queue = new AnswerQueue(Capacity, _accounts.Create(), () => { });
         Assert.True(queue.TryAdd(Answer(100_000), maySplit: false));

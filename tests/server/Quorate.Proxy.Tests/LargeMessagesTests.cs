@@ -12,7 +12,9 @@ using Quorate.Proxy.Api;
 
 namespace Quorate.Proxy.Tests;
 
-/// <summary>Large responses of members stay out of the shared array pool, whose memory no budget counts.</summary>
+/// <summary>
+/// Large responses from members must not use the shared array pool, because the memory budget does not cover that pool.
+/// </summary>
 public sealed class LargeMessagesTests
 {
     private const int Size = 5_000_000;
@@ -23,7 +25,7 @@ public sealed class LargeMessagesTests
     };
 
     [Fact]
-    public async Task A_large_response_arrives_whole_without_a_large_array_from_the_pool()
+    public async Task A_large_response_arrives_intact_without_renting_a_large_array_from_the_pool()
     {
         using var rentals = new Rentals();
 
@@ -32,7 +34,7 @@ public sealed class LargeMessagesTests
     }
 
     [Fact]
-    public async Task A_response_above_the_limit_of_the_flag_is_refused()
+    public async Task A_response_above_the_configured_size_limit_is_rejected()
     {
         RpcException error = await Assert.ThrowsAsync<RpcException>(() => ReceiveAsync(maxSize: Size));
 

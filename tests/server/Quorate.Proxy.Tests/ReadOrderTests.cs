@@ -10,7 +10,7 @@ using Quorate.Proxy.Metrics;
 namespace Quorate.Proxy.Tests;
 
 /// <summary>
-/// Tests --experimental-serializable-ordering with a member whose answers have the revisions that a test gives.
+/// Tests --experimental-serializable-ordering with a fake member whose responses have the revisions that the test specifies.
 /// </summary>
 public sealed class ReadOrderTests : IAsyncLifetime
 {
@@ -31,7 +31,8 @@ public sealed class ReadOrderTests : IAsyncLifetime
     [Theory]
     [InlineData(true, 10)]
     [InlineData(false, 5)]
-    public async Task With_the_flag_a_serializable_read_is_repeated_until_it_is_not_older_than_a_write(bool isOrdered, long read)
+    public async Task With_serializable_ordering_a_read_is_retried_until_it_is_at_least_as_new_as_an_earlier_write(
+        bool isOrdered, long read)
     {
         KvProxy proxy = Start(isOrdered, 9, 5, 8, 10);
 
@@ -56,7 +57,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_transaction_of_serializable_reads_is_repeated_but_one_with_a_write_is_not()
+    public async Task A_stale_read_only_transaction_is_retried_but_a_transaction_with_a_write_is_not()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5, 9, 4);
         var reading = new TxnRequest { Success = { new RequestOp { RequestRange = Read("a") } } };
@@ -69,7 +70,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_read_fails_if_the_members_stay_behind()
+    public async Task A_read_fails_if_the_members_keep_returning_an_older_revision()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5);
         await proxy.Range(Read("a"), new PlainCall());
@@ -80,7 +81,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_streamed_read_is_made_linearizable_and_its_revision_counts_for_later_reads()
+    public async Task A_streamed_read_is_made_linearizable_and_later_reads_may_not_be_older_than_it()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5, 9);
 

@@ -15,7 +15,7 @@ public sealed class RefusedResumeTests
     private const long WatchId = 7;
 
     [Fact]
-    public Task Without_the_permission_the_watch_is_cancelled_under_its_id() =>
+    public Task If_the_user_has_lost_the_permission_the_watch_is_cancelled_with_the_clients_watch_id() =>
         WatchAsync("rpc error: code = PermissionDenied desc = etcdserver: permission denied", async (_, next) =>
             Assert.True(await next is { WatchId: WatchId, Created: false, Canceled: true }));
 
@@ -27,7 +27,7 @@ public sealed class RefusedResumeTests
             Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => running)).StatusCode);
         });
 
-    /// <param name="check">Gets the client's running call, and the response after the one that confirms the watch.</param>
+    /// <param name="check">Receives the client's running call, and the first response after the watch was confirmed.</param>
     private static async Task WatchAsync(string refusal, Func<Task, Task<WatchResponse>, Task> check)
     {
         await using FakeServer member = await FakeServer.StartAsync(new RefusingMember(refusal));

@@ -19,7 +19,7 @@ public sealed class ResponseMemoryTests
     [InlineData(1)]
     [InlineData(7)]
     [InlineData(1 << 20)]
-    public async Task Small_messages_pass_unchanged_and_a_large_one_is_set_aside_whatever_the_size_of_the_reads(int size)
+    public async Task Small_messages_pass_through_unchanged_and_a_large_one_is_buffered_separately_for_any_read_size(int size)
     {
         byte[] body = [.. Message(0), .. Message(20_000), .. Message(3), 0, 0];
         using var memory = new ResponseMemory(_accounts.Create(), Cancellation);
@@ -31,7 +31,7 @@ public sealed class ResponseMemoryTests
     }
 
     [Fact]
-    public async Task A_large_response_waits_for_an_earlier_one_and_a_small_one_does_not()
+    public async Task A_large_response_waits_for_the_memory_of_an_earlier_one_but_a_small_response_does_not_wait()
     {
         Account account = _accounts.Create();
         using ResponseMemory first = new(account, Cancellation), second = new(account, Cancellation);
@@ -46,7 +46,7 @@ public sealed class ResponseMemoryTests
     }
 
     [Fact]
-    public async Task A_response_that_can_never_fit_is_refused_before_it_is_received()
+    public async Task A_response_larger_than_the_whole_memory_budget_is_refused_before_it_is_received()
     {
         using var memory = new ResponseMemory(_accounts.Create(), Cancellation);
         RpcException error = await Assert.ThrowsAsync<RpcException>(() => ReadPrefixAsync(memory, Budget));
@@ -54,7 +54,7 @@ public sealed class ResponseMemoryTests
     }
 
     [Fact]
-    public async Task The_call_of_the_largest_holder_is_cancelled_when_a_smaller_one_needs_memory()
+    public async Task The_call_that_holds_the_most_memory_is_cancelled_when_a_smaller_one_needs_memory()
     {
         using ResponseMemory large = new(_accounts.Create(), Cancellation), small = new(_accounts.Create(), Cancellation);
         await ReadPrefixAsync(large, 20 << 20);

@@ -14,7 +14,7 @@ using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Proxy.Tests;
 
-/// <summary>A watcher whose client is in the middle of a large response. The budget's time is virtual.</summary>
+/// <summary>Tests a watcher whose client has read only part of a large response. The memory budget uses virtual time.</summary>
 public sealed class SlowWatcherTests
 {
     private const int Limit = 32_000_000;
@@ -23,7 +23,7 @@ public sealed class SlowWatcherTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_watcher_loses_its_memory_only_if_its_client_has_stopped_reading(bool isReading)
+    public async Task A_watcher_is_evicted_from_memory_only_if_its_client_has_stopped_reading(bool isReading)
     {
         var time = new FakeTimeProvider();
         var accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(Limit, time));
@@ -41,7 +41,7 @@ public sealed class SlowWatcherTests
             call.NoteProgress();
         }
 
-        // This caller is the largest, so it can get memory only from one that has stalled.
+        // This caller holds the most memory, so it can evict only a caller that has stalled.
         Assert.Equal(!isReading, accounts.Create().Reserve(evict: null).TryAdd(Limit - (ValueSize / 2)));
         await ending.CancelAsync();
         await Assert.ThrowsAsync<RpcException>(() => running);

@@ -56,7 +56,7 @@ public sealed class ElectionTimeoutTests
     }
 
     [Fact]
-    public void A_candidate_doubles_its_wait_once_in_a_term_however_often_the_rival_asks() =>
+    public void A_candidate_doubles_its_timeout_only_once_per_term_however_often_a_rival_requests_its_vote() =>
         Assert.Equal(TicksToNextCampaign(syncTicks: 6, rivalIndex: 1),
             TicksToNextCampaign(syncTicks: 6, rivalIndex: 1, requests: 4));
 

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Quorate.Simulation.Disks;
 
-/// <summary>A large range of zeroed memory that never moves. Only what is used takes memory.</summary>
+/// <summary>A large range of zeroed memory at a fixed address. Only the pages that are used take physical memory.</summary>
 internal sealed unsafe partial class ReservedMemory
 {
     /// <summary>The size in bytes. It is address space, not memory.</summary>
@@ -44,7 +44,8 @@ internal sealed unsafe partial class ReservedMemory
     }
 
     /// <summary>
-    /// Lets an access to a page end the process, or allows it again. Does nothing on Windows, and with larger pages of memory.
+    /// Makes a page inaccessible, so that accessing it kills the process, or accessible again. Does nothing on Windows, or if the
+    /// system has larger pages.
     /// </summary>
     public void Protect(long page, bool isAccessible)
     {

@@ -31,7 +31,10 @@ public sealed class SimulatedDisk(int seed)
     /// <summary>Makes syncs report success without persisting anything, to prove that the crash tests can fail.</summary>
     public bool LiesAboutSync { get; set; }
 
-    /// <summary>Whether a mapping ends with the file, and a mapped file cannot be shortened, replaced or deleted.</summary>
+    /// <summary>
+    /// Whether the disk behaves like Windows: a mapping cannot extend beyond its file, and a mapped file cannot be truncated,
+    /// replaced or deleted.
+    /// </summary>
     public bool IsLikeWindows { get; set; }
 
     /// <summary>The number of operations that have changed the disk. A crash does not reset the count.</summary>

@@ -17,11 +17,13 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("cluster init", "[options]",
-            "Founds a cluster among empty members that wait with --join, and waits until they vote; leaves an existing one alone",
+            "Creates a cluster from empty members that were started with --join, and waits until all are voters; does nothing "
+            + "if the cluster exists",
             "etcdctl --endpoints=http://10.0.0.1:2379 cluster init", flags => flags
                 .Add("size", FlagSet.Kind.Integer, "0",
-                    "Number of members at the URLs of their --join; 0 means one at each URL. Required if that is one host name")
-                .Add("wait", FlagSet.Kind.Duration, "2m", "How long to wait for the members"),
+                    "Number of members to expect; 0 means one for each URL in their --join flag. Required if --join is a "
+                    + "single host name for all members")
+                .Add("wait", FlagSet.Kind.Duration, "2m", "How long to wait for all members to start and become voters"),
             InitAsync),
     ];
 

@@ -15,18 +15,22 @@ internal static class LimitCommands
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("limit set", $"{Subject} [options]", "Sets the given limits of a user or a prefix, and keeps its other limits",
+        new("limit set", $"{Subject} [options]",
+            "Sets the given limits for a user or a key prefix, and leaves its other limits unchanged",
             "etcdctl limit set prefix /team-a/ --bytes=100MB --keys=10000", flags => flags
-                .Add("writes-per-second", FlagSet.Kind.Text, "", "For a user: puts and lease grants in a second, on each member")
-                .Add("watchers", FlagSet.Kind.Text, "", "For a user: open watches, on each member")
-                .Add("leases", FlagSet.Kind.Text, "", "For a user: leases")
+                .Add("writes-per-second", FlagSet.Kind.Text, "",
+                    "For a user: maximum number of puts and lease grants per second on each member")
+                .Add("watchers", FlagSet.Kind.Text, "", "For a user: maximum number of open watches on each member")
+                .Add("leases", FlagSet.Kind.Text, "", "For a user: maximum number of leases")
                 .Add("bytes", FlagSet.Kind.Text, "",
-                    "For a prefix: size with the history that is not compacted, such as 500kB, 1.5GB or 64MiB")
-                .Add("keys", FlagSet.Kind.Text, "", "For a prefix: keys"),
+                    "For a prefix: maximum size of its keys and values, including uncompacted history, such as 500kB, 1.5GB "
+                    + "or 64MiB")
+                .Add("keys", FlagSet.Kind.Text, "", "For a prefix: maximum number of keys"),
             SetAsync),
-        new("limit get", Subject, "Prints the limits of a user or a prefix, and their use", "etcdctl limit get user app",
+        new("limit get", Subject, "Prints the limits of a user or a prefix, and the current usage", "etcdctl limit get user app",
             _ => { }, GetAsync),
-        new("limit list", "", "Lists all limits that the user may see, and their use", "etcdctl limit list -w table", _ => { },
+        new("limit list", "",
+            "Lists all limits that the user may see, and the current usage", "etcdctl limit list -w table", _ => { },
             ListAsync),
         new("limit delete", $"{Subject} [limit...]", "Deletes the named limits of a user or a prefix, or all of its limits",
             "etcdctl limit delete user app watchers", _ => { }, DeleteAsync),

@@ -15,8 +15,9 @@ internal static class MemberCommands
             "etcdctl member add etcd04 --peer-urls=http://192.168.10.117:2380",
             flags => MemberChange.Flags(PeerUrls(flags))
                 .Add("learner", FlagSet.Kind.Boolean, "false", "Add a learner, which does not vote until it is promoted")
-                .Add("promote", FlagSet.Kind.Boolean, "false", "Add a learner, wait until it was started and has caught up, and "
-                    + "promote it. --wait then limits the whole command, and 0s is no limit"),
+                .Add("promote", FlagSet.Kind.Boolean, "false",
+                    "Add the member as a learner, wait until it has started and caught up, and then promote it. With this "
+                    + "flag, --wait limits the whole command, and 0s means no limit"),
             AddAsync),
         new("member remove", "<memberID|name>", "Removes a member from the cluster", "etcdctl member remove etcd04",
             flags => MemberChange.Flags(flags), RemoveAsync),
@@ -29,14 +30,16 @@ internal static class MemberCommands
         new("member list", "", "Lists all members of the cluster", "etcdctl --write-out=table member list",
             flags => flags.Add("consistency", FlagSet.Kind.Text, "l", KeyCommands.ConsistencyHelp), ListAsync),
         new("member replace", "<memberID|name> [options]",
-            "Replaces a voter, and prints the command for the new host. A dead voter is removed first; one that runs, after the "
-            + "new one votes. If the command is interrupted, run it again",
+            "Replaces a voting member, and prints the command that starts the new one. A dead member is removed first; a "
+            + "running member is removed after the new one has become a voter. If the command is interrupted, run it again",
             "etcdctl member replace etcd03 --peer-urls=http://192.168.10.117:2380",
             flags => flags
-                .Add("peer-urls", FlagSet.Kind.Text, "", "Comma-separated peer URLs of the new member; needed if it runs Go "
-                    + "etcd, or if the old one runs and the name stays. To keep the URLs of the old one, give its ID")
-                .Add("name", FlagSet.Kind.Text, "", "Name of the new member, if it is not that of the old one")
-                .Add("wait", FlagSet.Kind.Duration, "0s", "Stop with exit code 5 after this time; 0s is no limit"),
+                .Add("peer-urls", FlagSet.Kind.Text, "",
+                    "Comma-separated peer URLs of the new member. Required if the new member runs Go etcd, or if the old "
+                    + "member is still running and has the same name. To reuse the old member's URLs, specify that member by "
+                    + "its ID")
+                .Add("name", FlagSet.Kind.Text, "", "Name of the new member; by default, the name of the old one")
+                .Add("wait", FlagSet.Kind.Duration, "0s", "Give up with exit code 5 after this time; 0s means no limit"),
             ReplaceAsync),
         MemberStatusCommand.Command,
     ];

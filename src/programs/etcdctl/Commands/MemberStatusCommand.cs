@@ -16,9 +16,9 @@ internal static class MemberStatusCommand
     private static readonly string[] s_columns = ["Name", "ID", "Role", "State", "Last Contact", "Lag", "DB Size", "Version"];
 
     public static readonly CtlCommand Command = new("member status", "",
-        "Shows the state of each member, how many more the cluster can lose, and what needs attention. The exit code is 0 if "
-        + $"nothing does, {HasAdvice} for advice only, {HasFault} if a member has a fault or an alarm is active, and "
-        + $"{HasNoLeader} without a leader", "etcdctl member status", _ => { }, RunAsync);
+        "Shows the state of each member, how many more member failures the cluster can tolerate, and any problems. The exit "
+        + $"code is 0 if there are none, {HasAdvice} if there are only recommendations, {HasFault} if a member is faulty or an "
+        + $"alarm is active, and {HasNoLeader} if there is no leader", "etcdctl member status", _ => { }, RunAsync);
 
     private static async Task<int> RunAsync(CtlContext context)
     {

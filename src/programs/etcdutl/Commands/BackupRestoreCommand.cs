@@ -16,11 +16,14 @@ internal static class BackupRestoreCommand
         .Add("data-dir", FlagSet.Kind.Text, "", "Data directory to create, which must be missing or empty (required)")
         .Add("revision", FlagSet.Kind.Unsigned, "0", "Revision to restore; without --revision and --time, the latest one")
         .Add("time", FlagSet.Kind.Text, "", $"Point in time to restore, such as {Moments.Examples}")
-        .Add("history", FlagSet.Kind.Text, "", "History to restore from, as \"backup list\" names it")
-        .Add("point", FlagSet.Kind.Text, "", "Token that the restore of the first member has printed, to make the same data")
-        .Add("lease-ttl", FlagSet.Kind.Text, "1d", "Time for leases whose own time the backup could not learn")
+        .Add("history", FlagSet.Kind.Text, "",
+            "History to restore from if the backup has several, such as history-0001; \"backup list\" shows them")
+        .Add("point", FlagSet.Kind.Text, "",
+            "Token that was printed when the first member was restored; it gives this member exactly the same data")
+        .Add("lease-ttl", FlagSet.Kind.Text, "1d", "TTL for restored leases whose original TTL is not in the backup")
         .Add("exact", FlagSet.Kind.Boolean, "false",
-            "Keep the restored revision instead of raising it; clients of the old cluster must then be restarted"));
+            "Keep the revision number of the backup instead of increasing it; clients of the old cluster must then be "
+            + "restarted"));
 
     public static int Run(UtlContext context)
     {

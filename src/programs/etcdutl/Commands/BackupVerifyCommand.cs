@@ -9,7 +9,8 @@ namespace Quorate.Etcdutl.Commands;
 internal static class BackupVerifyCommand
 {
     public static void Flags(FlagSet flags) => StoreFlags.Add(flags.Add("max-age", FlagSet.Kind.Text, "",
-        "Also fail if the latest state is older than this, such as 10m, or is of an unexpected cluster"));
+        "Also fail if the newest saved state is older than this, such as 10m, or comes from a replaced cluster that "
+        + "\"backup accept\" has not confirmed"));
 
     public static int Run(UtlContext context)
     {

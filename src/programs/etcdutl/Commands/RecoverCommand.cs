@@ -19,7 +19,8 @@ internal static class RecoverCommand
         .Add("apply", FlagSet.Kind.Boolean, "false",
             "Create a new one-member cluster in --data-dir; without this flag, the command only prints what to do")
         .Add("new-peer-urls", FlagSet.Kind.Text, "",
-            "New peer URLs of members that have moved, as NAME=URL,...; this needs a new cluster even if there is a quorum")
+            "New peer URLs of members that have moved, as NAME=URL,...; with this flag, a new cluster is created even if a "
+            + "quorum of the data directories has survived")
         .Add("skip-peer-check", FlagSet.Kind.Boolean, "false", "Do not check whether members still listen at their peer URLs")
         .Add("data-dir", FlagSet.Kind.Text, "",
             "Data directory that --apply creates; by default, the name of the most complete directory followed by -recovered");

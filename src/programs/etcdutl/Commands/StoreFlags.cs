@@ -12,7 +12,8 @@ internal static class StoreFlags
         .Add("s3-endpoint", FlagSet.Kind.Text, "", "URL of an S3-compatible service; by default AWS_ENDPOINT_URL, or else AWS")
         .Add("s3-region", FlagSet.Kind.Text, "", "Region of the bucket; by default AWS_REGION, or else us-east-1")
         .Add("s3-cacert", FlagSet.Kind.Text, "", "File with the CA certificates that verify the S3 service")
-        .Add("s3-virtual-hosted", FlagSet.Kind.Boolean, "false", "Put the bucket in the endpoint's host name, not in the path")
+        .Add("s3-virtual-hosted", FlagSet.Kind.Boolean, "false",
+            "Put the bucket name in the host name of S3 requests instead of in their path")
         .Add("s3-retry-time", FlagSet.Kind.Duration, "1m0s", "How long a failing request to S3 is repeated during an outage");
 
     /// <summary>Adds the flags of a command that writes a backup.</summary>

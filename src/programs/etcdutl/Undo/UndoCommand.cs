@@ -41,12 +41,16 @@ internal sealed class UndoCommand
             .Add("time", FlagSet.Kind.Text, "", "Point in time to go back to, such as -10m or 2026-12-23T10:00Z")
             .Add("until-revision", FlagSet.Kind.Unsigned, "0",
                 "Last revision to undo; keys that were changed later are skipped. By default, the current one")
-            .Add("all-keys", FlagSet.Kind.Boolean, "false", "Put all keys back, instead of those with a prefix")
+            .Add("all-keys", FlagSet.Kind.Boolean, "false", "Revert all keys, instead of those with a prefix")
             .Add("ended-leases", FlagSet.Kind.Text, "skip",
-                "What to do with keys whose lease has ended: skip, permanent, or the time of a new lease, such as 10m")
-            .Add("dry-run", FlagSet.Kind.Boolean, "false", "Only print the plan, and the command that writes exactly this plan")
-            .Add("yes", FlagSet.Kind.Boolean, "false", "Write the plan without asking; required without a terminal", 'y')
-            .Add("other-cluster", FlagSet.Kind.Boolean, "false", "Accept a backup of another cluster, or from before a restore");
+                "What to do with keys whose lease has ended: skip, permanent (restore them without a lease), or the TTL of a "
+                + "new lease, such as 10m")
+            .Add("dry-run", FlagSet.Kind.Boolean, "false",
+                "Only print the planned writes, and a command that performs exactly those")
+            .Add("yes", FlagSet.Kind.Boolean, "false",
+                "Perform the planned writes without asking for confirmation; required if there is no terminal", 'y')
+            .Add("other-cluster", FlagSet.Kind.Boolean, "false",
+                "Allow --from to be a backup of another cluster, or of this cluster before it was restored");
         PrefixArguments.AddSources(flags);
     }
 

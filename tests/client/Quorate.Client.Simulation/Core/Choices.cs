@@ -1,6 +1,6 @@
 namespace Quorate.Client.Simulation.Core;
 
-/// <summary>Random choices.</summary>
+/// <summary>Helpers that make random choices.</summary>
 internal static class Choices
 {
     public static bool Chance(this Random random, double probability) => random.NextDouble() < probability;

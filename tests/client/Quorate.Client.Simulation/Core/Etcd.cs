@@ -6,7 +6,10 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Client.Simulation.Core;
 
-/// <summary>The members, from the server's simulator. A restore replaces all of them and begins a new history.</summary>
+/// <summary>
+/// The simulated cluster, whose members come from the server's simulator. A restore replaces all members and begins a new history
+/// of changes.
+/// </summary>
 internal sealed class Etcd
 {
     private readonly World _world;
@@ -19,7 +22,7 @@ internal sealed class Etcd
         Cluster = NewCluster();
     }
 
-    /// <summary>Is raised when a key is deleted, with its last pair.</summary>
+    /// <summary>Raised when a key is deleted. The argument is the last key-value pair of that key.</summary>
     public event Action<KeyValue>? Deleted;
 
     public ClusterOfMachines Cluster { get; private set; }
@@ -28,16 +31,20 @@ internal sealed class Etcd
 
     public History History => _histories[^1];
 
-    /// <summary>The first history, and one for each restore.</summary>
+    /// <summary>The history of changes of the original cluster, followed by one history for each restore.</summary>
     public IReadOnlyList<History> Histories => _histories;
 
-    /// <summary>The number of restores with another cluster token. It is added to the cluster id that clients see.</summary>
+    /// <summary>
+    /// The number of restores that used a different cluster token. It is added to the cluster id that clients see.
+    /// </summary>
     public ulong NewTokens { get; private set; }
 
-    /// <summary>The number of restores that let the revisions go back.</summary>
+    /// <summary>The number of restores that lowered the cluster's revision.</summary>
     public int Rewinds { get; private set; }
 
-    /// <summary>Cancelled at a restore that a watch cannot notice. The operator then has to restart the watchers.</summary>
+    /// <summary>
+    /// Cancelled when a restore happens that watches cannot detect. The operator then has to restart the watchers.
+    /// </summary>
     public CancellationTokenSource HiddenRestore { get; private set; } = new();
 
     /// <summary>The keys that an operator has tried to delete, with their creation revisions.</summary>
@@ -51,7 +58,7 @@ internal sealed class Etcd
     public bool IsOperatorsDoing(KeyValue deleted) => RevokedByOperator.Contains(deleted.Lease)
         || DeletedByOperator.Contains((deleted.Key.ToStringUtf8(), deleted.CreateRevision));
 
-    /// <summary>Starts all machines as a new cluster, with etcd's flags.</summary>
+    /// <summary>Starts all machines as a new cluster, using --initial-cluster.</summary>
     public void Start()
     {
         foreach (Machine machine in Machines)

@@ -3,17 +3,19 @@ namespace Quorate.Client.Simulation.Core;
 /// <summary>The kinds of faults. Each run has a random selection of them.</summary>
 internal enum Fault
 {
-    /// <summary>A request reaches its member late, even if the client has given it up or repeated it.</summary>
+    /// <summary>A request reaches its member late, even if the client has already cancelled or retried it.</summary>
     LateRequests,
     LateAnswers,
 
-    /// <summary>A member does a request, but the answer never arrives.</summary>
+    /// <summary>A member executes a request, but the response never arrives.</summary>
     LostAnswers,
 
     /// <summary>The connections of a program break. Requests that it has sent may still arrive.</summary>
     BrokenConnections,
 
-    /// <summary>For a while, nothing passes between a program and some or all members, and there is no error.</summary>
+    /// <summary>
+    /// For a while, all messages between a client program and some or all members are dropped without an error.
+    /// </summary>
     SilentLinks,
 
     /// <summary>For a while, all connections of a program are refused.</summary>
@@ -21,7 +23,7 @@ internal enum Fault
     PausedMember,
     KilledMember,
 
-    /// <summary>A member loses the contact to its peers, but not to the clients.</summary>
+    /// <summary>A member is disconnected from its peers, but not from the clients.</summary>
     IsolatedMember,
     DeletedKey,
     RevokedLease,
@@ -29,9 +31,9 @@ internal enum Fault
     QuotaAlarm,
     Restore,
 
-    /// <summary>A setting gets a value at which its subscriber throws.</summary>
+    /// <summary>A setting is changed to a value that makes its subscriber throw an exception.</summary>
     MistypedSetting,
 
-    /// <summary>An elected worker ends with the timeout of an HttpClient.</summary>
+    /// <summary>An elected worker fails with the timeout exception of an HttpClient.</summary>
     FailingWorker,
 }

@@ -10,12 +10,12 @@ internal sealed class History
     private readonly SortedDictionary<string, List<(long Revision, KeyValue? Pair)>> _versions = new(StringComparer.Ordinal);
     private readonly List<(long Revision, string Key, KeyValue? Pair)> _changes = [];
 
-    /// <summary>Is raised when a key is deleted, with its last pair.</summary>
+    /// <summary>Raised when a key is deleted. The argument is the last key-value pair of that key.</summary>
     public event Action<KeyValue>? Deleted;
 
     public long Revision { get; private set; } = 1;
 
-    /// <summary>The pairs at the newest revision.</summary>
+    /// <summary>The key-value pairs at the newest revision.</summary>
     public IEnumerable<KeyValue> Pairs => _versions.Values.Select(versions => versions[^1].Pair).OfType<KeyValue>();
 
     public static string Text(string key, string? value, long revision) => $"{key}={value ?? "(deleted)"}@{revision}";
@@ -52,7 +52,9 @@ internal sealed class History
 
     public KeyValue? Find(string key) => _versions.GetValueOrDefault(key)?[^1].Pair;
 
-    /// <summary>The last pair of the key that was created at a revision; null if there was none.</summary>
+    /// <summary>
+    /// Returns the last key-value pair of the key that was created at a revision; null if no key was created then.
+    /// </summary>
     public KeyValue? Find(string key, long created) =>
         _versions.GetValueOrDefault(key)?.LastOrDefault(version => version.Pair?.CreateRevision == created).Pair;
 

@@ -1,11 +1,11 @@
 namespace Quorate.Client.Simulation.Core;
 
-/// <summary>The run of one seed.</summary>
+/// <summary>One run of the simulation, which a random seed determines.</summary>
 internal interface IRun : IDisposable
 {
     World World { get; }
 
-    /// <summary>How often something of interest has happened, to show that the runs exercise it.</summary>
+    /// <summary>How often each notable event has happened. The counts show that the runs really exercise these events.</summary>
     IEnumerable<(string What, int Count)> Counts { get; }
 
     /// <exception cref="Finding">A rule was broken.</exception>

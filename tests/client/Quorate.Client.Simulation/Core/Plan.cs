@@ -1,7 +1,9 @@
 namespace Quorate.Client.Simulation.Core;
 
 /// <summary>The parameters of a run. The seed enables and scales each fault separately, so that runs differ widely.</summary>
-/// <param name="CallFaultRate">The share of messages that each enabled fault of single calls hits.</param>
+/// <param name="CallFaultRate">
+/// The fraction of messages that each enabled message fault, such as a delay or a loss, affects.
+/// </param>
 internal sealed record Plan(int Members, TimeSpan Ttl, TimeSpan Duration, TimeSpan FaultInterval, double CallFaultRate,
     IReadOnlyList<Fault> Faults)
 {

@@ -4,8 +4,9 @@ using Quorate.Simulation.Time;
 namespace Quorate.Client.Simulation.Core;
 
 /// <summary>
-/// The virtual time of a run. It runs on the only thread of the thread pool. After each event it lets the pool finish all work
-/// that the event has caused, so no virtual time passes while the client library computes, however slow the machine is.
+/// The virtual time of a run. The simulation runs on the only thread of the thread pool. After each event, it lets the pool
+/// finish all work that the event has caused. No virtual time therefore passes while the client library computes, however slow
+/// the machine is.
 /// </summary>
 internal sealed class World
 {
@@ -49,12 +50,12 @@ internal sealed class World
 
     public Task SleepAsync(TimeSpan time, CancellationToken cancellation = default) => Task.Delay(time, Clock, cancellation);
 
-    /// <summary>Ends the run after the current event if there is a finding.</summary>
+    /// <summary>Ends the run after the current event if a rule was violated.</summary>
     public void Report(Finding? finding) => _finding ??= finding;
 
     public void Expect(bool condition, string rule, string details) => Report(condition ? null : new Finding(rule, details));
 
-    /// <summary>Starts an activity. If it throws, the run ends with a finding.</summary>
+    /// <summary>Starts a background task. If it throws, the run fails.</summary>
     public async void Begin(string who, Func<Task> activity)
     {
         try
@@ -88,7 +89,8 @@ internal sealed class World
     }
 
     /// <summary>
-    /// Calls a function that blocks until a task of the thread pool has ended. On the pool's only thread it would block for ever.
+    /// Calls a function that blocks until a thread pool task has ended. Called directly on the pool's only thread, it would
+    /// deadlock.
     /// </summary>
     /// <param name="time">The virtual time within which that task must end.</param>
     public async Task<T> RunBlockingAsync<T>(Func<T> function, TimeSpan time)

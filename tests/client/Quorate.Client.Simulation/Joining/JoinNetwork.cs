@@ -9,12 +9,12 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Client.Simulation.Joining;
 
 /// <summary>
-/// Carries the calls of one process with --join to the client ports of others. A request can arrive after its caller has given up
-/// or crashed, and an answer can be late or lost.
+/// Simulates the calls that a process started with --join makes to the client ports of other members. A request can arrive after
+/// its caller has given up or crashed, and a response can be delayed or lost.
 /// </summary>
 internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoinNetwork
 {
-    /// <summary>Longer than any time limit of a call.</summary>
+    /// <summary>The longest delay of a message. It exceeds every timeout of a call.</summary>
     public const double LongestDelay = 12;
 
     private const string Describe = "describe";
@@ -58,7 +58,10 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
 
     private static EtcdException Unavailable(string reason) => new(StatusCode.Unavailable, reason);
 
-    /// <summary>Refusals are frequent, and throwing them would make the runs slow.</summary>
+    /// <summary>
+    /// Returns the error with which a machine rejects a request, or null. It does not throw, because frequent exceptions would
+    /// slow down the runs.
+    /// </summary>
     private static EtcdException? FindRefusal(Machine machine, string request) => (machine.Member, request) switch
     {
         ({ IsReady: true }, Describe) => Unavailable("it has data"),
@@ -139,7 +142,7 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
         }
     }
 
-    /// <summary>A process that has ended gets no answers, so its loop stands still.</summary>
+    /// <summary>A process that has ended receives no responses, so its join loop never continues.</summary>
     private void Complete(Action action)
     {
         if (own.Incarnation == _incarnation)

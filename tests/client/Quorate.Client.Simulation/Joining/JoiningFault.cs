@@ -1,6 +1,8 @@
 namespace Quorate.Client.Simulation.Joining;
 
-/// <summary>The faults of hosts. Each run has a random selection of them, beside those of single calls.</summary>
+/// <summary>
+/// The faults that affect hosts. Each run uses a random selection of them, in addition to delayed and lost messages.
+/// </summary>
 internal enum JoiningFault
 {
     LostDisk,
@@ -20,7 +22,7 @@ internal enum JoiningFault
     LostMessages,
     Pause,
 
-    /// <summary>A member applies entries late, so its list of members is old.</summary>
+    /// <summary>A member applies log entries late, so its member list is outdated.</summary>
     SlowApplier,
 
     /// <summary>The operator interrupts a replacement, and runs it again.</summary>

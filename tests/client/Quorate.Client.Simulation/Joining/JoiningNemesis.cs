@@ -13,7 +13,10 @@ internal sealed class JoiningNemesis
     private readonly Random _random;
     private readonly Dictionary<Machine, TimeSpan> _disturbedUntil = [];
 
-    /// <summary>Whether disks are also lost if that costs the quorum. Such a cluster must wait, and stay the only one.</summary>
+    /// <summary>
+    /// Whether disks may be lost even if the cluster then loses its quorum. In that case the members must wait, and must not
+    /// create a second cluster.
+    /// </summary>
     private readonly bool _isReckless;
 
     public JoiningNemesis(Site site, MembershipRules rules)
@@ -32,7 +35,8 @@ internal sealed class JoiningNemesis
     /// <summary>Injects faults for the duration of the plan, and then ends them all.</summary>
     public async Task RunAsync()
     {
-        // Faults can delay the founding for the whole run, so most runs have none before it.
+        // Faults can delay the creation of the cluster until the end of the run, so most runs inject none before the cluster
+        // exists.
         for (bool waits = _random.Chance(0.7); waits && _rules.View is null;)
         {
             await World.SleepAsync(TimeSpan.FromMilliseconds(10));
@@ -64,7 +68,7 @@ internal sealed class JoiningNemesis
     public bool WasDisturbedSince(Machine machine, TimeSpan time) =>
         _disturbedUntil.TryGetValue(machine, out TimeSpan until) && until >= time;
 
-    /// <summary>Turns a host off for good. Returns false if the cluster needs it.</summary>
+    /// <summary>Turns a host off permanently. Returns false, and does nothing, if the cluster needs that host.</summary>
     public bool TryDestroy(Machine machine)
     {
         if (!MayLose(machine))
@@ -79,7 +83,8 @@ internal sealed class JoiningNemesis
 
     private void OnStep(Machine caller, Machine callee, string request)
     {
-        // Changes are rare among the calls, and are the steps that matter most.
+        // Inject faults more often at membership changes than at other calls, because changes are rare and most likely to reveal
+        // bugs.
         if (!World.HasFaults || !_site.Faults.Contains(JoiningFault.CrashAtStep)
             || !_random.Chance(request is "list" or "describe" ? 0.005 : 0.1))
         {
@@ -95,7 +100,7 @@ internal sealed class JoiningNemesis
         }
         else
         {
-            // The start of a member and its first entries follow within this time.
+            // The fault strikes within 1.5 s, which covers the start of the member and its first log entries.
             World.Scheduler.After(_random.Seconds(0, _random.Pick(0.02, 0.3, 1.5)), () => Inject(fault, victim));
         }
     }
@@ -113,7 +118,8 @@ internal sealed class JoiningNemesis
         switch (fault)
         {
             case JoiningFault.LostDisk when _site.Leaving.Contains(machine):
-                // The manual says to disable the service of such a host: an empty member would add itself again.
+                // Turn the host off permanently, as the manual advises. Otherwise its empty member would add itself to the
+                // cluster again.
                 TryDestroy(machine);
                 break;
             case JoiningFault.LostDisk when MayLose(machine):
@@ -167,7 +173,7 @@ internal sealed class JoiningNemesis
             return false;
         }
 
-        // If all hosts in --join are empty, a request founds a new cluster. That is what it is for.
+        // If all hosts in --join have lost their data, "cluster init" correctly creates a new cluster, so stop sending it.
         if (machine.Id is not null && !_site.Founders.Any(other => other != machine && other is { IsGone: false, Id: not null }))
         {
             _site.MayFound &= _site.OpenFoundings > 0 || _rules.View is null;

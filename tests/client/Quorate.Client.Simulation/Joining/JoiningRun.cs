@@ -8,8 +8,9 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Client.Simulation.Joining;
 
 /// <summary>
-/// One run in which members with --join found a cluster, join it, lose their disks and are replaced, beside faults and writers.
-/// After the faults every host must become a voter without further help, and have every acknowledged write.
+/// One run in which members started with --join create a cluster, join it, lose their disks and are replaced, while faults are
+/// injected and clients write. After the faults, every host must become a voter without further help, and have every acknowledged
+/// write.
 /// </summary>
 internal sealed class JoiningRun : IRun
 {
@@ -26,7 +27,7 @@ internal sealed class JoiningRun : IRun
     private readonly CancellationTokenSource _stop = new();
     private bool _isWriting = true;
 
-    /// <summary>Must be called on the thread of the pool.</summary>
+    /// <summary>Must be called on the only thread of the thread pool.</summary>
     /// <param name="lines">Receives the trace; null for none.</param>
     public JoiningRun(int seed, TextWriter? lines)
     {
@@ -92,7 +93,7 @@ internal sealed class JoiningRun : IRun
             return true;
         }
 
-        // The members that are left get the time to do something wrong.
+        // Let the surviving members run for a while, to check that they do not violate a rule.
         TimeSpan end = World.Now + TimeSpan.FromSeconds(JoinNetwork.LongestDelay);
         await AwaitAsync(() => World.Now < end ? new Finding("time stands still", "") : null);
         return false;
@@ -115,7 +116,7 @@ internal sealed class JoiningRun : IRun
             return new Finding("after the faults, a removed host is listed", listed.Name);
         }
 
-        // A member cannot make sure of its removal if all voters that it knows have left too.
+        // A member cannot confirm its own removal if all the voters that it knows have been removed too.
         return _site.Leaving.FirstOrDefault(host => host is { IsUp: true, Member: { } member }
             && member.Cluster.Sorted.Any(peer => !peer.IsLearner && _rules.Voters.Contains(peer.Id))) is { } running
             ? new Finding("after the faults, a removed member keeps running", $"{running}")
@@ -131,7 +132,9 @@ internal sealed class JoiningRun : IRun
             : null;
     }
 
-    /// <summary>Writes new keys at any member that serves, also at one that was removed and does not know it.</summary>
+    /// <summary>
+    /// Writes new keys through any member that serves clients, including one that does not yet know that it was removed.
+    /// </summary>
     private async Task WriteAsync(string name, Random random)
     {
         var caller = new Caller(_site.Cluster, random);
@@ -149,14 +152,16 @@ internal sealed class JoiningRun : IRun
             }
             catch (Exception error) when (Caller.IsExpected(error))
             {
-                // The write may have been done or not.
+                // The write may or may not have taken effect.
             }
 
             await World.SleepAsync(random.Seconds(0, longestPause));
         }
     }
 
-    /// <summary>Runs until a check finds nothing. Throws its finding if that takes too long.</summary>
+    /// <summary>
+    /// Runs the simulation until a check passes. If that takes too long, throws the failure that the check reports.
+    /// </summary>
     private async Task AwaitAsync(Func<Finding?> check)
     {
         for (TimeSpan end = World.Now + s_recovery; check() is { } finding;)

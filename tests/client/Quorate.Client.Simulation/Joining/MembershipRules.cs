@@ -5,10 +5,14 @@ using Quorate.Simulation.Cluster;
 
 namespace Quorate.Client.Simulation.Joining;
 
-/// <summary>Follows the members of the cluster, and checks each change. Raft's invariants are checked beside these.</summary>
+/// <summary>
+/// Tracks the members of the cluster, and checks that each membership change is safe. Raft's invariants are checked separately.
+/// </summary>
 internal sealed class MembershipRules
 {
-    /// <summary>No check can know of a failure that happens just before the change that it allows.</summary>
+    /// <summary>
+    /// The time that members get to notice a failure. A membership change is not blamed for a failure that is more recent.
+    /// </summary>
     private static readonly TimeSpan s_timeToNotice = TimeSpan.FromSeconds(1);
 
     private readonly Site _site;
@@ -31,19 +35,21 @@ internal sealed class MembershipRules
         }
     }
 
-    /// <summary>The newest list of members that any member has applied; null before the founding.</summary>
+    /// <summary>The newest member list that any member has applied; null before the cluster is created.</summary>
     public ClusterView? View { get; private set; }
 
     public IReadOnlyList<ulong> Voters { get; private set; } = [];
 
-    /// <summary>Whether most voters have lost their data, so that only a recovery by force would help.</summary>
+    /// <summary>
+    /// Whether a majority of the voters have lost their data, so that only a forced recovery can restore the quorum.
+    /// </summary>
     public bool IsQuorumLost => Voters.Count > 0 && !HasMajority(Voters, id => !_lost.Contains(id));
 
     private World World => _site.World;
 
     /// <summary>
-    /// Like <see cref="IsQuorumLost"/>, by the voters that the survivor with the longest log knows. The only member that knew of
-    /// the last commit may be among those that were lost.
+    /// Like <see cref="IsQuorumLost"/>, but uses the list of voters of the surviving member with the longest log. The two can
+    /// differ if the only member that knew of the last commit has lost its data.
     /// </summary>
     public bool IsQuorumLostForSurvivors => _site.Hosts.Select(host => host.Core).OfType<RaftNode>()
         .Where(core => Voters.Contains(core.Id) && !_lost.Contains(core.Id))
@@ -68,7 +74,7 @@ internal sealed class MembershipRules
         }
     }
 
-    /// <summary>Allows the removal of a voter that has its data, whenever a condition holds.</summary>
+    /// <summary>Allows a voter that still has its data to be removed while the given condition holds.</summary>
     public void AllowRemoval(ulong id, Func<bool> condition) => _mayBeRemoved[id] = condition;
 
     private static bool HasMajority(IReadOnlyList<ulong> voters, Func<ulong, bool> counts) =>
@@ -117,7 +123,8 @@ internal sealed class MembershipRules
         World.Write("etcd", $"the voters are {change}");
         _site.Count("changes of voters");
 
-        // A member that has not run for a while before the change was proposed, nor since, was there to be noticed.
+        // A member counts as working if it has run since shortly before the change was proposed. An earlier failure should have
+        // been noticed.
         TimeSpan since = (_proposedAt ?? World.Now) - s_timeToNotice;
         bool Works(ulong id) => _lastWorked.TryGetValue(id, out TimeSpan last) && last >= since;
         World.Expect(Voters.Count == 0 || !HasMajority(Voters, Works) || HasMajority(after, Works),

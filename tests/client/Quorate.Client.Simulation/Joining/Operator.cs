@@ -6,7 +6,9 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Client.Simulation.Joining;
 
-/// <summary>Founds the cluster, adds hosts, and replaces and removes members, with the commands of the manual.</summary>
+/// <summary>
+/// Acts as an operator: creates the cluster, adds hosts, and replaces and removes members, with the commands of the manual.
+/// </summary>
 internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis nemesis)
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(300);
@@ -15,7 +17,7 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
     private readonly Random _random = site.World.NewRandom();
     private readonly ClientNetwork _network = new(site.World, site.Plan, site.Etcd);
 
-    /// <summary>What the operator is busy with; null after the last task.</summary>
+    /// <summary>The operator's current task; null after the last one.</summary>
     public string? Activity { get; private set; } = "founding";
 
     private World World => site.World;
@@ -50,7 +52,8 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
 
         for (int tasks = _random.Pick(0, 1, 1, 2); tasks > 0 && !nemesis.HasEnded; tasks--)
         {
-            // Only a cluster that has grown can lose a member.
+            // Often wait until all initial members are voters, because a member can be removed only from a cluster that has
+            // grown.
             for (bool waits = _random.Chance(0.6); waits && !nemesis.HasEnded && rules.Voters.Count < site.Founders.Count;)
             {
                 await World.SleepAsync(s_pause, stop);
@@ -66,7 +69,8 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
 
         Activity = null;
 
-        // A member that has never seen the hosts that stay cannot find them. It says so in its log, and gets a new --join.
+        // A member cannot find the remaining hosts if none of them is in its --join list. It logs that, and the operator gives it
+        // a new list.
         while (true)
         {
             await World.SleepAsync(s_patience, stop);
@@ -80,14 +84,15 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
     }
 
     /// <summary>
-    /// Asks any founder, at any time. Unlike <c>etcdctl cluster init</c> it does not look first: the member must decide alone.
+    /// Asks a random initial member to create the cluster, at a random time. Unlike <c>etcdctl cluster init</c>, it does not
+    /// check the members first, so the member itself must reject an unsafe request.
     /// </summary>
     private void RequestFounding()
     {
         Machine machine = _random.Pick(site.Founders);
         if (site.MayFound && machine is { IsUp: true, Joiner: { } joiner })
         {
-            // The request is open until its founder has answered or crashed, and has written its first files.
+            // Count the request as pending until the member has answered or crashed, and has written its first files.
             int incarnation = machine.Incarnation;
             site.OpenFoundings++;
             Task request = joiner.FoundAsync(joiner.Describe().Run, site.UsesCommonUrl ? site.Hosts.Count : 0);
@@ -112,7 +117,7 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
         {
             await CommandAsync(client => client.RemoveMemberAsync(id, stop), stop);
 
-            // A cluster rightly keeps the last member that has its data.
+            // The cluster correctly refuses to remove the last member that has the data.
             if (site.Hosts.Count(rules.IsVoter) == 1 && site.Hosts.All(site.Leaving.Contains))
             {
                 return;
@@ -130,7 +135,7 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
         Begin($"replacing {(isDead ? "dead" : "live")} {old.Name} by {successor.Name}, name {keepsName}, URL {givesUrl}", old);
         ulong id = old.Id!.Value;
 
-        // Until the successor votes, only a member that has seemed dead may be removed.
+        // Until the new member is a voter, the old one may be removed only if it has appeared to be dead.
         TimeSpan start = World.Now;
         bool hasSuccessor = false;
         rules.AllowRemoval(id, () => hasSuccessor || nemesis.WasDisturbedSince(old, start));
@@ -163,7 +168,8 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
             }
             catch (ArgumentException refusal)
             {
-                // A name can be ambiguous after an interruption. The refusal then asks for the id, or gives the last command.
+                // After an interruption, two members can have the same name. The error then asks for the id, or names the command
+                // that remains to be run.
                 World.Write("replace", $"refuses: {refusal.Message}");
                 replacement = replacement with { Member = $"{id:x}" };
                 if (refusal.Message.Contains("start the new member with --join", StringComparison.Ordinal) && !successor.UsesJoin)
@@ -206,7 +212,7 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
         await World.SleepAsync(s_pause, stop);
     }
 
-    /// <summary>Unlike <see cref="Progress{T}"/>, it reports at once.</summary>
+    /// <summary>Unlike <see cref="Progress{T}"/>, this class calls its handler synchronously.</summary>
     private sealed class Reports(Action<MemberChangeProgress> report) : IProgress<MemberChangeProgress>
     {
         public void Report(MemberChangeProgress value) => report(value);

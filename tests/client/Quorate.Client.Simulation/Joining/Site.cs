@@ -7,7 +7,7 @@ namespace Quorate.Client.Simulation.Joining;
 /// <summary>The hosts of a run, their command lines, and the parameters that the seed has chosen.</summary>
 internal sealed class Site
 {
-    /// <summary>Resolves to all hosts that are in use.</summary>
+    /// <summary>A URL whose host name resolves to all hosts that are in use.</summary>
     public const string CommonUrl = "http://etcd:2379";
 
     private const int MaxHosts = 9;
@@ -50,16 +50,19 @@ internal sealed class Site
     /// <summary>Whether --join is <see cref="CommonUrl"/>. Otherwise it lists the hosts that are in use at each start.</summary>
     public bool UsesCommonUrl { get; }
 
-    /// <summary>The hosts that have a command line and are not turned off for good.</summary>
+    /// <summary>The hosts that have a command line and are not turned off permanently.</summary>
     public IReadOnlyList<Machine> Hosts => [.. _names.Keys.Where(machine => !machine.IsGone)];
 
     /// <summary>The hosts whose members the operator replaces or removes.</summary>
     public HashSet<Machine> Leaving { get; } = [];
 
-    /// <summary>The number of requests to found a cluster that may still have an effect.</summary>
+    /// <summary>The number of "cluster init" requests that may still take effect.</summary>
     public int OpenFoundings { get; set; }
 
-    /// <summary>False after all founders have lost their data. A request would rightly found a second cluster then.</summary>
+    /// <summary>
+    /// Whether "cluster init" may be sent. False after all initial members have lost their data, because it would then create a
+    /// second cluster.
+    /// </summary>
     public bool MayFound { get; set; } = true;
 
     public Dictionary<string, int> Counts { get; } = [];
@@ -68,14 +71,14 @@ internal sealed class Site
 
     public string NameOf(Machine machine) => _names[machine];
 
-    /// <summary>Takes the next host into use, without starting it.</summary>
+    /// <summary>Adds the next host to the run, without starting it.</summary>
     /// <param name="name">The value of --name; null for a new one.</param>
     public Machine AddHost(string? name = null)
     {
         Machine machine = Etcd.Machines[_names.Count];
         _names[machine] = name ?? $"m{machine.Number}";
 
-        // A service manager also restarts a member that was removed.
+        // Restart a member that has exited after its removal, as a service manager would.
         machine.Left += () => World.Scheduler.After(_random.Seconds(1, 10), machine.StartIfDown);
         return machine;
     }
@@ -88,7 +91,7 @@ internal sealed class Site
         return new Joiner(new JoinSettings(urls), options with { Name = _names[machine] }, network) { SpentId = spentId };
     });
 
-    /// <summary>Whether the list in --join of a host's process has no other host that has an id and stays.</summary>
+    /// <summary>Whether the --join list of a host's process names no other host that is a member and will remain one.</summary>
     public bool HasOutdatedList(Machine machine) => !UsesCommonUrl
         && _lists.TryGetValue(machine, out IReadOnlyList<Machine>? listed)
         && listed.All(other => other == machine || other.Id is null || Leaving.Contains(other));

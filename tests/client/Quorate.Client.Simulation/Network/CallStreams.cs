@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Quorate.Client.Simulation.Network;
 
-/// <summary>Presents a call as gRPC's two streams.</summary>
+/// <summary>Adapts a simulated call to gRPC's request and response streams.</summary>
 internal sealed class CallStreams<TRequest, TResponse>(ClientCall call)
     : IClientStreamWriter<TRequest>, IAsyncStreamReader<TResponse>
 {

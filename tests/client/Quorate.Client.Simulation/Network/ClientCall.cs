@@ -7,10 +7,13 @@ namespace Quorate.Client.Simulation.Network;
 
 /// <summary>The client's side of a call. In each direction, the messages arrive in the order in which they were sent.</summary>
 /// <param name="requestArrival">Chooses when a request that is sent now arrives.</param>
-/// <param name="answerArrival">The same for an answer; null if it is lost.</param>
+/// <param name="answerArrival">Chooses when a response that is sent now arrives; null if it is lost.</param>
 internal sealed class ClientCall(World world, string name, Func<TimeSpan> requestArrival, Func<TimeSpan?> answerArrival)
 {
-    /// <summary>A member learns of a cancellation so much later than of the last request. It has proposed that by then.</summary>
+    /// <summary>
+    /// The delay between the last request of a call and its cancellation, as the member sees them. It lets the member propose the
+    /// request first.
+    /// </summary>
     private static readonly TimeSpan s_cancellationDelay = TimeSpan.FromMilliseconds(20);
 
     private readonly Queue<IMessage> _answers = new();

@@ -22,7 +22,9 @@ internal sealed class Link(World world, Plan plan, Etcd etcd, string program, in
 
     public TimeSpan RefusedUntil { get; set; }
 
-    /// <summary>Until this time, the faults of single calls hit most messages. Some bugs need several of them in a row.</summary>
+    /// <summary>
+    /// Until this time, most messages are delayed or lost. Some bugs appear only after several such faults in a row.
+    /// </summary>
     public TimeSpan BurstUntil { get; set; }
 
     /// <summary>Ends all open calls, as the loss of the connection does.</summary>

@@ -11,8 +11,8 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Client.Simulation.Network;
 
 /// <summary>
-/// The member's side of a call. It passes the requests to the member as the gRPC services do. Those are not used, because they
-/// have threads of their own.
+/// The member's side of a call. It passes requests to the member as the real gRPC services do. The simulation cannot use those
+/// services, because they have their own threads.
 /// </summary>
 /// <param name="answer">Sends a message to the client.</param>
 /// <param name="end">Ends the call with an error.</param>
@@ -168,7 +168,9 @@ internal sealed class MemberCall(World world, Etcd etcd, Machine machine, bool w
     private void OnChange(long revision, IReadOnlyList<Change> changes) =>
         world.Scheduler.After(TimeSpan.Zero, () => InMember(SendEvents));
 
-    /// <summary>Sends the events that a snapshot has brought, and ends the stream if the member stays without a leader.</summary>
+    /// <summary>
+    /// Sends the events that result from installing a snapshot, and ends the stream if the member has had no leader for too long.
+    /// </summary>
     private void CheckWatchLater(TimeSpan hadLeaderAt) => world.Scheduler.After(s_watchCheck, () => InMember(() =>
     {
         SendEvents();

@@ -2,7 +2,10 @@ using Quorate.Client.Simulation.Core;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>Uses a cache. Each view must equal the history at its revision, and be as new as the method promises.</summary>
+/// <summary>
+/// A client program that uses a cache. Each view of the cache must match the history at its revision, and be as recent as the
+/// called method guarantees.
+/// </summary>
 internal sealed class CacheUser(Scene scene, string name) : ClientProgram(scene, name)
 {
     private CacheView? _followed;

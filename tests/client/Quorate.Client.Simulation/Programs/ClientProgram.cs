@@ -26,10 +26,13 @@ internal abstract class ClientProgram
     /// <summary>Runs the program until it is stopped. It may then throw an <see cref="OperationCanceledException"/>.</summary>
     public abstract Task RunAsync(CancellationToken stop);
 
-    /// <summary>Returns what does not work yet; null if everything does. Some time after the faults, it must be null.</summary>
+    /// <summary>
+    /// Returns a description of what is not working yet; null if everything works. It must return null some time after the faults
+    /// have ended.
+    /// </summary>
     public abstract Finding? Check();
 
-    /// <summary>Repeats a step with pauses. Errors of the cluster end only the step.</summary>
+    /// <summary>Repeats a step, with pauses. An error from the cluster ends only the current step.</summary>
     protected async Task RepeatAsync(Func<Task> step, double longestPause, CancellationToken stop)
     {
         while (true)

@@ -5,13 +5,16 @@ using Quorate.Client.Simulation.Core;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>Gets its settings from the cluster. Its subscriber parses one of them, and throws if that is mistyped.</summary>
+/// <summary>
+/// A client program that gets its settings from the cluster. Its change handler parses one setting, and throws if the value is
+/// malformed.
+/// </summary>
 internal sealed class ConfiguredProgram(Scene scene) : ClientProgram(scene, "configured")
 {
     private IConfigurationRoot? _settings;
     private string? _notified;
 
-    /// <summary>Reads the settings. The run waits for that, as the start of a program does.</summary>
+    /// <summary>Reads the settings. The simulation blocks until they are loaded, as a real program does at startup.</summary>
     public async Task LoadAsync() => _settings = await World.RunBlockingAsync(
         new ConfigurationBuilder().AddEtcd("settings/", Client.Options).Build, TimeSpan.FromSeconds(1));
 

@@ -4,8 +4,8 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// Checks mutual exclusion. A holder must be told before it loses its key. Only if an operator removes the key, by a deletion,
-/// a revocation or a restore, may the holder learn it later.
+/// Checks mutual exclusion. A lock holder must be notified before it loses its key. It may be notified later only if an operator
+/// has removed the key by deleting it, revoking its lease or restoring a backup.
 /// </summary>
 internal sealed class Holders
 {
@@ -30,7 +30,10 @@ internal sealed class Holders
     /// <summary>The number of locks and leaderships that were acquired.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Holds a lock until a task ends. If its key is gone by then, it waits until the holder is told.</summary>
+    /// <summary>
+    /// Holds a lock until a task ends. If the lock's key has been deleted by then, waits until the holder is notified of the
+    /// loss.
+    /// </summary>
     public async Task HoldAsync(Holding holding, Task work)
     {
         Add(holding);

@@ -1,9 +1,11 @@
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>A lock or a leadership that a program has got and not released.</summary>
+/// <summary>A lock or a leadership that a program has acquired and not yet released.</summary>
 /// <param name="Revision">The creation revision of the key.</param>
 /// <param name="Lost">The token that tells the holder to stop.</param>
-/// <param name="Share">The part of the lock that the holder takes: less than 1 if it admits others.</param>
+/// <param name="Share">
+/// The fraction of the lock that the holder occupies: 1 for an exclusive lock, less for a semaphore or a read lock.
+/// </param>
 internal sealed record Holding(string Holder, string Name, string Key, long Revision, CancellationToken Lost, double Share = 1)
 {
     public bool IsTold => Lost.IsCancellationRequested;

@@ -5,7 +5,7 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>Follows which <see cref="ElectedHost"/> leads, and finds all of them by service discovery.</summary>
+/// <summary>Observes which <see cref="ElectedHost"/> is the leader, and finds all hosts by service discovery.</summary>
 internal sealed class HostObserver(Scene scene) : ClientProgram(scene, "observer")
 {
     private string? _leader;

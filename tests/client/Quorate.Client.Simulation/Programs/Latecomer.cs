@@ -2,7 +2,9 @@ using Quorate.Client.Simulation.Core;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>Takes each lock once after the faults. A key that a living session has left behind would block it.</summary>
+/// <summary>
+/// Acquires each lock once after the faults have ended. This fails if a session that is still alive has left a lock key behind.
+/// </summary>
 internal sealed class Latecomer(Scene scene) : ClientProgram(scene, "latecomer")
 {
     private readonly Queue<string> _missing = new(LockUser.Locks);

@@ -3,8 +3,8 @@ using Quorate.Client.Simulation.Core;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// Takes locks and leaderships, with a session for each or with one that two tasks share. When the faults end, it may stop doing
-/// so and keep its session, which must then block nobody.
+/// Acquires locks and leaderships, either with a new session for each or with one session that two tasks share. After the faults
+/// it may go idle but keep its session, which must not block other programs.
 /// </summary>
 internal sealed class LockUser(Scene scene, string name) : ClientProgram(scene, name)
 {

@@ -5,7 +5,9 @@ namespace Quorate.Client.Simulation.Programs;
 /// <summary>Registers a key, changes its value, and sometimes ends the registration and makes a new one.</summary>
 internal sealed class Registrant(Scene scene, string name) : ClientProgram(scene, name)
 {
-    /// <summary>The last value that was put, and the later ones whose update has failed.</summary>
+    /// <summary>
+    /// The values that the key may have: the last one that was written, and those of later updates that failed.
+    /// </summary>
     private readonly List<string> _allowed = [];
     private EtcdRegistration? _registration;
     private int _values;

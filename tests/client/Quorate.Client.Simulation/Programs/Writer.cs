@@ -3,7 +3,9 @@ using Quorate.Client.Simulation.Core;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>Changes the keys that watchers, caches and the configuration follow. After the faults it writes once more.</summary>
+/// <summary>
+/// Changes the keys that the watchers, caches and configuration providers observe. After the faults, it writes once more.
+/// </summary>
 internal sealed class Writer(Scene scene) : ClientProgram(scene, "writer")
 {
     public const string Prefix = "data/";

@@ -16,7 +16,7 @@ internal sealed class ClientRun : IRun
     private readonly CancellationTokenSource _stop = new();
     private int _running;
 
-    /// <summary>Must be called on the thread of the pool.</summary>
+    /// <summary>Must be called on the only thread of the thread pool.</summary>
     /// <param name="lines">Receives the trace; null for none.</param>
     public ClientRun(int seed, TextWriter? lines)
     {
@@ -34,7 +34,9 @@ internal sealed class ClientRun : IRun
 
     public IEnumerable<(string What, int Count)> Counts => [("acquisitions", _scene.Holders.Count)];
 
-    /// <summary>The time that programs get to recover. Leases that nobody can revoke have to expire first.</summary>
+    /// <summary>
+    /// The time that programs get to recover after the faults. It is long enough for leases that nobody can revoke to expire.
+    /// </summary>
     private TimeSpan Recovery => (3 * _scene.Plan.Ttl) + TimeSpan.FromSeconds(90);
 
     /// <exception cref="Finding">A rule was broken.</exception>
@@ -47,7 +49,7 @@ internal sealed class ClientRun : IRun
         await World.RunAsync(_scene.Plan.Duration);
         await AwaitAsync(() => World.HasFaults ? new Finding("the cluster does not recover", "") : null);
 
-        // Requests that are still on their way must do no harm either.
+        // Keep running, to check that requests which are still in transit do no harm.
         await World.RunAsync(TimeSpan.FromSeconds(Link.LongestDelay));
         Start(new Latecomer(_scene));
         await AwaitAsync(() => _scene.Holders.Check() ?? _programs.Select(program => program.Check()).FirstOrDefault(
@@ -100,7 +102,7 @@ internal sealed class ClientRun : IRun
             }
             catch (OperationCanceledException) when (_stop.IsCancellationRequested)
             {
-                // That is the normal end.
+                // The program was stopped, which is how it normally ends.
             }
 
             await program.Client.DisposeAsync();
@@ -115,7 +117,7 @@ internal sealed class ClientRun : IRun
         await AwaitAsync(() => _running > 0 ? new Finding("a program does not stop", $"{_running} still run") : null);
     }
 
-    /// <summary>One of three members is cut off from its peers. Once it has noticed that, no call may fail.</summary>
+    /// <summary>Disconnects one of three members from its peers. Once that member has noticed, no client call may fail.</summary>
     private async Task CheckMinorityAsync()
     {
         _nemesis.Isolate(_random.Pick(_scene.Etcd.Machines));
@@ -136,7 +138,9 @@ internal sealed class ClientRun : IRun
         }
     }
 
-    /// <summary>Runs until a check finds nothing. Throws its finding if that takes too long.</summary>
+    /// <summary>
+    /// Runs the simulation until a check passes. If that takes too long, throws the failure that the check reports.
+    /// </summary>
     private async Task AwaitAsync(Func<Finding?> check)
     {
         for (TimeSpan end = World.Now + Recovery; check() is { } finding; await World.RunAsync(s_checkInterval))

@@ -9,7 +9,9 @@ using Quorate.Storage.Bolt;
 
 namespace Quorate.Client.Simulation.Runs;
 
-/// <summary>Injects the faults of links, members and operators. <see cref="Link"/> injects those of single calls.</summary>
+/// <summary>
+/// Injects network faults, member failures and operator actions. Delayed and lost messages are injected by <see cref="Link"/>.
+/// </summary>
 internal sealed class Nemesis(Scene scene)
 {
     private const long Bump = 1_000_000;
@@ -155,7 +157,7 @@ internal sealed class Nemesis(Scene scene)
         },
     });
 
-    /// <summary>Returns false if the request has failed. It may have had its effect all the same.</summary>
+    /// <summary>Returns false if the request has failed. It may still have taken effect.</summary>
     private async Task<bool> ProposeAsync(InternalRaftRequest request)
     {
         if (Etcd.Machines.FirstOrDefault(machine => machine.IsServing && machine.Member!.IsLeader)?.Member is not { } leader)

@@ -6,9 +6,7 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.CommandLine.Tests.Backups;
 
-/// <summary>
-/// Tests the report that a backup restore prints about users and roles that it does not have as they were.
-/// </summary>
+/// <summary>Tests the report of a backup restore about users and roles that could not be restored exactly.</summary>
 public sealed class AdministrationTextTests
 {
     [Fact]

@@ -12,12 +12,12 @@ using Quorate.Server.Hosting;
 namespace Quorate.CommandLine.Tests.Backups;
 
 /// <summary>
-/// A cluster of one member and its backup, both in the process of a test. The cluster keeps its id when it is wiped or restored,
-/// as one does that is started with the same flags.
+/// A single-member cluster and its continuous backup, both inside the test process. The cluster keeps its id when it is wiped or
+/// restored, like a real cluster that is restarted with the same flags.
 /// </summary>
 internal sealed class BackedUpMember : IAsyncDisposable
 {
-    /// <summary>The ids are derived from it. Nobody listens there or connects to it.</summary>
+    /// <summary>The member and cluster ids are derived from this URL. Nothing listens on it or connects to it.</summary>
     private const string PeerUrl = "http://localhost:2380";
 
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(1);
@@ -45,7 +45,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
     }
 
     /// <summary>Stops the member, and starts one on another directory.</summary>
-    /// <param name="directory">Null for an empty one.</param>
+    /// <param name="directory">The data directory; null for an empty one.</param>
     public async Task ReplaceClusterAsync(string? directory = null)
     {
         await StopClusterAsync();
@@ -66,7 +66,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
     public EtcdClient Connect(string? user, string? password) =>
         new(new EtcdClientOptions { Endpoints = _server!.ClientUrls, CallTimeout = s_patience, User = user, Password = password });
 
-    /// <summary>Starts the backup, and waits until it has all that the cluster has.</summary>
+    /// <summary>Starts the backup, and waits until it has caught up with the cluster.</summary>
     public Task<DateTimeOffset> StartBackupAsync(TimeSpan? keep = null)
     {
         var options = new RunOptions([new EtcdClientOptions { Endpoints = _server!.ClientUrls, CallTimeout = s_patience }],
@@ -93,7 +93,10 @@ internal sealed class BackedUpMember : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until the backup has the cluster's present state with its users, and returns a moment of that state.</summary>
+    /// <summary>
+    /// Waits until the backup has saved the cluster's current keys and users, and returns a time at which the cluster had that
+    /// state.
+    /// </summary>
     public async Task<DateTimeOffset> SettleAsync()
     {
         DateTimeOffset moment = await AwaitReadingAsync();
@@ -113,7 +116,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
     public Task UntilAsync(Func<bool> condition) => Eventually.HoldsAsync(
         () => condition() || (_run?.Task.Exception is { } failure ? throw failure : false), () => Report.Log);
 
-    /// <summary>Makes a data directory. The cluster is not changed.</summary>
+    /// <summary>Restores the backup into a new data directory. The running cluster is not changed.</summary>
     public Restored Restore(RestoreRequest request, bool isExact = false, int members = 1)
     {
         BackupCatalog catalog = Catalog;
@@ -131,7 +134,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
         return new Restored(directory, plan.Revision, result.Token, string.Join('\n', result.Notes));
     }
 
-    /// <summary>The keys of a state in the backup, as "key=value key=value".</summary>
+    /// <summary>Returns the keys that a restore would produce, as "key=value key=value".</summary>
     public string KeysAt(RestoreRequest request) => string.Join(' ', BackupKeys
         .Read(RestorePoint.Find(Catalog, request), Google.Protobuf.ByteString.CopyFrom(0), Google.Protobuf.ByteString.CopyFrom(0))
         .Select(pair => $"{pair.Key.ToStringUtf8()}={pair.Value.ToStringUtf8()}"));
@@ -181,7 +184,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
             .First(record => record is not null)!.Administration;
         bool hasCopied = AdministrationText.AccountsDigest(read) == end.AccountsDigest;
 
-        // The backup pauses between two copies.
+        // Advance the clock, because the backup waits a while before it takes another snapshot.
         Clock.Pass(hasCopied ? TimeSpan.Zero : TimeSpan.FromMinutes(1));
         return hasCopied;
     }

@@ -46,7 +46,7 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task A_change_is_written_once_and_no_file_is_deleted_without_a_limit_of_age()
+    public async Task Each_change_is_saved_once_and_no_file_is_deleted_unless_a_retention_time_is_set()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -63,7 +63,7 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task Verification_finds_each_lost_file_that_a_restore_needs_and_each_damaged_one()
+    public async Task Verification_reports_each_missing_file_that_a_restore_needs_and_each_damaged_file()
     {
         await using BackedUpMember member = await StartWithBasesAsync(2, keep: null);
         await member.StopBackupAsync();
@@ -86,7 +86,7 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task Other_files_beside_the_histories_are_neither_listed_nor_taken_for_a_part_of_the_backup()
+    public async Task Unrelated_files_in_the_store_are_not_listed_and_not_treated_as_part_of_the_backup()
     {
         await using var member = await BackedUpMember.StartAsync();
         member.LoadOldFormat();
@@ -96,7 +96,7 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task Damage_costs_only_the_states_that_need_the_damaged_file()
+    public async Task A_damaged_file_affects_only_the_restores_that_need_it()
     {
         await using BackedUpMember member = await StartWithBasesAsync(3, keep: null);
         await member.StopBackupAsync();
@@ -104,7 +104,7 @@ public sealed class FileTests
         Damage(history.Bases[2].Name);
         Assert.Contains("the one before it", member.Restore(new()).Notes, StringComparison.Ordinal);
 
-        // This segment ends with the revision of the second base.
+        // This file of changes ends at the revision of the second base snapshot.
         Damage(history.Segments.First(segment => segment.Through == 3).Name);
         Assert.Equal(3, member.Restore(new() { Revision = 3 }).Revision);
         Assert.Equal("day=3", member.KeysAt(new()));
@@ -115,7 +115,7 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task Only_time_in_which_the_backup_ran_makes_files_expire()
+    public async Task Time_while_the_backup_was_stopped_does_not_count_towards_the_expiry_of_files()
     {
         await using BackedUpMember member = await StartWithBasesAsync(3, 2.5 * s_day);
         await member.StopBackupAsync();
@@ -142,20 +142,20 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task A_slow_copy_is_valid_although_files_expire_and_are_deleted_meanwhile()
+    public async Task A_slow_copy_of_a_backup_is_valid_even_if_files_expire_and_are_deleted_during_the_copy()
     {
         await using BackedUpMember member = await StartWithBasesAsync(3, keep: null);
         await member.StopBackupAsync();
         await using var retention = new Retention(member.Store, s_day / 2, new BackupClock(member.Clock, member.Catalog), member.Report);
 
-        // A copy that has listed the files before they expire finds them all an hour later.
+        // A copy job that listed the files before they expired can still read all of them an hour later.
         string[] listed = [.. member.Store.Files.Keys];
         retention.Apply();
         member.Clock.Pass(TimeSpan.FromHours(1));
         retention.Apply();
         Assert.Subset(member.Store.Files.Keys.ToHashSet(), listed.ToHashSet());
 
-        // One that lists them later may get any part of the expired ones.
+        // A copy job that lists the files after they have expired may get any subset of them.
         Dictionary<string, byte[]> before = new(member.Store.Files);
         member.Clock.Pass(TimeSpan.FromHours(6));
         retention.Apply();
@@ -172,7 +172,9 @@ public sealed class FileTests
     private static SegmentWriter NewWriter(MemoryStore store) =>
         new(store, "history-0001", new FileHead(), new Position { Revision = 1, Sample = new Sample() }, 0, s_start);
 
-    /// <summary>The base of each day has the key "day" with its number, from revision 2 on.</summary>
+    /// <summary>
+    /// Takes one base snapshot per day. In each, the key "day" holds the number of the day. The first has revision 2.
+    /// </summary>
     private static async Task<BackedUpMember> StartWithBasesAsync(int days, TimeSpan? keep)
     {
         var member = await BackedUpMember.StartAsync();

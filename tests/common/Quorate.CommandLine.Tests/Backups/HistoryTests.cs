@@ -3,13 +3,13 @@ using Quorate.Backup.Restore;
 
 namespace Quorate.CommandLine.Tests.Backups;
 
-/// <summary>A backup whose cluster is wiped, restored or compacted.</summary>
+/// <summary>Tests a backup whose cluster is wiped, restored or compacted.</summary>
 public sealed class HistoryTests
 {
     private static readonly TimeSpan s_week = TimeSpan.FromDays(7);
 
     [Fact]
-    public async Task An_empty_cluster_replaces_nothing_until_the_operator_accepts_it()
+    public async Task The_backup_of_a_wiped_cluster_does_not_replace_the_older_one_until_the_operator_accepts_it()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync(s_week);
@@ -22,7 +22,7 @@ public sealed class HistoryTests
         await member.SettleAsync();
         await member.StopBackupAsync();
 
-        // The alarm outlasts a restart.
+        // The alarm is still active after a restart.
         await member.StartBackupAsync(s_week);
         await member.StopBackupAsync();
         Assert.Equal(1, member.Report.IsUnexpected.Value);
@@ -39,7 +39,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task A_restore_tells_if_the_only_history_with_a_base_is_unexpected_or_is_not_the_newest()
+    public async Task A_restore_warns_if_the_only_history_with_a_snapshot_is_unaccepted_or_is_not_the_newest()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.PutAsync("precious", "1");
@@ -62,7 +62,8 @@ public sealed class HistoryTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Another_cluster_with_the_same_revision_and_last_change_does_not_continue_a_history(bool hasOnlyBase)
+    public async Task A_backup_starts_a_new_history_for_a_different_cluster_even_if_its_revision_and_last_change_match(
+        bool hasOnlyBase)
     {
         await using var member = await BackedUpMember.StartAsync();
         await (hasOnlyBase ? Task.CompletedTask : member.StartBackupAsync());
@@ -81,7 +82,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task Verification_finds_two_histories_that_were_joined_because_their_newest_keys_are_the_same()
+    public async Task Verification_detects_a_backup_that_has_mixed_two_clusters_with_the_same_newest_keys()
     {
         await using var member = await BackedUpMember.StartAsync();
         await WriteAsync("first");
@@ -106,7 +107,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task A_compaction_of_the_last_saved_revision_leaves_the_history_whole_and_a_later_one_leaves_a_gap()
+    public async Task Compacting_at_the_last_saved_revision_leaves_no_gap_in_the_backup_but_compacting_later_does()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -136,7 +137,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task A_token_makes_the_same_member_after_the_backup_has_followed_the_restored_cluster()
+    public async Task A_restore_point_token_gives_the_same_data_even_after_the_backup_has_moved_on_to_the_restored_cluster()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -145,7 +146,7 @@ public sealed class HistoryTests
         BackedUpMember.Restored first = member.Restore(new(), members: 3);
         string identity = IdentityOf(first);
 
-        // The old cluster goes on for a while, at the same revision.
+        // The old cluster keeps running and gets a new user, which does not change its revision.
         await member.Client.AddUserAsync("late", "secret");
         await member.SettleAsync();
         await member.StopBackupAsync();
@@ -170,7 +171,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task A_folder_of_the_first_release_is_verified_restored_and_continued()
+    public async Task A_backup_folder_from_the_first_release_can_be_verified_restored_and_continued()
     {
         const long Lease = 0x694da2b30f460f0e;
         await using var member = await BackedUpMember.StartAsync();

@@ -10,11 +10,11 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.CommandLine.Tests.Backups;
 
-/// <summary>What a watch does not tell a backup.</summary>
+/// <summary>Tests the backup of leases and users, whose changes do not appear in a watch.</summary>
 public sealed class LeasesAndUsersTests
 {
     [Fact]
-    public async Task Any_number_of_leases_keep_their_times_and_an_unknown_time_is_long_and_reported()
+    public async Task Restored_leases_keep_their_TTLs_and_an_unknown_TTL_gets_a_long_default_and_a_warning()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -37,7 +37,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_lease_gets_its_full_time_although_the_snapshot_has_a_checkpoint_of_it()
+    public async Task A_restored_lease_gets_its_full_TTL_even_if_the_snapshot_has_a_checkpoint_for_it()
     {
         await using var member = await BackedUpMember.StartAsync();
         member.LoadOldFormat();
@@ -59,7 +59,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_lease_whose_id_is_granted_again_has_the_time_of_the_moment()
+    public async Task A_lease_id_that_was_granted_twice_is_restored_with_the_TTL_that_it_had_at_the_restore_time()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.GrantLeaseAsync(TimeSpan.FromHours(1), 7);
@@ -78,7 +78,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task Users_and_passwords_are_those_of_the_moment_although_no_key_changes()
+    public async Task Users_and_passwords_are_restored_as_of_the_restore_time_even_if_no_key_changed()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.AddUserAsync("root", "first");
@@ -107,7 +107,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_change_of_users_whose_time_is_not_known_is_reported()
+    public async Task A_restore_reports_a_change_of_users_whose_time_is_unknown()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.AddUserAsync("app", "first");
@@ -123,14 +123,15 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task Keys_that_were_saved_after_the_last_reading_of_users_get_a_note()
+    public async Task A_restore_warns_if_its_keys_are_newer_than_the_last_saved_list_of_users()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
         await member.StopBackupAsync();
         Assert.Equal("", member.Restore(new()).Notes);
 
-        // The segment that a backup saves when its cluster is lost just after a change.
+        // Write the file that a backup saves if it loses its cluster just after a change of keys, before it has read the users
+        // again.
         BackupHistory history = member.Catalog.Histories[0];
         var (position, time) = history.ReadEnd();
         var pair = new KeyValue { Key = ByteString.CopyFromUtf8("a"), CreateRevision = 2, ModRevision = 2, Version = 1 };

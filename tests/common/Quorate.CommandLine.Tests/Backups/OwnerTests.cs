@@ -28,7 +28,7 @@ public sealed class OwnerTests : IDisposable
     [InlineData("rm -r home/empty; ln -s ../other home/empty; chown -h 4242 home/empty")]
     [InlineData("ln other/file home/empty/link")]
     [InlineData("rm -r home/data/*/wal; ln -s $PWD/other $(echo home/data/*)/wal")]
-    public void A_link_does_not_lead_to_the_files_of_another_directory(string change)
+    public void Changing_the_owner_does_not_follow_a_link_into_another_directory(string change)
     {
         using RestoreTarget target = Restore("home/data", change.Contains("empty") ? "home/empty" : null);
         Shell(change);

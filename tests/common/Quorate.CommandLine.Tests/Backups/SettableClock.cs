@@ -1,6 +1,6 @@
 namespace Quorate.CommandLine.Tests.Backups;
 
-/// <summary>The real time with real timers, to which a test adds jumps of the clock and time that passes at once.</summary>
+/// <summary>A clock with real time and real timers. A test can also make the clock jump, or skip ahead in time.</summary>
 internal sealed class SettableClock : TimeProvider
 {
     private readonly Lock _lock = new();
@@ -9,7 +9,7 @@ internal sealed class SettableClock : TimeProvider
 
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
-    /// <summary>Sets the host's clock forward or back, while no time passes.</summary>
+    /// <summary>Sets the wall clock forward or back. The monotonic clock does not change.</summary>
     public void Jump(TimeSpan distance) => Add(distance, TimeSpan.Zero);
 
     public void Pass(TimeSpan time) => Add(time, time);

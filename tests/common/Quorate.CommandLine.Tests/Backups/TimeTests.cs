@@ -4,13 +4,13 @@ using Quorate.Backup.Restore;
 
 namespace Quorate.CommandLine.Tests.Backups;
 
-/// <summary>Moments and ages in a backup that stands still, or whose clock is set.</summary>
+/// <summary>Tests restoring by time, and the age of a backup, when the backup stalls or its clock is changed.</summary>
 public sealed class TimeTests
 {
     private static readonly TimeSpan s_day = TimeSpan.FromDays(1);
 
     [Fact]
-    public async Task A_moment_in_which_the_store_stood_still_gets_a_note_and_the_metric_does_not_advance()
+    public async Task While_the_backup_storage_hangs_the_metric_does_not_advance_and_a_restore_to_that_time_warns()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -42,7 +42,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public void A_backup_that_is_behind_is_complete_only_until_the_last_check_that_it_has_caught_up_with()
+    public void A_lagging_backup_counts_as_complete_only_up_to_the_last_time_that_it_had_caught_up()
     {
         var backlog = new Backlog(At(0), first: 1, TimeSpan.FromSeconds(1));
         backlog.Check(At(1), revision: 1, received: 1);
@@ -58,7 +58,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task Both_times_that_the_list_shows_can_be_restored_and_none_outside_them()
+    public async Task The_first_and_last_listed_times_can_be_restored_but_no_time_outside_them()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -75,7 +75,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_time_before_the_first_kept_snapshot_is_refused_although_the_clock_was_set_back_before_that()
+    public async Task A_time_before_the_oldest_kept_snapshot_is_rejected_even_if_the_clock_was_set_back_earlier()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -96,7 +96,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_time_between_two_runs_is_restored_although_a_later_history_has_an_earlier_clock()
+    public async Task A_time_while_the_backup_was_stopped_can_be_restored_even_if_the_clock_was_later_set_back()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.PutAsync("a", "1");
@@ -113,7 +113,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_time_that_the_clock_showed_twice_or_never_is_refused()
+    public async Task A_time_that_the_clock_repeated_or_skipped_is_rejected()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -131,7 +131,7 @@ public sealed class TimeTests
         Assert.Equal("a=2", member.KeysAt(new() { Time = once }));
         Assert.Contains("the clock of its host was wrong", member.Refusal(new() { Time = never }), StringComparison.Ordinal);
 
-        // Returns the middle of the time.
+        // Puts a value, lets the given time pass, and returns the middle of that period.
         async Task<DateTimeOffset> PutAndWaitAsync(string value, TimeSpan time)
         {
             await member.Client.PutAsync("a", value);

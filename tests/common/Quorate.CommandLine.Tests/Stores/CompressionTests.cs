@@ -23,7 +23,7 @@ public sealed class CompressionTests
     }
 
     [Fact]
-    public void Every_flipped_bit_every_cut_and_an_added_byte_are_found()
+    public void Every_flipped_bit_every_truncation_and_an_appended_byte_are_detected()
     {
         Store.Write("a", s_text);
         byte[] whole = _files.Files["a.gz"];
@@ -37,7 +37,7 @@ public sealed class CompressionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Files_that_were_written_with_the_other_setting_are_read_kept_and_deleted(bool compresses)
+    public void Files_written_with_another_compression_setting_can_be_read_kept_and_deleted(bool compresses)
     {
         new CompressedStore(_files, !compresses).Write("a", s_text);
         var store = new CompressedStore(_files, compresses);
@@ -48,7 +48,7 @@ public sealed class CompressionTests
     }
 
     [Fact]
-    public void A_copy_that_an_operator_has_unpacked_in_place_is_listed_once()
+    public void A_file_that_an_operator_has_decompressed_in_place_is_listed_once()
     {
         Store.Write("a", s_text);
         _files.Files["a"] = s_text;

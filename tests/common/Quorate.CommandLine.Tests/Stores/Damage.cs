@@ -3,7 +3,7 @@ namespace Quorate.CommandLine.Tests.Stores;
 /// <summary>Damaged copies of a file.</summary>
 internal static class Damage
 {
-    /// <summary>The file with each bit flipped, cut to each length, and with one more byte.</summary>
+    /// <summary>Returns copies of a file with each bit flipped, truncated to each length, and with one byte appended.</summary>
     public static IEnumerable<byte[]> AllKinds(byte[] whole)
     {
         for (int bit = 0; bit < whole.Length * 8; bit++)

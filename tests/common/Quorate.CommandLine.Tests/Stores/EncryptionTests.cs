@@ -22,7 +22,7 @@ public sealed class EncryptionTests
     [InlineData(FileCipher.ChunkLength)]
     [InlineData(FileCipher.ChunkLength + 1)]
     [InlineData(3 * FileCipher.ChunkLength)]
-    public void Files_that_end_near_the_end_of_a_chunk_are_read_back(int length)
+    public void Files_whose_size_is_near_a_chunk_boundary_are_read_back_correctly(int length)
     {
         Store.Write("a", StoreExtensions.RandomBytes(length));
         Assert.Equal(StoreExtensions.RandomBytes(length), Store.Read("a"));
@@ -38,7 +38,7 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void The_content_does_not_show_and_is_encrypted_differently_each_time()
+    public void The_encrypted_file_hides_its_content_and_differs_each_time_it_is_written()
     {
         Store.Write("a", "a secret value"u8);
         byte[] first = _files.Files["a.enc"];
@@ -49,7 +49,7 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void Every_flipped_bit_every_cut_and_an_added_byte_are_damage_and_not_a_wrong_key()
+    public void Flipped_bits_truncations_and_appended_bytes_are_reported_as_damage_and_not_as_a_wrong_key()
     {
         Store.Write("a", "value"u8);
         Assert.All(Damage.AllKinds(_files.Files["a.enc"]), AssertDamaged);
@@ -66,7 +66,7 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void No_other_file_can_take_the_place_of_a_file()
+    public void An_encrypted_file_cannot_be_replaced_by_another_one_unnoticed()
     {
         Store.Write("b", "other"u8);
         AssertDamaged(_files.Files["b.enc"]);
@@ -105,14 +105,14 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void The_readme_stays_readable()
+    public void The_readme_file_of_an_encrypted_backup_is_not_encrypted()
     {
         new CompressedStore(Store, compresses: true).Write("README", "text"u8);
         Assert.Equal("text"u8, _files.Files["README"]);
     }
 
     [Fact]
-    public void A_text_key_is_the_same_however_it_was_saved()
+    public void A_text_key_is_the_same_regardless_of_how_an_editor_saved_its_file()
     {
         string[] texts = [Hex, $"{Hex}\n", $"{Hex}\r\n", $" {Hex} \n\n", $"{Hex[..40]}\r\n{Hex[40..]}\r\n"];
         Encoding[] encodings = [Encoding.ASCII, Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode];
@@ -125,7 +125,7 @@ public sealed class EncryptionTests
     [InlineData("efbbbf", "")]
     [InlineData("20", "0a")]
     [InlineData("", "0d0a")]
-    public void Random_bytes_are_a_key_whatever_they_begin_and_end_with(string start, string end)
+    public void A_binary_key_is_used_whatever_its_first_and_last_bytes_are(string start, string end)
     {
         byte[] content = Convert.FromHexString(start + new string('9', 64 - start.Length - end.Length) + end);
         Assert.Equal(Key(content).Id, Key([.. content, .. "\n"u8]).Id);
@@ -137,7 +137,7 @@ public sealed class EncryptionTests
     [InlineData(31, 'k')]
     [InlineData(64, '\n')]
     [InlineData(4097, 'k')]
-    public void A_file_with_too_little_or_too_much_is_no_key(int count, char letter) => Assert.Contains("openssl rand",
+    public void A_key_file_that_is_too_short_or_too_long_is_rejected(int count, char letter) => Assert.Contains("openssl rand",
         Assert.Throws<BackupException>(() => Key(Encoding.ASCII.GetBytes(new string(letter, count)))).Message);
 
     private static EncryptionKey Key(byte[] content) => new(content, "key");

@@ -7,14 +7,17 @@ using System.Xml.Linq;
 
 namespace Quorate.CommandLine.Tests.Stores;
 
-/// <summary>The bucket "b" of an S3 service, without a network, for faults that a real server cannot be made to show.</summary>
+/// <summary>An in-memory S3 service with the bucket "b". It can inject faults that cannot be provoked on a real server.</summary>
 internal sealed class FakeS3 : HttpMessageHandler
 {
     public SortedDictionary<string, (byte[] Content, string? UploadId)> Objects { get; } = new(StringComparer.Ordinal);
 
     public Dictionary<string, (string Key, string? UploadId, SortedList<int, byte[]> Parts)> Uploads { get; } = [];
 
-    /// <summary>Gets each request, and a function that carries it out. It may fail before or after calling that.</summary>
+    /// <summary>
+    /// A hook that receives each request and a function that executes it. The hook may fail before or after calling that
+    /// function.
+    /// </summary>
     public Func<HttpRequestMessage, Func<HttpResponseMessage>, HttpResponseMessage>? Fault { get; set; }
 
     public bool IgnoresConditions { get; set; }

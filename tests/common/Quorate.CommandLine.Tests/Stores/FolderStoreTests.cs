@@ -16,7 +16,7 @@ public sealed class FolderStoreTests : IDisposable
     [InlineData(true, false)]
     [InlineData(false, true)]
     [InlineData(true, true)]
-    public void A_folder_keeps_the_contract_of_a_store(bool compresses, bool encrypts)
+    public void A_folder_store_passes_the_checks_common_to_all_stores(bool compresses, bool encrypts)
     {
         File.WriteAllText($"{_root}/key", new string('k', 32));
         var options = new StoreOptions(Folder) { Compresses = compresses, KeyFile = encrypts ? $"{_root}/key" : null };
@@ -28,7 +28,8 @@ public sealed class FolderStoreTests : IDisposable
     }
 
     [Fact]
-    public void The_store_in_memory_keeps_the_same_contract() => StoreContract.Check(new MemoryStore(), largeLength: 1000);
+    public void The_in_memory_store_passes_the_checks_common_to_all_stores() =>
+        StoreContract.Check(new MemoryStore(), largeLength: 1000);
 
     [Fact]
     public void A_second_writer_is_refused_until_the_first_one_ends()
@@ -46,7 +47,7 @@ public sealed class FolderStoreTests : IDisposable
     }
 
     [Fact]
-    public void A_claim_removes_the_unfinished_files_of_a_killed_writer()
+    public void Opening_a_folder_for_writing_removes_the_unfinished_files_of_a_killed_writer()
     {
         Directory.CreateDirectory($"{Folder}/.unfinished-1");
         File.WriteAllText($"{Folder}/.unfinished-1/x", "half");
@@ -60,7 +61,7 @@ public sealed class FolderStoreTests : IDisposable
     [InlineData(true)]
     [InlineData(false)]
     [NotOnWindows]
-    public void A_folder_that_goes_away_is_not_created_again_and_is_used_when_it_is_back(bool leavesMountPoint)
+    public void A_folder_that_disappears_is_not_recreated_and_is_used_again_when_it_returns(bool leavesMountPoint)
     {
         using var store = new FolderStore(Folder);
         using IDisposable claim = store.Claim();

@@ -11,7 +11,9 @@ internal sealed class MemoryStore : IBackupStore
 
     public ConcurrentDictionary<string, byte[]> Files { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>Is called before "list", "open", "create", "complete" and "delete", with the name or prefix.</summary>
+    /// <summary>
+    /// Called before each operation ("list", "open", "create", "complete" or "delete") with its file name or prefix.
+    /// </summary>
     public Action<string, string>? Before { get; set; }
 
     public string Location => "memory";
@@ -58,7 +60,7 @@ internal sealed class MemoryStore : IBackupStore
         public void Dispose() => store._claims = 0;
     }
 
-    /// <summary>Cannot seek and has no length, like the files of real stores.</summary>
+    /// <summary>A stream that cannot seek and has no length, like the files of real stores.</summary>
     private sealed class Reader(byte[] content) : ReadOnlyStream
     {
         private readonly MemoryStream _content = new(content);

@@ -27,7 +27,7 @@ public sealed class S3ClaimTests : S3Fixture
     [InlineData("ended", 0)]
     [InlineData("same process ID", 0)]
     [InlineData("copied folder", 0)]
-    public void The_lock_of_a_dead_writer_is_taken(string holder, int seconds)
+    public void A_new_writer_takes_over_the_lock_of_a_dead_writer(string holder, int seconds)
     {
         LockHolder earlier = LockHolder.ForThisProcess() with { Run = Guid.NewGuid() };
         Service.Objects["p/lock"] = (Encoding.UTF8.GetBytes(holder switch
@@ -43,12 +43,12 @@ public sealed class S3ClaimTests : S3Fixture
     }
 
     [Fact]
-    public void A_writer_that_was_taken_for_dead_changes_nothing_more()
+    public void A_writer_whose_lock_was_taken_over_cannot_change_anything()
     {
         S3Store first = OpenClaimed();
         first.Write("a", "1"u8);
 
-        // The renewals of the first writer do not arrive.
+        // Drop the requests with which the first writer renews its lock.
         Service.Fault = (request, answer) => request.Method == HttpMethod.Put && Time.GetUtcNow() <= Time.Start.AddSeconds(30)
             && !request.Content!.ReadAsStringAsync().Result.Contains(" 0 ", StringComparison.Ordinal)
             ? FakeS3.Error(500, "InternalError") : answer();
@@ -63,7 +63,7 @@ public sealed class S3ClaimTests : S3Fixture
     }
 
     [Fact]
-    public void A_prefix_that_was_emptied_is_not_written_to()
+    public void A_writer_stops_writing_if_its_S3_prefix_was_emptied()
     {
         using S3Store store = OpenClaimed();
         Service.Objects.Clear();

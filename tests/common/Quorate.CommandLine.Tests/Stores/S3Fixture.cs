@@ -4,7 +4,9 @@ using Quorate.Backup.Stores;
 
 namespace Quorate.CommandLine.Tests.Stores;
 
-/// <summary>Stores on a <see cref="FakeS3"/>, with small parts and pages and with virtual time.</summary>
+/// <summary>
+/// Creates backup stores on a <see cref="FakeS3"/>, with small upload parts, small listing pages and virtual time.
+/// </summary>
 public abstract class S3Fixture
 {
     protected const int PartLength = 1000;
@@ -31,7 +33,10 @@ public abstract class S3Fixture
         return store;
     }
 
-    /// <summary>Pauses last a few seconds. The time limits of requests and the renewals of the lock are longer.</summary>
+    /// <summary>
+    /// A clock that skips the short delays between retries. Longer timers, such as request timeouts and lock renewals, are not
+    /// skipped.
+    /// </summary>
     private sealed class PausesPassAtOnce : FakeTimeProvider
     {
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)

@@ -13,7 +13,7 @@ public sealed class S3StoreTests : S3Fixture
     [InlineData("s3://b")]
     [InlineData("s3://b/p/")]
     [InlineData("s3://b/a b/ü+%")]
-    public void A_prefix_keeps_the_contract_of_a_store(string location)
+    public void An_S3_store_passes_the_checks_common_to_all_stores(string location)
     {
         using S3Store store = Open(location);
         StoreContract.Check(store, 3 * PartLength);
@@ -30,7 +30,7 @@ public sealed class S3StoreTests : S3Fixture
         Assert.Contains("s3://BUCKET/PREFIX", Assert.Throws<BackupException>(() => Open(location)).Message);
 
     [Fact]
-    public void Files_are_not_replaced_on_a_service_that_ignores_conditions()
+    public void Files_are_not_overwritten_on_a_service_that_ignores_conditional_writes()
     {
         Service.IgnoresConditions = true;
         using S3Store store = Open();
@@ -38,7 +38,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void Files_are_written_to_a_service_that_refuses_conditions()
+    public void Files_can_be_written_to_a_service_that_rejects_conditional_writes()
     {
         Service.Fault = (request, answer) =>
             request.Headers.IfNoneMatch.Count > 0 ? FakeS3.Error(501, "NotImplemented") : answer();
@@ -49,7 +49,7 @@ public sealed class S3StoreTests : S3Fixture
     [Theory]
     [InlineData(1)]
     [InlineData(2 * PartLength)]
-    public void A_file_that_appears_just_before_the_last_request_is_not_replaced(int length)
+    public void A_file_that_another_writer_creates_just_before_an_upload_completes_is_not_overwritten(int length)
     {
         using S3Store store = OpenClaimed();
         Service.Fault = (request, answer) =>
@@ -70,13 +70,13 @@ public sealed class S3StoreTests : S3Fixture
     [InlineData("unreachable")]
     [InlineData("answer lost")]
     [InlineData("silent")]
-    public void Every_request_may_fail_once(string fault)
+    public void All_operations_succeed_when_every_request_fails_once(string fault)
     {
         using S3Store store = OpenClaimed();
         int requests = 0;
         Service.Fault = (request, answer) =>
         {
-            // Renewals of the lock come in between, and are not repeated.
+            // Fail every other request. Lock renewals never fail, because they are not retried.
             if (request.RequestUri!.AbsolutePath.EndsWith("/lock", StringComparison.Ordinal) || requests++ % 2 == 1)
             {
                 return answer();
@@ -144,7 +144,7 @@ public sealed class S3StoreTests : S3Fixture
     [InlineData("")]
     [InlineData("replaced")]
     [InlineData("no ranges")]
-    public void A_broken_download_continues_only_with_the_rest_of_the_same_file(string change)
+    public void An_interrupted_download_resumes_only_if_the_file_has_not_changed(string change)
     {
         using S3Store store = OpenClaimed();
         store.Write("a", s_large);
@@ -176,7 +176,8 @@ public sealed class S3StoreTests : S3Fixture
     [InlineData(403, "SignatureDoesNotMatch", "refuses the credentials")]
     [InlineData(400, "AuthorizationHeaderMalformed", "--s3-region")]
     [InlineData(404, "", "status 404")]
-    public void A_refusal_is_explained_at_once_and_is_never_a_missing_file(int status, string code, string explanation)
+    public void A_rejected_request_fails_at_once_with_an_explanation_and_is_not_reported_as_a_missing_file(
+        int status, string code, string explanation)
     {
         using S3Store store = Open();
         Service.Fault = (_, _) => code.Length > 0 ? FakeS3.Error(status, code)
@@ -187,7 +188,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void A_web_page_in_the_place_of_the_service_is_explained()
+    public void An_endpoint_that_returns_a_web_page_instead_of_S3_responses_gets_a_clear_error()
     {
         using S3Store store = Open();
         Service.Fault = (_, _) => new HttpResponseMessage
@@ -198,7 +199,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void A_service_that_never_answered_is_asked_three_times()
+    public void A_service_that_has_never_answered_is_tried_three_times()
     {
         using S3Store store = Open();
         int requests = 0;
@@ -210,7 +211,7 @@ public sealed class S3StoreTests : S3Fixture
     [InlineData("html", null)]
     [InlineData("ListBucketResult", "")]
     [InlineData("ListBucketResult", "always the same")]
-    public void A_listing_that_is_not_whole_is_an_error(string root, string? token)
+    public void An_incomplete_listing_is_an_error(string root, string? token)
     {
         using S3Store store = Open();
         Service.Fault = (_, _) => FakeS3.Xml(root,

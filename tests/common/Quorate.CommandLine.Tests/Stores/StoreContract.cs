@@ -2,10 +2,10 @@ using Quorate.Backup.Stores;
 
 namespace Quorate.CommandLine.Tests.Stores;
 
-/// <summary>What every store does, whatever holds its files.</summary>
+/// <summary>Checks the behaviour that every backup store must have, wherever it keeps its files.</summary>
 internal static class StoreContract
 {
-    /// <param name="store">An empty store that is not claimed.</param>
+    /// <param name="store">An empty store that is not yet opened for writing.</param>
     /// <param name="largeLength">The length of the largest file.</param>
     public static void Check(IBackupStore store, int largeLength)
     {

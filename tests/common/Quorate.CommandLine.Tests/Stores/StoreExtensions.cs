@@ -2,7 +2,7 @@ using Quorate.Backup.Stores;
 
 namespace Quorate.CommandLine.Tests.Stores;
 
-/// <summary>Whole files, for tests of stores.</summary>
+/// <summary>Helpers that read and write whole files of a backup store.</summary>
 internal static class StoreExtensions
 {
     public static void Write(this IBackupStore store, string name, ReadOnlySpan<byte> content)
@@ -23,7 +23,7 @@ internal static class StoreExtensions
     public static string[] Names(this IBackupStore store, string prefix = "") =>
         [.. store.List(prefix).Select(file => file.Name)];
 
-    /// <summary>Bytes that cannot be compressed, the same for the same length.</summary>
+    /// <summary>Returns incompressible bytes. The same length always gives the same bytes.</summary>
     public static byte[] RandomBytes(int length)
     {
         var bytes = new byte[length];

@@ -4,7 +4,7 @@ using Quorate.Etcdutl.Commands;
 
 namespace Quorate.CommandLine.Tests.Stores;
 
-/// <summary>From flags to the files on the disk, and back through "backup extract".</summary>
+/// <summary>Tests how the storage flags affect the files on disk, and reads those files back with "backup extract".</summary>
 public sealed class StoreFlagsTests : IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("quorate-store-").FullName;
@@ -18,7 +18,7 @@ public sealed class StoreFlagsTests : IDisposable
     [InlineData("--compression=none", "history-1/base.db")]
     [InlineData("--encryption-key-file=ROOT/key", "history-1/base.db.gz.enc")]
     [InlineData("--encryption-key-file=ROOT/key --compression=none", "history-1/base.db.enc")]
-    public void A_stored_file_is_extracted_by_the_name_that_it_has_on_the_disk(string flags, string stored)
+    public void A_stored_file_can_be_extracted_by_its_name_on_disk(string flags, string stored)
     {
         using IBackupStore store = Open("ROOT/backup", flags);
         store.Claim();

@@ -5,7 +5,7 @@ using Quorate.Etcdutl.Undo;
 
 namespace Quorate.CommandLine.Tests.Undo;
 
-/// <summary>"etcdutl changes" from the cluster's own history.</summary>
+/// <summary>Tests "etcdutl changes" when it reads the history of a running cluster.</summary>
 public sealed partial class ChangesTests
 {
     [Theory]
@@ -23,7 +23,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public async Task A_large_revision_is_summed_up_over_all_its_fragments()
+    public async Task A_large_revision_is_summarized_across_all_its_watch_fragments()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync(("max-request-bytes", "2000"));
         string padding = new('k', 1500);
@@ -52,7 +52,7 @@ public sealed partial class ChangesTests
     [InlineData(194, 20, 20)]
     [InlineData(195, 20, 30)]
     [InlineData(201, 30, 30)]
-    public void A_time_never_stands_for_a_revision_that_was_made_after_it(long seconds, long before, long around)
+    public void A_time_never_maps_to_a_revision_that_was_written_after_it(long seconds, long before, long around)
     {
         var times = new RevisionTimes([(100, 10), (105, 20), (200, 30)]);
         var time = DateTimeOffset.FromUnixTimeSeconds(seconds);
@@ -62,7 +62,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public void The_times_of_a_member_that_was_behind_are_corrected_by_the_others()
+    public void Revision_times_from_a_lagging_member_are_corrected_by_those_of_the_other_members()
     {
         var times = new RevisionTimes([(100, 10), (900, 50)], [(110, 10), (200, 30), (800, 50)], [(700, 30), (801, 50)], []);
         var time = DateTimeOffset.FromUnixTimeSeconds(500);
@@ -71,7 +71,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public void A_clock_that_was_ahead_for_a_moment_does_not_hide_the_later_times()
+    public void A_clock_that_briefly_jumped_ahead_does_not_hide_later_revision_times()
     {
         var times = new RevisionTimes([(100, 10), (9000, 20), (110, 30), (200, 40)]);
         Assert.Equal(30, times.Before(DateTimeOffset.FromUnixTimeSeconds(150)));

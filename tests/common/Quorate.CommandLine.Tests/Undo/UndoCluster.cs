@@ -7,13 +7,17 @@ using Quorate.Testing;
 
 namespace Quorate.CommandLine.Tests.Undo;
 
-/// <summary>A member in the process of the tests, and the commands "changes" and "undo" against it.</summary>
+/// <summary>
+/// Runs a member inside the test process, and runs the commands "etcdutl changes" and "etcdutl undo" against it.
+/// </summary>
 /// <param name="owned">What to dispose with this object.</param>
 internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = null) : IAsyncDisposable
 {
     public EtcdClient Client => client;
 
-    /// <summary>Runs when the question is asked, and returns the answer; null for a command without a terminal.</summary>
+    /// <summary>
+    /// Called when the command asks for confirmation, and returns the answer; null to simulate a command without a terminal.
+    /// </summary>
     public Func<Task<string>>? Operator { get; set; }
 
     /// <summary>Runs for each line of standard output.</summary>
@@ -26,7 +30,7 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
         return new UndoCluster(cluster.Connect(options => options with { CallTimeout = TimeSpan.FromMinutes(1) }), cluster);
     }
 
-    /// <summary>Runs a command. The message of its error is the end of the returned error text.</summary>
+    /// <summary>Runs a command. If it fails, its error message is appended to the returned error text.</summary>
     public Task<(int Code, string Output, string Error)> RunAsync(params string[] words) => Task.Run(async () =>
     {
         (UtlCommand? command, _, IReadOnlyList<string> rest) = UtlProgram.Table.Find(words);
@@ -58,7 +62,9 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
         return output;
     }
 
-    /// <summary>The arguments of the commands that an output proposes. They must need no quotes.</summary>
+    /// <summary>
+    /// Returns the arguments of the commands that an output suggests. Arguments that need quotes are not supported.
+    /// </summary>
     public static string[][] CommandsIn(string output) => [.. output.Split('\n')
         .Where(line => line.StartsWith("  etcdutl ", StringComparison.Ordinal)).Select(line => line.Trim().Split(' ')[1..])];
 

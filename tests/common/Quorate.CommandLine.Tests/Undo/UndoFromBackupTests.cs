@@ -16,7 +16,7 @@ public sealed class UndoFromBackupTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task A_compacted_mistake_is_found_and_undone_without_the_changes_after_it()
+    public async Task A_compacted_deletion_is_found_in_the_backup_and_undone_without_undoing_later_changes()
     {
         await using var member = await BackedUpMember.StartAsync();
         await BackUpMistakeAsync(member);
@@ -37,7 +37,7 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     [Fact]
-    public async Task A_time_selects_the_state_and_a_compaction_during_the_plan_does_no_harm()
+    public async Task The_state_to_restore_can_be_selected_by_time_and_a_compaction_during_planning_does_no_harm()
     {
         await using var member = await BackedUpMember.StartAsync();
         string good = Moments.Text(await BackUpMistakeAsync(member));
@@ -56,7 +56,7 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     [Fact]
-    public async Task A_backup_of_another_cluster_needs_the_flag_and_its_lease_IDs_are_not_used()
+    public async Task A_backup_of_another_cluster_needs_the_other_cluster_flag_and_its_lease_IDs_are_not_used()
     {
         await using var member = await BackedUpMember.StartAsync();
         await BackUpMistakeAsync(member);
@@ -72,7 +72,7 @@ public sealed class UndoFromBackupTests : IDisposable
     [InlineData("/x=1", false, "it has revision 5, and this cluster is only at 2")]
     [InlineData("/x=1 /x=2 /x=3 /x=4 /x=5", false, "the key \"/q\" at revision 5 is not the same in both")]
     [InlineData("/p/x=1 /x=2 /x=3 /x=4 /x=5", true, "the key \"/p/x\" at revision 4 is not the same in both")]
-    public async Task A_new_cluster_with_the_same_ID_is_told_by_its_keys(string puts, bool compacts, string expected)
+    public async Task A_new_cluster_with_the_same_ID_is_recognized_by_its_keys(string puts, bool compacts, string expected)
     {
         await using var member = await BackedUpMember.StartAsync();
         await BackUpMistakeAsync(member);
@@ -102,7 +102,9 @@ public sealed class UndoFromBackupTests : IDisposable
         }
     }
 
-    /// <summary>Revision 4 is the good one, and its time is returned. Revision 5 deletes the prefix.</summary>
+    /// <summary>
+    /// Writes the state to restore as revision 4, and deletes the prefix in revision 5. Returns the time of revision 4.
+    /// </summary>
     private async Task<DateTimeOffset> BackUpMistakeAsync(BackedUpMember member)
     {
         await member.Client.GrantLeaseAsync(TimeSpan.FromHours(1), 7);

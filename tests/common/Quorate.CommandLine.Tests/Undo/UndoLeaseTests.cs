@@ -8,7 +8,7 @@ public sealed class UndoLeaseTests
     private static readonly TimeSpan s_hour = TimeSpan.FromHours(1);
 
     [Fact]
-    public async Task A_key_gets_its_lease_again_and_is_skipped_if_that_has_ended()
+    public async Task A_restored_key_is_attached_to_its_lease_again_or_skipped_if_the_lease_has_ended()
     {
         await using UndoCluster etcd = await StartAsync();
         string output = await etcd.OutputAsync("undo", "/p/", "--revision=3", "--yes");
@@ -25,7 +25,8 @@ public sealed class UndoLeaseTests
     [Theory]
     [InlineData("permanent", "(no lease in place of lease 0000000000000002)", 0)]
     [InlineData("2h", "(a new lease in place of lease 0000000000000002)", 2)]
-    public async Task A_key_whose_lease_has_ended_is_written_once_on_request(string choice, string shown, int hours)
+    public async Task With_the_ended_leases_flag_a_key_whose_lease_has_ended_is_written_once(
+        string choice, string shown, int hours)
     {
         await using UndoCluster etcd = await StartAsync();
         string[] command = ["undo", "/p/", "--revision=3", "--yes", $"--ended-leases={choice}"];
@@ -69,7 +70,7 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
-    public async Task A_key_whose_lease_has_keys_that_the_user_may_not_write_does_not_stop_the_others()
+    public async Task A_key_whose_lease_also_has_keys_that_the_user_may_not_write_does_not_block_the_other_keys()
     {
         await using UndoCluster etcd = await StartAsync();
         await etcd.Client.PutAsync("/q", "theirs", lease: 1);

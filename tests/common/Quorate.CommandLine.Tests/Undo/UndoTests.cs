@@ -3,11 +3,11 @@ using Quorate.Client;
 
 namespace Quorate.CommandLine.Tests.Undo;
 
-/// <summary>"etcdutl undo" from the cluster's own history.</summary>
+/// <summary>Tests "etcdutl undo" when it reads the history of a running cluster.</summary>
 public sealed class UndoTests
 {
     [Fact]
-    public async Task The_prefix_is_put_back_and_the_printed_command_undoes_the_undo()
+    public async Task Undo_restores_the_prefix_and_the_printed_command_reverts_the_undo()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         string output = await etcd.OutputAsync("undo", "/p/", "--revision=5", "--yes");
@@ -32,7 +32,7 @@ public sealed class UndoTests
     [InlineData("no", "--revision=5", 1)]
     [InlineData("", "--revision=5", 1)]
     [InlineData("yes", "--dry-run", 0)]
-    public async Task Nothing_is_written_without_consent(string? answer, string flag, int expectedCode)
+    public async Task Nothing_is_written_without_confirmation(string? answer, string flag, int expectedCode)
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         etcd.Operator = answer is null ? null : () => Task.FromResult(answer);
@@ -61,7 +61,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task The_command_that_a_dry_run_prints_keeps_changes_made_since()
+    public async Task The_command_that_a_dry_run_prints_does_not_overwrite_changes_made_after_the_dry_run()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         string[] command = UndoCluster.CommandsIn(await etcd.OutputAsync("undo", "/p/", "--revision=5", "--dry-run")).Single();
@@ -117,7 +117,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task A_key_that_fits_a_put_but_no_transaction_is_reported()
+    public async Task A_key_that_fits_into_a_put_but_is_too_large_for_a_transaction_is_reported()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync(("max-request-bytes", "2000"));
         long good = await etcd.PutAsync($"/p/{new string('k', 1200)}=1", "/p/small=2");
@@ -131,7 +131,7 @@ public sealed class UndoTests
     [Theory]
     [InlineData("create  \"/p/0000\"", 1, 0)]
     [InlineData("Keys: 40", 0, 40)]
-    public async Task A_compaction_stops_an_unfinished_plan_but_not_a_finished_one(string line, int expectedCode, int keys)
+    public async Task A_compaction_makes_an_undo_fail_during_planning_but_not_afterwards(string line, int expectedCode, int keys)
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         long good = await etcd.PutManyAsync(40);
@@ -158,7 +158,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task Long_values_are_shown_where_they_differ()
+    public async Task For_long_values_the_plan_shows_the_part_that_differs()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         string same = new('x', 100);
@@ -168,7 +168,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task A_user_needs_only_the_prefix_and_the_password_is_not_printed()
+    public async Task A_user_needs_permission_only_for_the_prefix_and_the_password_is_not_printed()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         foreach (string name in (string[])["root", "ann"])
@@ -228,7 +228,7 @@ public sealed class UndoTests
         Assert.Equal("/p/b=bad /p/c=3 /p/d=new /q=later", await etcd.StateAsync());
     }
 
-    /// <summary>Revision 5 is the good one.</summary>
+    /// <summary>Revision 5 is the last one before the mistake.</summary>
     private static async Task<UndoCluster> StartWithMistakeAsync()
     {
         UndoCluster etcd = await UndoCluster.StartAsync();

@@ -15,11 +15,11 @@ namespace Quorate.EndToEnd.Tests.Api;
 public sealed class RecipeInteropTests
 {
     [Fact]
-    public async Task Etcdctl_lock_outlives_its_child_however_many_signals_arrive()
+    public async Task Etcdctl_lock_waits_for_its_child_command_however_many_signals_it_receives()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
 
-        // Each call of etcdctl gives the parent time to handle the signal before it.
+        // The "get" after each kill gives "etcdctl lock" time to handle that signal.
         string[] ctl = ["--endpoints", cluster.Members[0].Host.ClientUrl];
         string script = $"for i in 1 2 3; do kill $PPID; '{Programs.Etcdctl}' {string.Join(' ', ctl)} get x; done; exit 7";
         await using RunningProgram holder =

@@ -27,10 +27,13 @@ internal sealed class BackupInProcess : RunReport, IAsyncDisposable
 
     public FaultyStore Store { get; }
 
-    /// <summary>How often the backup has done its work for a change or a tick of its clock.</summary>
+    /// <summary>How often the backup has processed a change or a tick of its clock.</summary>
     public long Rounds => Volatile.Read(ref _rounds);
 
-    /// <summary>Whether the backup has worked since a round, has a revision, and takes no snapshot.</summary>
+    /// <summary>
+    /// Whether the backup has done work since the given value of Rounds, has received the given revision, and is not taking a
+    /// snapshot.
+    /// </summary>
     public bool IsDone(long round, long revision) =>
         Rounds > round && Volatile.Read(ref _received) >= revision && !_takesSnapshot;
 
@@ -44,7 +47,9 @@ internal sealed class BackupInProcess : RunReport, IAsyncDisposable
 
     public override void ShowSnapshot(string step, long done, long total) => _takesSnapshot = step.Length > 0;
 
-    /// <summary>Ends the backup as a signal does. If its store fails, it can save nothing more, as after a kill.</summary>
+    /// <summary>
+    /// Stops the backup as a signal does. If its store is failing, nothing more is saved, which simulates a kill.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         if (Store.IsStalled)

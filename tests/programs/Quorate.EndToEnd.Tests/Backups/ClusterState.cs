@@ -2,8 +2,8 @@ using System.Collections.Immutable;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 
-/// <summary>What a cluster has at one moment.</summary>
-/// <param name="Leases">The granted seconds of each lease.</param>
+/// <summary>The keys, leases, users and roles of a cluster at one point in time.</summary>
+/// <param name="Leases">The granted TTL of each lease, in seconds.</param>
 /// <param name="Accounts">Facts such as "user u1", "user u1 password p0", "user u1 has r0" and "role r0 may use a/".</param>
 internal sealed record ClusterState(long Revision, ImmutableSortedDictionary<string, ClusterState.Pair> Keys,
     ImmutableSortedDictionary<long, long> Leases, ImmutableSortedSet<string> Accounts)
@@ -15,7 +15,7 @@ internal sealed record ClusterState(long Revision, ImmutableSortedDictionary<str
 
     public static IReadOnlyList<string> Passwords { get; } = ["p0", "p1", "p2"];
 
-    /// <summary>A backup learns only of these leases, since no watch tells of a grant.</summary>
+    /// <summary>The leases that have keys. A backup knows only these, because watches do not report lease grants.</summary>
     public IEnumerable<long> LeasesWithKeys => Keys.Values.Select(pair => pair.Lease).Where(lease => lease != 0).Distinct();
 
     public bool HasKeysOf(ClusterState other) => Revision == other.Revision && Keys.SequenceEqual(other.Keys);

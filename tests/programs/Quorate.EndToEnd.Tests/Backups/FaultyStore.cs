@@ -2,7 +2,9 @@ using Quorate.Backup.Stores;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 
-/// <summary>A store whose changes can hang or fail. If it fails for good, it stays as a killed backup would leave it.</summary>
+/// <summary>
+/// A backup store whose writes can hang or fail. After a permanent failure, it has the files that a killed backup would leave.
+/// </summary>
 internal sealed class FaultyStore(IBackupStore inner) : IBackupStore
 {
     private readonly ManualResetEventSlim _runs = new(initialState: true);
@@ -16,7 +18,9 @@ internal sealed class FaultyStore(IBackupStore inner) : IBackupStore
 
     public void Stall() => _runs.Reset();
 
-    /// <param name="steps">Each change has two: it takes effect, and it is confirmed.</param>
+    /// <param name="steps">
+    /// The number of steps before the fault. Each write has two steps: it takes effect, and it is acknowledged.
+    /// </param>
     public void FailAfter(int steps)
     {
         Volatile.Write(ref _stepsLeft, steps);

@@ -2,7 +2,9 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 
-/// <summary>The clocks of the backup's host: time passes only when the test says so, and the time of day can be set.</summary>
+/// <summary>
+/// The clocks of the host that runs the backup. Time passes only when the test advances it, and the wall clock can be changed.
+/// </summary>
 internal sealed class HostClock : TimeProvider
 {
     private static readonly DateTimeOffset s_start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);

@@ -7,7 +7,10 @@ using Quorate.Server.Hosting;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 
-/// <summary>A member in the test's process. It makes random changes, and computes its next state without reading it.</summary>
+/// <summary>
+/// A member inside the test process. This class makes random changes to it, and tracks the expected state in a model instead of
+/// reading it back.
+/// </summary>
 internal sealed class ModelledCluster(Random random, Timeline timeline, Action<string> log) : IAsyncDisposable
 {
     public const string Name = "m1";
@@ -34,7 +37,7 @@ internal sealed class ModelledCluster(Random random, Timeline timeline, Action<s
     private EtcdClient Client => _client!;
 
     /// <summary>Replaces the cluster by one with the same addresses and ids.</summary>
-    /// <param name="state">What the directory has.</param>
+    /// <param name="state">The state that the data directory contains.</param>
     public async Task ReplaceAsync(string directory, ClusterState state)
     {
         await DisposeAsync();
@@ -80,7 +83,7 @@ internal sealed class ModelledCluster(Random random, Timeline timeline, Action<s
         await Client.DeleteAsync(KeyRange.Prefix(prefix));
     }
 
-    /// <summary>Leases outlive the test. A revocation has the same effect as an expiry.</summary>
+    /// <summary>Leases never expire during the test. Revoking one has the same effect.</summary>
     public async Task ChangeLeasesAsync()
     {
         if (State.Leases.Count > random.Next(1, 4))
@@ -153,7 +156,7 @@ internal sealed class ModelledCluster(Random random, Timeline timeline, Action<s
             : ChangeAsync([ClusterState.AuthEnabled], null, () => Client.EnableAuthAsync()));
     }
 
-    /// <param name="removed">Facts that contain this text end.</param>
+    /// <param name="removed">Removes from the model all facts about users and roles that contain this text.</param>
     private Task ChangeAsync(string[] added, string? removed, Func<Task> call)
     {
         ImmutableSortedSet<string> facts = State.Accounts;

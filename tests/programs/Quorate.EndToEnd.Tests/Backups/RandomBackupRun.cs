@@ -8,8 +8,8 @@ using Quorate.Backup.Verification;
 namespace Quorate.EndToEnd.Tests.Backups;
 
 /// <summary>
-/// Random changes and faults of a cluster and its backup, with restores in between. The seed fixes the steps, but not how far the
-/// backup gets between them, so every check holds at any speed.
+/// Makes random changes and injects faults into a cluster and its backup, and restores the backup in between. The seed determines
+/// the steps, but not how far the backup gets between them, so every check must hold at any speed.
 /// </summary>
 internal sealed class RandomBackupRun : IAsyncDisposable
 {
@@ -62,7 +62,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
             (2, () => Do(Stall)), (2, () => Do(FailStore)), (2, StopBackupAsync), (3, KillBackupAsync), (1, AcceptAsync),
         ];
 
-        // Each run lacks some kinds of faults, which would hide the effects of the others.
+        // Each run omits some kinds of faults, because they could hide the effects of the others.
         Func<Task>[] steps = [.. usual.Concat(faults.Where(_ => _random.Next(4) > 0))
             .SelectMany(step => Enumerable.Repeat(step.Run, step.Weight))];
         await WipeAsync();
@@ -98,7 +98,9 @@ internal sealed class RandomBackupRun : IAsyncDisposable
 
     private void Note(string line) => _log.Enqueue($"{HostClock.Text(_clock.Now)}: {line}");
 
-    /// <summary>Lets time pass, and gives the backup a chance to keep up before and after. No check relies on that.</summary>
+    /// <summary>
+    /// Advances the clock. Before and after that, it gives the backup a chance to catch up, but no check relies on this.
+    /// </summary>
     private async Task PassAsync(long milliseconds)
     {
         await LetBackupWorkAsync(afterRound: -1);
@@ -148,7 +150,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         Assert.Empty(BackupCheck.Run(BackupCatalog.Load(_store), maxAge: null, _clock, _ => { }, (_, _, _) => { }));
     }
 
-    /// <summary>Mostly asks for a recent moment, since old ones have expired.</summary>
+    /// <summary>Usually restores a recent point in time, because old ones have expired.</summary>
     private Restorer.Restored? RestoreAnyMoment(bool keepsRevision = true)
     {
         if (_lastRestore is { } first)
@@ -182,7 +184,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         return _cluster.ReplaceAsync(NextDirectory, ClusterState.Empty);
     }
 
-    /// <summary>Sets the host's clock wrong by seconds or days, or right again.</summary>
+    /// <summary>Sets the host's clock off by seconds or days, or corrects it.</summary>
     private void SetClock()
     {
         long error = _random.Next(2) == 0 ? _random.Next(5, 30) * Tick : _random.Next(1, 20) * Day;
@@ -192,7 +194,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         Note($"the host's clock is {_clock.Offset / Tick} s ahead");
     }
 
-    /// <summary>A running backup is suspended for a while; a stopped one stays so for days.</summary>
+    /// <summary>Suspends a running backup for a while. If the backup is stopped, lets days pass.</summary>
     private void Pause()
     {
         long length = _random.Next(5, 90) * (_backup is null ? (long)Day / 10 : Tick);
@@ -232,7 +234,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends the backup between two of its next changes of the store.</summary>
+    /// <summary>Kills the backup during one of its next writes to the store.</summary>
     private async Task KillBackupAsync()
     {
         FailStore();

@@ -6,27 +6,38 @@ using static Quorate.EndToEnd.Tests.Backups.Timeline;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 
-/// <summary>Restores states, and fails if one differs from the timeline without a note, or is refused without cause.</summary>
+/// <summary>
+/// Restores backups and compares them with the recorded states of the cluster. The test fails if a restore differs without
+/// printing a warning, or is rejected without a valid reason.
+/// </summary>
 /// <param name="keep">The value of --keep, in milliseconds.</param>
 internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClock clock, long keep, Action<string> log)
 {
-    /// <summary>A change may get a time that is two ticks of the backup too late, without a note.</summary>
+    /// <summary>
+    /// The time of a change may be recorded up to two ticks of the backup's timer (in milliseconds) too late without a warning.
+    /// </summary>
     private const long Tolerance = 2000;
 
     /// <summary>The number of the last history that the operator has accepted.</summary>
     public int Accepted { get; set; }
 
-    /// <summary>Restores without a note that they may differ from what was asked for.</summary>
+    /// <summary>The number of restores that printed no warning about possible differences from the requested state.</summary>
     public int Exact { get; private set; }
 
     public int WithDoubts { get; private set; }
 
     public int Refused { get; private set; }
 
-    /// <summary>Whether the backup must have a moment: it has followed the cluster then, and --keep covers it.</summary>
+    /// <summary>
+    /// Whether the backup must be able to restore a moment: it was following the cluster at that time, and --keep has not expired
+    /// it.
+    /// </summary>
     public bool IsCovered(Moment moment) => timeline.HistoryOf(moment) is not null && moment.Start >= clock.Now - keep;
 
-    /// <summary>Asks for a time within a moment, by the host's clock. Returns null if that is refused with cause.</summary>
+    /// <summary>
+    /// Restores by a time, on the host's clock, that lies within the given moment. Returns null if that is rejected for a valid
+    /// reason.
+    /// </summary>
     public Restored? CheckTime(Moment moment, double fraction, bool keepsRevision = true)
     {
         long shown = moment.Start + moment.Offset + (long)((timeline.EndOf(moment) - moment.Start) * fraction);
@@ -45,7 +56,7 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
         return restored;
     }
 
-    /// <summary>Asks for the revision of a moment, in its history if that is known.</summary>
+    /// <summary>Restores by the revision of the given moment, and names its backup history if that is known.</summary>
     public Restored? CheckRevision(Moment moment, bool keepsRevision = true)
     {
         var request = new RestoreRequest { Revision = moment.State.Revision, History = timeline.HistoryOf(moment) };
@@ -61,7 +72,9 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
         return restored;
     }
 
-    /// <summary>Checks that a history ends with the present state. Returns false while its accounts are in doubt.</summary>
+    /// <summary>
+    /// Checks that a backup history ends with the cluster's current state. Returns false while its users and roles are uncertain.
+    /// </summary>
     public bool HasPresent(string history)
     {
         Restored restored = Try(new RestoreRequest { History = history }, keepsRevision: true, _ => false)!;
@@ -70,7 +83,9 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
         return !restored.Result.AreAccountsUncertain;
     }
 
-    /// <summary>Checks that "the latest state" is never silently that of a cluster which has gone back.</summary>
+    /// <summary>
+    /// Checks that restoring the latest state prints a warning if the cluster was wiped or reset to an older state.
+    /// </summary>
     public void CheckLatest(bool hasGoneBack)
     {
         if (Try(new RestoreRequest(), keepsRevision: true,
@@ -81,7 +96,9 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
         }
     }
 
-    /// <summary>Checks that the oldest covered moment and the last state of each history are still there.</summary>
+    /// <summary>
+    /// Checks that the oldest moment within --keep, and the last state of each backup history, can still be restored.
+    /// </summary>
     public void CheckRetention()
     {
         if (timeline.Moments.FirstOrDefault(IsCovered) is { } oldest)
@@ -97,7 +114,9 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
         }
     }
 
-    /// <summary>Checks that a further member gets the same data as the first, however the backup has changed since.</summary>
+    /// <summary>
+    /// Checks that restoring with the token from the first restore gives the same data, however the backup has changed since.
+    /// </summary>
     public void CheckToken(Restored first)
     {
         log($"restore --point {first.Result.Token}");
@@ -132,8 +151,10 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
         }
     }
 
-    /// <param name="wanted">The moments of which the keys and leases may be.</param>
-    /// <param name="ofAccounts">Those of which the accounts may be, if they are others.</param>
+    /// <param name="wanted">The restored keys and leases must match one of these moments.</param>
+    /// <param name="ofAccounts">
+    /// The restored users and roles must match one of these moments; null to use the moments that match the keys.
+    /// </param>
     private void Compare(Restored restored, Moment[] wanted, Moment[]? ofAccounts = null)
     {
         ClusterState state = restored.State;
@@ -143,7 +164,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
             == (restored.Result.GuessedLeases.Contains(id) ? BackupRestore.DefaultLeaseSeconds : moment.State.Leases[id]))),
             "leases");
 
-        // With a note on the time or on them, the accounts must still be some that the cluster has had.
+        // Even if the restore warns about its time or its users, the users and roles must match some state that the cluster has
+        // had.
         bool hasDoubts = restored.Result.AreAccountsUncertain || restored.Point!.IsUncertain;
         Require((hasDoubts ? timeline.Moments : ofAccounts ?? matching)
             .Any(moment => moment.State.Accounts.SetEquals(state.Accounts)), "accounts");

@@ -8,7 +8,7 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 
-/// <summary>Reads the state in a restored data directory, which is much quicker than to start a member on it.</summary>
+/// <summary>Reads the state in a restored data directory, which is much faster than starting a member on it.</summary>
 internal static class RestoredDatabase
 {
     private static readonly ConcurrentDictionary<string, string> s_passwords = [];

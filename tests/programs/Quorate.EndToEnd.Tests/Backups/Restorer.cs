@@ -7,13 +7,15 @@ using Quorate.Server.Logging;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 
-/// <summary>Restores as etcdutl does, and reads the result. A refusal is a <see cref="BackupException"/>.</summary>
+/// <summary>
+/// Restores a backup as etcdutl does, and reads the result. A rejected restore throws a <see cref="BackupException"/>.
+/// </summary>
 internal sealed class Restorer(IBackupStore store, string folder, string peerUrl)
 {
     private readonly NewCluster _cluster = NewCluster.Parse(ModelledCluster.Name, peerUrl, $"{ModelledCluster.Name}={peerUrl}",
         ModelledCluster.Token, EtcdLog.Default);
 
-    /// <summary>Has the result of the last restore.</summary>
+    /// <summary>The directory that contains the result of the last restore.</summary>
     public string DataDirectory => $"{folder}/restored";
 
     public Restored Run(RestoreRequest request, bool keepsRevision = true)
@@ -44,11 +46,11 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
             File.ReadAllText($"{DataDirectory}/member/history"));
     }
 
-    /// <param name="State">With the revision before it was raised.</param>
-    /// <param name="Identity">Members with different ones refuse each other.</param>
+    /// <param name="State">The restored state, with its revision from before the revision bump.</param>
+    /// <param name="Identity">Identifies the restored data. Members with different identities refuse to form a cluster.</param>
     public sealed record Restored(ClusterState State, RestorePlan Plan, BackupRestore.Result Result, string Identity)
     {
-        /// <summary>Null for a restore with a token.</summary>
+        /// <summary>The selected restore point; null if the restore used the token of an earlier one.</summary>
         public RestorePoint? Point { get; init; }
 
         public override string ToString() => $"{Plan}\n{State}\n{string.Join('\n', [.. Point?.Notes ?? [], .. Result.Notes])}";

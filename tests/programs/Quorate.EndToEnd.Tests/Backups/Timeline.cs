@@ -1,6 +1,8 @@
 namespace Quorate.EndToEnd.Tests.Backups;
 
-/// <summary>Every state that the cluster has had, and what the backup has promised. Times are in milliseconds.</summary>
+/// <summary>
+/// Records every state of the cluster, and which of them the backup has reported as saved. Times are in milliseconds.
+/// </summary>
 internal sealed class Timeline(HostClock clock)
 {
     private readonly List<Moment> _moments = [];
@@ -14,33 +16,40 @@ internal sealed class Timeline(HostClock clock)
 
     public void BeginCluster(ClusterState state) => Add(state, _moments.Count == 0 ? 1 : Last.Cluster + 1);
 
-    /// <summary>Also to be called when the host's clock was set.</summary>
+    /// <summary>Records a new state. It must also be called after the host's clock was changed.</summary>
     public void Add(ClusterState state) => Add(state, Last.Cluster);
 
-    /// <summary>Notes that a history of the backup has the present state.</summary>
+    /// <summary>Records that the given backup history has saved the current state.</summary>
     public void AddPromise(string history)
     {
         Add(Last.State);
         _promises.Add(new Promise(_moments[^2], history));
     }
 
-    /// <summary>The true time at which a moment ended, or the present one.</summary>
+    /// <summary>The true time at which a moment ended; the current time if it has not ended.</summary>
     public long EndOf(Moment moment) => moment == Last ? clock.Now : _moments[moment.Index + 1].Start;
 
-    /// <summary>The moments that lasted until the host's clock showed a time, or ended at most so long before.</summary>
+    /// <summary>
+    /// Returns the moments during which the host's clock showed the given time, and those that ended within the tolerance before
+    /// it.
+    /// </summary>
     public IEnumerable<Moment> At(long shown, long tolerance) =>
         _moments.Where(moment => moment.Start <= shown - moment.Offset).SelectMany(moment =>
             shown - moment.Offset <= EndOf(moment)
                 ? _moments.Take(moment.Index + 1).Where(earlier => EndOf(earlier) >= shown - moment.Offset - tolerance)
                 : []).Distinct();
 
-    /// <summary>The history that had the cluster of a moment before and after it, and so must have it; null for none.</summary>
+    /// <summary>
+    /// Returns the backup history that must contain a moment, because it saved the same cluster before and after it; null if
+    /// there is none.
+    /// </summary>
     public string? HistoryOf(Moment moment) => _promises.Where(promise => promise.Moment.Cluster == moment.Cluster)
         .GroupBy(promise => promise.History)
         .FirstOrDefault(group => group.First().Moment.Index <= moment.Index && moment.Index <= group.Last().Moment.Index)?.Key;
 
     /// <summary>
-    /// Whether setting the clock may have made a time ambiguous. The backup cannot know when between two of its records that was.
+    /// Whether a change of the clock may have made a time ambiguous. The backup only knows that the clock changed between two of
+    /// its records.
     /// </summary>
     public bool IsNearClockStep(long shown) => _moments.Zip(_moments.Skip(1)).Any(step => step.First.Offset != step.Second.Offset
         && shown >= (_promises.LastOrDefault(each => each.Moment.Index < step.Second.Index)?.Moment ?? _moments[0]).Start
@@ -51,7 +60,7 @@ internal sealed class Timeline(HostClock clock)
     private void Add(ClusterState state, int cluster) =>
         _moments.Add(new Moment(_moments.Count, cluster, state, clock.Now, clock.Offset));
 
-    /// <summary>A time in which neither the state nor the setting of the host's clock changed.</summary>
+    /// <summary>A period in which the cluster's state did not change and the host's clock was not adjusted.</summary>
     /// <param name="Cluster">Increases with each restore and each loss of all data.</param>
     /// <param name="Start">The true time.</param>
     /// <param name="Offset">By how much the host's clock was ahead.</param>
@@ -60,6 +69,8 @@ internal sealed class Timeline(HostClock clock)
         public override string ToString() => $"cluster {Cluster} from {HostClock.Text(Start)}, {State}";
     }
 
-    /// <summary>The backup has reported a moment as saved, and a history gave it back.</summary>
+    /// <summary>
+    /// Records that the backup reported a moment as saved, and that the moment could be restored from the given history.
+    /// </summary>
     public sealed record Promise(Moment Moment, string History);
 }

@@ -57,7 +57,8 @@ public sealed partial class GrpcProxyTests
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             "--heartbeat-interval=50", "--election-timeout=500");
         await using Proxy proxy = await Proxy.StartAsync(Programs.Etcd, cluster);
-        await using EtcdClient direct = Connect(cluster), through = new($"http://{proxy.Address}");
+        await using EtcdClient direct = Connect(cluster);
+        await using EtcdClient through = new(direct.Options with { Endpoints = [$"http://{proxy.Address}"] });
         long start = await direct.PutAsync("w/start", "");
 
         // The watches start at two different revisions, and all must receive the same events.

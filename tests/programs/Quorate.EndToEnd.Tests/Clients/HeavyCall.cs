@@ -12,6 +12,6 @@ internal sealed record HeavyCall(string Method, string Path, int Count, Func<int
     /// <summary>Whether the client stops before the last byte of the request.</summary>
     public bool Stalls { get; init; }
 
-    /// <summary>Writes the keys that the calls use up; null if they use up none.</summary>
+    /// <summary>Writes the keys that the calls will delete; null if they delete none.</summary>
     public Func<Task>? PrepareAsync { get; init; }
 }

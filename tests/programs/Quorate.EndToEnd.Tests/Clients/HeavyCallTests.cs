@@ -8,15 +8,17 @@ using Form = Quorate.EndToEnd.Tests.Clients.UnreadCalls.Form;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>
-/// Sends each heavy call by each route to a member and a proxy that have 256 MiB each. Many calls run at once, and nobody reads
-/// their responses, which together are larger than that memory.
+/// Sends each kind of large call over each protocol to a member and a proxy that have 256 MiB of memory each. Many calls run at
+/// once, and nobody reads their responses, which together exceed that memory.
 /// </summary>
 public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClassFixture<HeavyCallTests.SmallServers>
 {
     private const string Used = "quorate_memory_budget_used_bytes";
     private const string Shortages = "quorate_memory_budget_shortages_total";
 
-    /// <summary>The number of calls that must be answered before a shortage of memory ends the wait for the others.</summary>
+    /// <summary>
+    /// If the server runs short of memory, the test waits only for this many calls to be answered, instead of all.
+    /// </summary>
     private const int FewCalls = 4;
 
     private static readonly RangeRequest s_list = new() { Key = Bytes("list/"), RangeEnd = Bytes("list0") };
@@ -67,7 +69,7 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
             Assert.All(unread.Outcomes, outcome => Assert.True(outcome is "begun" or "refused" or "broken off", outcome));
         }
 
-        // A connection that is still open, and the proxy's cache, may hold a little.
+        // Allow a little memory for a connection that is still open, and for the proxy's cache.
         await Eventually.HoldsAsync(async () =>
             await servers.MetricAsync(isProxy: false, Used) + await servers.MetricAsync(isProxy: true, Used) < 100_000,
             () => $"memory was not given back. {servers.Output}");
@@ -137,7 +139,7 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
         _ => (servers.ProxyUrl, Form.Gzip),
     };
 
-    /// <summary>A member with a list of 4 MB, and a proxy in front of it.</summary>
+    /// <summary>A member that stores 4 MB of keys under one prefix, and a proxy in front of it.</summary>
     public sealed class SmallServers : IAsyncLifetime
     {
         public const int ListKeys = 40;
@@ -167,7 +169,7 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
 
         public async ValueTask InitializeAsync()
         {
-            // In a container the garbage collector takes three quarters of the limit.
+            // Limit the heap to three quarters of the memory, as the garbage collector does in a container.
             _member.Variables["DOTNET_GCHeapHardLimit"] = $"{192 << 20:x}";
             _member.ExtraArguments.AddRange(
                 [$"--listen-client-urls={Url},{SecureUrl}", "--auto-tls", "--unsafe-no-fsync", "--log-level=error"]);
@@ -175,7 +177,9 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
             await FillAsync("list/", ListKeys);
         }
 
-        /// <summary>Starts the programs that are not running, so that a row that ends one does not fail the others too.</summary>
+        /// <summary>
+        /// Restarts the programs that are not running, so that a test case that crashes one does not make the other cases fail.
+        /// </summary>
         public async Task EnsureRunningAsync()
         {
             if (_member.Program is { HasExited: false } && !_proxy.HasExited)

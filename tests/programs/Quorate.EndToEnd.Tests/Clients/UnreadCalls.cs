@@ -11,7 +11,9 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// <summary>A client that makes many heavy calls at once, and reads only the start of each response.</summary>
 internal sealed class UnreadCalls : IAsyncDisposable
 {
-    /// <summary>More than the answer that confirms a watch.</summary>
+    /// <summary>
+    /// The number of bytes to read from each response. It exceeds the size of the message that confirms a watch.
+    /// </summary>
     private const int StartSize = 1024;
 
     private readonly CancellationTokenSource _ending = new();
@@ -46,11 +48,12 @@ internal sealed class UnreadCalls : IAsyncDisposable
     }
 
     /// <summary>
-    /// For each call that has an outcome: "begun", "refused" for lack of memory, "broken off", or another answer.
+    /// The outcome of each call that has one: "begun", "refused" for lack of memory, "broken off", or the text of another
+    /// response.
     /// </summary>
     public ConcurrentQueue<string> Outcomes { get; } = [];
 
-    /// <summary>The number of calls that have an outcome, or whose stalled upload is with the server.</summary>
+    /// <summary>The number of calls that have an outcome, or whose incomplete request has reached the server.</summary>
     public int Arrived => Outcomes.Count + Volatile.Read(ref _uploaded);
 
     public async ValueTask DisposeAsync()

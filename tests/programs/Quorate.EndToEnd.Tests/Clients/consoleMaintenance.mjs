@@ -60,7 +60,7 @@ export async function fullDatabase() {
   await row(page, 'NOSPACE').waitFor({ state: 'detached' });
   await put('/accepted', '');
 
-  // A link to a compacted revision leads on to what is left of the key.
+  // A link to a compacted revision offers a link to the remaining history of the key.
   await page.goto(`${base}/console/#/key?key=/large&revision=${revisions[0]}`);
   await page.getByText(`Revision ${revisions[0]} is compacted`).waitFor();
   await page.locator('.value', { hasText: 'hhhh' }).waitFor();

@@ -94,7 +94,7 @@ public sealed class BackupTests : IDisposable
         Command watch = await ctl.TryAsync("watch", "new", "--rev=8");
         Assert.Contains("required revision has been compacted", watch.Error, StringComparison.Ordinal);
 
-        // The hash of a compacted store, with the row that has raised its revision, is computed as the cluster does.
+        // For a compacted store with a bumped revision, verification must compute the same hash as the cluster.
         await ctl.RunAsync("put", "new", "9");
         backup.Start();
         await backup.HasHashAsync(2_000_000_001);

@@ -20,7 +20,7 @@ public sealed class ObjectStorageTests : IDisposable
     [Theory]
     [InlineData("seaweedfs")]
     [InlineData("rclone")]
-    public async Task A_store_works_with_pages_parts_and_broken_connections_and_explains_wrong_settings(string kind)
+    public async Task An_S3_store_handles_paging_multipart_uploads_and_broken_connections_and_explains_wrong_settings(string kind)
     {
         await using S3Server server = await S3Server.StartAsync(kind, $"{_folder}/s3");
         S3Options options = server.Options with { PageLength = 2, PartLength = Part };

@@ -3,7 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>The commands of etcdctl that etcdutl carries out (spec 07 §8.5).</summary>
+/// <summary>Tests the etcdctl commands that are delegated to etcdutl (spec 07 §8.5).</summary>
 [UnsupportedOSPlatform("windows")]
 public sealed class OfflineCommandTests : IDisposable
 {
@@ -39,13 +39,13 @@ public sealed class OfflineCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task The_etcdutl_beside_etcdctl_takes_over_its_process_and_streams()
+    public async Task Etcdctl_replaces_its_process_with_the_etcdutl_in_the_same_folder()
     {
         string etcdctl = CopyOfEtcdctl();
         await File.WriteAllTextAsync($"{_folder}/etcdutl", "#!/bin/sh\nprintf '%s|' $$ \"$@\"\necho failed >&2\nexit 7\n");
         File.SetUnixFileMode($"{_folder}/etcdutl", UnixFileMode.UserRead | UnixFileMode.UserExecute);
 
-        // The shell prints its process id, which etcdctl inherits. Signals reach etcdutl because it has the same one.
+        // The shell prints its process id, which etcdctl inherits. etcdutl must keep that id too, so that signals reach it.
         Command command = await Command.RunAsync("/bin/sh",
             ["-c", "echo $$; exec \"$@\"", "sh", etcdctl, "snapshot", "restore", "--name", "a b", "--hex", "--", "-file"]);
 
@@ -54,7 +54,7 @@ public sealed class OfflineCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task Without_etcdutl_the_command_fails_and_says_where_it_has_looked()
+    public async Task Without_etcdutl_the_command_fails_and_lists_the_places_that_it_searched()
     {
         Command command = await Command.RunAsync(CopyOfEtcdctl(), ["snapshot", "status", "backup.db"],
             environment: new Dictionary<string, string> { ["PATH"] = _folder });

@@ -15,7 +15,7 @@ public sealed partial class OperatingPageTests : IDisposable
     private const string LostQuorum = "A lost quorum\n";
     private const string ChangeAddresses = "Change addresses\n";
 
-    /// <summary>The hosts that members move to. They stand for the page's addresses from 10.0.0.4 on.</summary>
+    /// <summary>The new hosts of moved members. They replace the addresses from 10.0.0.4 on in the guide's commands.</summary>
     private readonly Host[] _newHosts = Host.Loopbacks(4);
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
     private readonly List<string> _exports = [];

@@ -49,7 +49,7 @@ public sealed class UndoTests : IDisposable
         Command byTime = await Command.RunAsync(Programs.Etcdutl, ["undo", "--time=-1d", .. place]);
         Assert.Contains(aboutTimes, byTime.Error, StringComparison.Ordinal);
 
-        // An answer from a pipe is no confirmation.
+        // A "yes" from a pipe instead of a terminal does not count as confirmation.
         Command piped = await Command.RunAsync(Programs.Etcdutl, ["undo", "--revision=4", .. place], input: "yes\n");
         Assert.Equal((1, ""), (piped.ExitCode, await ctl.RunAsync("get", "/p/", "--prefix")));
         await Command.OutputAsync(Programs.Etcdutl, ["undo", "--revision=4", "--yes", .. place]);

@@ -13,7 +13,7 @@ public sealed class ComposeTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task The_services_found_a_cluster_and_keep_it_when_all_get_new_addresses()
+    public async Task The_compose_services_form_a_cluster_and_keep_it_when_all_their_addresses_change()
     {
         JsonObject services = await ReadServicesAsync();
         Assert.Equal(3, services.Count);
@@ -53,7 +53,7 @@ public sealed class ComposeTests : IDisposable
             containers.ExecUntilAsync(service.Key, "", Words(service.Value!["healthcheck"]!["test"])[1..])));
     }
 
-    /// <summary>Has Compose validate the file and resolve its anchors, which needs no container engine.</summary>
+    /// <summary>Runs Docker Compose to validate the file and resolve its YAML anchors, which needs no container engine.</summary>
     private static async Task<JsonObject> ReadServicesAsync()
     {
         Needs.Require(File.Exists("/usr/bin/docker-compose"), "docker-compose is not installed");

@@ -3,8 +3,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Deployments;
 
 /// <summary>
-/// Runs command lines as a container engine would: each in namespaces of its own, with its volumes, a read-only root and a new
-/// address at each start. Names come from a private hosts file alone, and appear when the test publishes them.
+/// Runs commands as a container engine would: each in its own namespaces, with its volumes, a read-only root and a new address at
+/// each start. Host names are resolved only through a private hosts file, which the test updates explicitly.
 /// </summary>
 internal sealed class Containers(NamespaceNetwork network, string folder) : IAsyncDisposable
 {
@@ -127,7 +127,7 @@ internal sealed class Containers(NamespaceNetwork network, string folder) : IAsy
         await network.DisposeAsync();
     }
 
-    /// <summary>Returns the arguments of ip(8) that run a program of the image in a container.</summary>
+    /// <summary>Returns the arguments for ip(8) that run one of the image's programs in a container.</summary>
     private string[] Inside(ContainerSpec spec, Host host, string[] command) =>
     [
         "netns", "exec", host.NetworkNamespace!, "unshare", "--mount", "--uts", "sh", "-c", Enter, "enter", folder, spec.Name,

@@ -8,7 +8,10 @@ internal static class DeployFolder
 {
     public static string PathOf(string name) => Path.Combine(Programs.Root, "deploy", name);
 
-    /// <summary>The variables that the image sets, without PATH: the tests make containers with programs of the host.</summary>
+    /// <summary>
+    /// The environment variables that the image sets. PATH is left out, because the tests run programs of the host in the
+    /// containers.
+    /// </summary>
     public static Dictionary<string, string> ImageVariables() =>
         JsonNode.Parse(File.ReadAllText(PathOf("image/config.json")))!["Env"]!.AsArray()
             .Select(variable => $"{variable}".Split('=', 2)).Where(pair => pair[0] != "PATH")
@@ -18,7 +21,7 @@ internal static class DeployFolder
     public static string Block(string text) => File.ReadAllText(PathOf("README.md")).Split("```")
         .Where((part, index) => index % 2 == 1 && part.Contains(text, StringComparison.Ordinal)).Single();
 
-    /// <summary>Returns the words from "etcdctl" on of the README's line that contains both texts.</summary>
+    /// <summary>Finds the line of the README that contains both texts, and returns its words starting at "etcdctl".</summary>
     public static string[] Etcdctl(string tool, string command) =>
     [
         .. File.ReadLines(PathOf("README.md")).First(line => line.StartsWith(tool, StringComparison.Ordinal)

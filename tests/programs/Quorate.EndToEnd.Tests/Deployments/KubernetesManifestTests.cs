@@ -32,7 +32,8 @@ public sealed class KubernetesManifestTests : IDisposable
         await KubectlAsync("label", "namespace", StatefulSet.Namespace, "pod-security.kubernetes.io/warn=restricted");
         await KubectlAsync("apply", "--validate=strict", $"--filename={DeployFolder.PathOf("kubernetes")}");
 
-        // The API server does not check that the objects fit together, or that they let pods start without each other.
+        // Check what the API server does not: that the objects refer to each other correctly, and that pods can start
+        // independently.
         const string Labels = """{"app.kubernetes.io/name":"etcd"}""";
         Assert.Equal($"etcd Parallel {Labels};etcd None true {Labels};etcd-client {Labels};1 {Labels}", await KubectlAsync("get",
             "statefulset/etcd", "service/etcd", "service/etcd-client", "poddisruptionbudget/etcd", "--output=jsonpath="
@@ -43,7 +44,7 @@ public sealed class KubernetesManifestTests : IDisposable
     }
 
     [Fact]
-    public async Task The_pods_found_a_cluster_move_repair_a_lost_volume_grow_and_shrink()
+    public async Task The_pods_form_a_cluster_change_addresses_recover_from_a_lost_volume_and_scale_up_and_down()
     {
         StatefulSet set = await StatefulSet.ReadAsync(_folder);
         await Command.OutputAsync("bash", ["-e"],

@@ -4,11 +4,11 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Deployments;
 
-/// <summary>Makes containers of deploy/kubernetes/statefulset.yaml, as Kubernetes would.</summary>
-/// <param name="folder">Has a folder for each Secret, and gets one for each claimed volume.</param>
+/// <summary>Creates containers from deploy/kubernetes/statefulset.yaml, as Kubernetes would.</summary>
+/// <param name="folder">Contains a subfolder for each Secret. A subfolder is created in it for each claimed volume.</param>
 internal sealed class StatefulSet(JsonNode manifest, string folder)
 {
-    /// <summary>The one in the README.</summary>
+    /// <summary>The Kubernetes namespace that deploy/README.md uses.</summary>
     public const string Namespace = "quorate";
 
     public int Replicas => (int)manifest["spec"]!["replicas"]!;
@@ -47,7 +47,7 @@ internal sealed class StatefulSet(JsonNode manifest, string folder)
             };
         }
 
-        // The first name is what a reverse lookup gives. The others stand for the search domains of a pod.
+        // A reverse lookup returns the first name. The other names imitate the DNS search domains of a pod.
         return new ContainerSpec(name, [$"{name}.{service}.cluster.local", $"{name}.{service}", service],
             [.. Container["command"]!.AsArray().Select(word => Expand(word, variables))], variables,
             Container["volumeMounts"]!.AsArray().ToDictionary(mount => $"{mount!["mountPath"]}", mount =>

@@ -3,10 +3,10 @@ using System.Text.RegularExpressions;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// Responses in which releases of etcd differ from each other, or Quorate from etcd on purpose. <see cref="PatchRules"/> has the
-/// requests whose effects differ between releases. Never generated are, because 3.5 differs from 3.7 in them: an undefined sort
-/// order (spec 02 §3); two alarm types at once (03 §4.1); watches from a negative revision (02 §7.1); and changes to the root
-/// role (03 §6.2).
+/// Lists the responses in which etcd releases differ from each other, or in which Quorate deliberately differs from etcd.
+/// <see cref="PatchRules"/> lists the requests whose effects differ between releases. The following requests are never generated,
+/// because 3.5 and 3.7 handle them differently: an undefined sort order (spec 02 §3); two alarm types at once (03 §4.1); watches
+/// from a negative revision (02 §7.1); and changes to the root role (03 §6.2).
 /// </summary>
 internal static partial class KnownDifferences
 {

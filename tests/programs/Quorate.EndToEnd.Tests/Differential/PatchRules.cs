@@ -46,7 +46,7 @@ internal sealed record PatchRules(Version Version, Version Go)
     /// <summary>Granting a permission on an invalid key range is rejected.</summary>
     public bool RefusesOddGrants => IsFrom(25, 8, 0);
 
-    /// <summary>More than twelve permissions of a role are always in the order of today's releases.</summary>
+    /// <summary>Whether a role with more than twelve permissions lists them in the same order as current etcd releases.</summary>
     public bool SortsManyPermissions => Go >= new Version(1, 24);
 
     private bool IsFrom(int patch34, int patch35, int patch36, int patch37 = 0) =>

@@ -150,7 +150,8 @@ internal sealed class RandomSteps
         TxnRequest txn = _keys.Txn(mayNest: isAlike || isForOurs);
         if (OperationsOf(txn).Any(operation => operation.RequestDeleteRange is { RangeEnd.Span: [0] }))
         {
-            // Go etcd stops if a put needs a key that such a range has deleted (spec 02 §5.3), so it has no answer to compare.
+            // Go etcd crashes if a put needs a key that the same transaction has deleted (spec 02 §5.3), so there would be no
+            // response to compare.
             foreach (PutRequest put in OperationsOf(txn).Select(operation => operation.RequestPut).OfType<PutRequest>())
             {
                 isForOurs |= _asksOurs && (put.IgnoreValue || put.IgnoreLease);

@@ -131,7 +131,7 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys, P
 
     private Step Grant(string? caller, string role)
     {
-        // Builds with an old Go order more than twelve permissions differently from today's etcd.
+        // etcd builds with an old Go compiler sort more than twelve permissions differently from current releases.
         _grants[role] = _grants.GetValueOrDefault(role) + 1;
         if (_grants[role] > MaxGrants && !rules.SortsManyPermissions)
         {

@@ -21,8 +21,9 @@ internal sealed class State
     public HashSet<long> Recreations { get; } = [];
 
     /// <summary>
-    /// Whether the next request needs permissions on two servers of different versions. etcd 3.7 judges empty ranges differently
-    /// from earlier versions (spec 03 §6.6). The members of one cluster have one version.
+    /// Whether the next request is subject to permission checks on two servers of different versions. etcd 3.7 checks empty
+    /// ranges differently from earlier versions (spec 03 §6.6). This cannot happen within one cluster, whose members use the same
+    /// version.
     /// </summary>
     public bool DisagreesOnEmptyRanges { get; set; }
 

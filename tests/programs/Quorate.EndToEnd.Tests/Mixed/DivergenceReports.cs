@@ -6,7 +6,9 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 /// <summary>Reads what a Quorate member has found by comparing its keys with those of Go members.</summary>
 internal static class DivergenceReports
 {
-    /// <summary>Makes a member compare 200 times as often as usual, so that short tests give false alarms a chance.</summary>
+    /// <summary>
+    /// Makes a member compare its data 200 times as often as usual, so that even a short test would reveal false alarms.
+    /// </summary>
     public const string FrequentChecks = "--divergence-check-time=50ms";
 
     private const string Comparisons = "quorate_divergence_hash_comparisons_total ";

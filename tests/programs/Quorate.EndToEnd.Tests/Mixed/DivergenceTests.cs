@@ -2,14 +2,14 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>A Quorate member notices that a value in the database files of two Go members is not the one that it has.</summary>
+/// <summary>A Quorate member detects that two Go members have a different value in their database files than it has.</summary>
 [Interop]
 public sealed class DivergenceTests
 {
     [Theory]
     [InlineData("3.4", "3.4")]
     [InlineData("next", "3.5")]
-    public async Task A_member_that_differs_from_two_Go_members_stops_serving(string release, string version)
+    public async Task A_member_whose_data_differs_from_that_of_two_Go_members_stops_serving(string release, string version)
     {
         string go = Programs.Go(release, "etcd");
         await using TestCluster cluster = MixedClusters.Create(version, Host.Loopbacks(3), [go, go, Programs.Etcd]);

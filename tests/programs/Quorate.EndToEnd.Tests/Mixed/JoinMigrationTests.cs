@@ -5,14 +5,14 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>A cluster of Go etcd with mutual TLS and users becomes one of Quorate, while a client writes.</summary>
+/// <summary>Migrates a Go etcd cluster with mutual TLS and users to Quorate, while a client writes.</summary>
 [Interop]
 public sealed class JoinMigrationTests
 {
     private const string Version = "3.5";
 
     [Fact]
-    public async Task Join_and_member_remove_move_a_cluster_to_Quorate()
+    public async Task A_Go_etcd_cluster_is_migrated_to_Quorate_with_the_join_flag_and_member_remove()
     {
         using var certified = new CertifiedMembers();
         await using var cluster = new TestCluster();
@@ -105,7 +105,7 @@ public sealed class JoinMigrationTests
             }
             catch (EtcdException)
             {
-                // The put may have been done or not.
+                // The put may or may not have taken effect.
             }
 
             await Task.Delay(5, CancellationToken.None);

@@ -22,8 +22,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private readonly Queue<string> _recent = [];
 
     /// <summary>
-    /// Whether all members must apply a change of auth before the next request. An old patch release judges some entries
-    /// differently from the current ones, and only Quorate's check before proposing keeps those out of the log.
+    /// Whether all members must apply an auth change before the next request is sent. An old patch release checks the permissions
+    /// of some entries differently, and only Quorate's check before proposing keeps such entries out of the log.
     /// </summary>
     private bool NeedsWaits => !rules.JudgesTransactions;
 
@@ -124,7 +124,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         return answer;
     }
 
-    /// <summary>A request that may be proposed before a change of auth, and applied after it.</summary>
+    /// <summary>Returns a request that may be proposed before an auth change but applied after it.</summary>
     private static Step RacingRequest(Random random)
     {
         string? user = random.GetItems<string?>([null, "root", "u1", "u2"], 1)[0];

@@ -2,7 +2,9 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>Quorate refuses the data of etcd's v2 API, which it would destroy, and leaves it readable for etcd.</summary>
+/// <summary>
+/// Quorate refuses to start on data of etcd's v2 API, which it would destroy, and leaves that data readable for etcd.
+/// </summary>
 [Interop]
 public sealed class V2DataTests
 {
@@ -11,7 +13,7 @@ public sealed class V2DataTests
     [Theory]
     [InlineData("--snapshot-count=1")]
     [InlineData("--snapshot-count=1000")]
-    public async Task A_directory_with_a_key_in_its_snapshot_or_log_is_refused_until_the_operator_gives_it_up(string snapshots)
+    public async Task A_data_directory_with_v2_keys_is_rejected_until_the_operator_agrees_to_drop_them(string snapshots)
     {
         string go = Programs.Go("3.5", "etcd");
         await using TestCluster cluster = await TestCluster.StartAsync([go], "--enable-v2", snapshots);

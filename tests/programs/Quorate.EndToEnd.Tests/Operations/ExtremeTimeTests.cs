@@ -2,7 +2,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 
-/// <summary>A time that a program cannot use is refused with a message, not with an exception.</summary>
+/// <summary>A flag with an unusable duration is rejected with an error message instead of a stack trace.</summary>
 public sealed class ExtremeTimeTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-times-").FullName;
@@ -11,7 +11,7 @@ public sealed class ExtremeTimeTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public Task The_proxy_refuses_a_resolver_TTL_that_no_lease_can_have() => AssertRefusedAsync(Programs.Etcd,
+    public Task The_proxy_rejects_a_resolver_TTL_above_the_maximum_lease_TTL() => AssertRefusedAsync(Programs.Etcd,
         "invalid resolver-ttl", "grpc-proxy", "start", $"--listen-addr={_address}:23790", $"--endpoints={_address}:2379",
         $"--advertise-client-url={_address}:23790", "--resolver-prefix=p", $"--resolver-ttl={long.MaxValue}");
 
@@ -25,7 +25,7 @@ public sealed class ExtremeTimeTests : IDisposable
     [InlineData("dial-timeout", "0s")]
     [InlineData("keepalive-time", "-5s")]
     [InlineData("keepalive-timeout", "500ms")]
-    public Task A_backup_refuses_times_that_are_too_short_for_a_connection(string flag, string value) => AssertRefusedAsync(
+    public Task A_backup_rejects_connection_timeouts_that_are_too_short(string flag, string value) => AssertRefusedAsync(
         Programs.Etcdutl, $"--{flag} must be at least", "backup", "run", $"--to={_directory}", $"--endpoints={_address}:2379",
         $"--{flag}={value}");
 

@@ -2,7 +2,9 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 
-/// <summary>Members with --join come, lose their disks and are replaced, while writers use all members.</summary>
+/// <summary>
+/// Members started with --join are added, lose their disks and are replaced, while clients write through all members.
+/// </summary>
 public sealed class JoinUnderLoadTests : IAsyncDisposable
 {
     private readonly TestCluster _cluster = new();
@@ -36,7 +38,7 @@ public sealed class JoinUnderLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Each_member_in_turn_loses_its_disk_and_returns_with_the_same_command_line()
+    public async Task Each_member_in_turn_loses_its_disk_and_rejoins_with_the_same_command_line()
     {
         await FoundAsync("m1", "m2", "m3");
         await using var load = new WriteLoad([.. Members], writers: 2);
@@ -58,7 +60,7 @@ public sealed class JoinUnderLoadTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task The_leader_is_replaced_by_a_member_with_its_name_on_another_host(bool isDead)
+    public async Task The_leader_is_replaced_by_a_member_of_the_same_name_on_another_host(bool isDead)
     {
         await FoundAsync("m1", "m2", "m3");
         await using var load = new WriteLoad([.. Members], writers: 2);

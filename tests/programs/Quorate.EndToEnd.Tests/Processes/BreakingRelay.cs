@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Passes TCP connections on to a server, and breaks one when told how many more bytes may pass.</summary>
+/// <summary>Forwards TCP connections to a server. A test can make it break a connection after a given number of bytes.</summary>
 internal sealed class BreakingRelay : IDisposable
 {
     private readonly TcpListener _listener;

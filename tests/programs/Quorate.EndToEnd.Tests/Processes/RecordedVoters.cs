@@ -3,7 +3,7 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Keeps reading the voters of a cluster while its members change.</summary>
+/// <summary>Repeatedly reads and records the list of voters while the membership of a cluster changes.</summary>
 public sealed class RecordedVoters : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stop = new();
@@ -12,7 +12,7 @@ public sealed class RecordedVoters : IAsyncDisposable
 
     public RecordedVoters(Func<ClusterMember[]> members) => _reader = Task.Run(() => ReadAsync(members));
 
-    /// <summary>Asserts that there were always enough voters, and that none had a vote before it had started.</summary>
+    /// <summary>Asserts that there were always enough voters, and that no member became a voter before it had started.</summary>
     /// <param name="last">The voters at the end.</param>
     public async Task AssertSafeAsync(int fewest, IEnumerable<ClusterMember> last)
     {
@@ -32,7 +32,7 @@ public sealed class RecordedVoters : IAsyncDisposable
     {
         using var connections = new Connections();
 
-        // The last list is read after the stop.
+        // Read the member list once more after the stop was requested, to record the final state.
         for (int turn = 0, triesLeft = 100; triesLeft > 0; turn++)
         {
             bool isLast = _stop.IsCancellationRequested;

@@ -38,7 +38,9 @@ internal sealed class S3Server : IAsyncDisposable
 
     public string Endpoint => $"{(AuthorityFile is null ? "http" : "https")}://{Address}";
 
-    /// <summary>For a store in the test's own process. Nothing is left for the SDK to look up.</summary>
+    /// <summary>
+    /// The settings for a store inside the test process. They are complete, so that the AWS SDK does not look up any defaults.
+    /// </summary>
     public S3Options Options => new()
     {
         Endpoint = Endpoint,
@@ -47,7 +49,10 @@ internal sealed class S3Server : IAsyncDisposable
         AuthorityFile = AuthorityFile,
     };
 
-    /// <summary>For etcdutl. The variables keep the SDK from the machine's own profiles and from instance metadata.</summary>
+    /// <summary>
+    /// The environment variables for etcdutl. They keep the AWS SDK from reading the machine's own profiles and instance
+    /// metadata.
+    /// </summary>
     public Dictionary<string, string> Variables => new()
     {
         ["AWS_ENDPOINT_URL_S3"] = Endpoint,
@@ -110,7 +115,7 @@ internal sealed class S3Server : IAsyncDisposable
         ], environment: new Dictionary<string, string> { ["no_proxy"] = _address });
     }
 
-    /// <summary>Also waits until a file can be stored, which takes SeaweedFS longer than to answer.</summary>
+    /// <summary>Also waits until a file can be stored, because SeaweedFS responds to requests before it accepts files.</summary>
     private async Task MakeBucketAsync()
     {
         using var bucket = new BucketClient($"s3://{Bucket}", Options);

@@ -8,7 +8,7 @@ namespace Quorate.EndToEnd.Tests.Safety;
 public sealed class FailoverTests
 {
     [Fact]
-    public async Task A_write_that_a_killed_leader_never_saw_succeeds_although_no_election_timeout_ends()
+    public async Task A_write_that_the_killed_leader_never_received_succeeds_before_the_election_timeout()
     {
         await using TestCluster cluster =
             await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd], "--election-timeout=50000");
@@ -26,7 +26,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public async Task Killed_leaders_lose_and_repeat_no_write()
+    public async Task Killing_leaders_neither_loses_nor_duplicates_a_write()
     {
         int kills = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_LEADER_KILLS"), out int number) ? number : 3;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
@@ -46,7 +46,8 @@ public sealed class FailoverTests
         await load.AssertAllThereAsync(cluster.Members[0]);
         await cluster.AssertEqualHashesAsync();
 
-        // The writers put each key once, so each revision after the first has made a key.
+        // Each key is put once, so the number of keys must equal the number of revisions after the first. A duplicated write
+        // would break this.
         using var connection = new Connection(cluster.Members[0]);
         var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0), CountOnly = true };
         RangeResponse keys = await connection.Kv.RangeAsync(all, deadline: Connection.Within(30));

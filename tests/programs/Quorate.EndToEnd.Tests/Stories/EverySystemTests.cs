@@ -5,8 +5,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Stories;
 
 /// <summary>
-/// The three programs on the portable file layer. These are the end-to-end tests that also run on Windows and macOS; on Linux
-/// they run the code of macOS.
+/// Runs the three programs with the portable file system code. These end-to-end tests also run on Windows and macOS. On Linux
+/// they exercise the code for macOS.
 /// </summary>
 public sealed partial class EverySystemTests : IDisposable
 {
@@ -26,7 +26,7 @@ public sealed partial class EverySystemTests : IDisposable
             await using var client = new EtcdClient(await EndpointAsync(first));
             for (int key = 0; key < 20; key++)
             {
-                // The file outgrows its first mapping.
+                // Write so much that the database file outgrows its initial memory mapping.
                 await client.PutAsync($"large{key}", new string('x', 1 << 20));
             }
 
@@ -47,7 +47,7 @@ public sealed partial class EverySystemTests : IDisposable
 
         await RunAsync("etcdutl", ["snapshot", "restore", snapshot, "--data-dir", restored]);
 
-        // On Linux, this member uses the other implementation.
+        // On Linux, this member uses Linux's own file system code instead of the portable code.
         await using RunningProgram third = Start(restored, []);
         await using var reader = new EtcdClient(await EndpointAsync(third));
         Assert.Equal("hello", (await reader.GetAsync("greeting"))?.ValueText);

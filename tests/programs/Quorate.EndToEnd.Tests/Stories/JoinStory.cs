@@ -4,7 +4,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Stories;
 
-/// <summary>Runs the commands of "Start and add members" in docs/operating.md, with other addresses.</summary>
+/// <summary>Runs the commands of "Start and add members" in docs/operating.md, with different addresses.</summary>
 public sealed partial class JoinStory : IAsyncDisposable
 {
     private const string Voter = "this member is a voter of its cluster";
@@ -51,7 +51,7 @@ public sealed partial class JoinStory : IAsyncDisposable
     [Interop]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task A_member_joins_a_cluster_of_etcd_and_returns_after_a_lost_disk(string version)
+    public async Task A_member_joins_a_Go_etcd_cluster_and_rejoins_after_losing_its_disk(string version)
     {
         string etcd = Programs.Go(version, "etcd");
         await using TestCluster cluster = await TestCluster.StartAsync([etcd, etcd]);

@@ -5,7 +5,7 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Joining;
 
-/// <summary>Only a request founds a cluster, and only among members that all say that they are empty.</summary>
+/// <summary>A cluster is created only by "cluster init", and only if all members report that they have no data.</summary>
 public sealed class FoundingTests
 {
     private const string Name = "http://etcd:2379";
@@ -16,7 +16,7 @@ public sealed class FoundingTests
     public FoundingTests() => _joining = new JoiningCluster(_cluster);
 
     [Fact]
-    public void Members_wait_for_the_request_and_each_founding_has_new_ids()
+    public void Members_wait_for_cluster_init_and_each_new_cluster_gets_new_ids()
     {
         List<ulong> ids = [];
         for (int founding = 0; founding < 2; founding++)
@@ -37,7 +37,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Of_two_founders_at_once_at_most_one_succeeds()
+    public void Of_two_concurrent_cluster_init_requests_at_most_one_succeeds()
     {
         Task<Member>[] starts = StartAll();
         var delivery = new TaskCompletionSource();
@@ -58,7 +58,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void A_silent_member_prevents_the_founding()
+    public void Cluster_init_fails_if_a_member_does_not_answer()
     {
         StartAll();
         _cluster[2].IsConnected = false;
@@ -67,7 +67,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void A_survivor_without_a_quorum_prevents_the_founding()
+    public void Cluster_init_fails_if_a_member_still_has_data_from_a_cluster_that_lost_its_quorum()
     {
         Task<Member>[] starts = StartAll();
         _cluster.Wait(_joining.Found(_cluster[0]));
@@ -82,7 +82,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void A_request_for_an_earlier_run_has_no_effect()
+    public void A_cluster_init_request_from_before_the_restart_of_a_member_has_no_effect()
     {
         StartAll();
         string run = _joining[_cluster[0]].Describe().Run;
@@ -92,7 +92,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void A_host_name_must_lead_to_the_stated_number_of_members()
+    public void A_host_name_must_resolve_to_the_number_of_members_that_cluster_init_expects()
     {
         _joining.Names[Name] = [_cluster[0], _cluster[1]];
         Task<Member>[] starts = StartAll(new JoinSettings([Name]));
@@ -107,7 +107,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Members_with_different_lists_found_nothing()
+    public void Cluster_init_fails_if_members_have_different_join_lists()
     {
         _ = _joining.Start(_cluster[0], new JoinSettings([_cluster[0].ClientUrl, _cluster[2].ClientUrl]));
         _ = _joining.Start(_cluster[2], new JoinSettings([_cluster[1].ClientUrl, _cluster[2].ClientUrl]));
@@ -116,7 +116,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Members_with_one_name_found_nothing()
+    public void Cluster_init_fails_if_members_have_the_same_name()
     {
         _cluster[1].Adjust = options => options with { Name = "a" };
         StartAll();
@@ -125,7 +125,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void A_founder_that_crashes_before_its_first_entry_continues()
+    public void A_member_that_crashes_during_cluster_init_before_its_first_log_entry_continues_after_a_restart()
     {
         Task<Member>[] starts = StartAll();
         _cluster.Wait(_joining.Found(_cluster[0]));

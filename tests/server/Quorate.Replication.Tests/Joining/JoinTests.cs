@@ -6,7 +6,7 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Joining;
 
-/// <summary>Members with --join beside a cluster that was started with etcd's flags.</summary>
+/// <summary>Tests members that use --join to enter a cluster which was started with --initial-cluster.</summary>
 public sealed class JoinTests
 {
     private static readonly TimeSpan s_long = TimeSpan.FromSeconds(20);
@@ -41,7 +41,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_learner_stays_one_until_it_restarts_without_the_flag()
+    public void A_member_that_joined_as_a_learner_stays_a_learner_until_it_restarts_without_that_flag()
     {
         VirtualMember added = _cluster.AddMachine("d");
         _joining.Join(added, new JoinSettings([_cluster[0].ClientUrl]) { StaysLearner = true });
@@ -57,7 +57,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_waiting_member_finds_its_cluster_after_the_member_in_its_flag_has_gone()
+    public void A_waiting_member_still_joins_after_the_member_at_its_join_URL_was_removed()
     {
         ClusterMember learner = Add(_cluster.AddMachine("absent"), isLearner: true);
         VirtualMember added = _cluster.AddMachine("d");
@@ -75,7 +75,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_restart_needs_no_call()
+    public void A_member_with_data_restarts_even_if_its_join_URL_is_unreachable()
     {
         _cluster[2].Crash();
 
@@ -97,7 +97,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_wiped_member_waits_without_a_quorum_and_names_the_recovery()
+    public void A_wiped_member_waits_if_the_cluster_has_no_quorum_and_logs_how_to_recover()
     {
         _cluster[1].Crash();
         _cluster[2].Wipe();
@@ -110,7 +110,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_voter_that_is_listed_as_not_started_is_replaced_instead_of_taken_over()
+    public void A_voter_that_is_listed_as_not_started_is_replaced_by_a_new_member_instead_of_reusing_its_id()
     {
         VirtualMember added = _cluster.AddMachine("d");
         ClusterMember listed = Add(added, isLearner: false);
@@ -122,7 +122,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_namesake_at_another_url_waits_until_an_operator_adds_it_as_a_learner()
+    public void A_member_with_a_name_in_use_at_another_url_waits_until_an_operator_adds_it_as_a_learner()
     {
         VirtualMember namesake = _cluster.AddMachine("c");
         _cluster[2].Crash();
@@ -149,7 +149,7 @@ public sealed class JoinTests
     [Theory]
     [InlineData(true, "another running member answers")]
     [InlineData(false, "no call for member c")]
-    public void A_clone_on_another_host_does_not_replace_its_original(bool originalAnswers, string reason)
+    public void A_cloned_member_on_another_host_does_not_replace_the_original(bool originalAnswers, string reason)
     {
         VirtualMember clone = _cluster.AddMachine("c");
         clone.Adjust = options => options with { PeerUrls = [_cluster[2].PeerUrl] };
@@ -159,7 +159,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void Two_clusters_stop_the_start()
+    public void Start_fails_if_the_join_urls_belong_to_two_clusters()
     {
         VirtualMember stranger = _cluster.AddMachine("stranger"), added = _cluster.AddMachine("d");
         stranger.Adjust = options => options with { InitialCluster = [(stranger.Name, [stranger.PeerUrl])] };
@@ -175,7 +175,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void The_data_of_a_cluster_of_one_does_not_start_beside_the_cluster_of_join()
+    public void Start_fails_if_the_data_directory_belongs_to_another_cluster_than_the_join_urls()
     {
         VirtualMember added = _cluster.AddMachine("d");
         added.Adjust = options => options with { InitialCluster = [(added.Name, [added.PeerUrl])] };
@@ -196,7 +196,7 @@ public sealed class JoinTests
     [InlineData("http://127.0.0.1:2380", true, "cannot reach a loopback address")]
     [InlineData("http://localhost:2380", true, "cannot reach a loopback address")]
     [InlineData("http://wrong:2380", false, "does not reach itself")]
-    public void A_peer_url_that_the_others_cannot_use_is_not_stored(string url, bool reachesItself, string reason)
+    public void A_peer_url_that_other_members_cannot_reach_is_rejected(string url, bool reachesItself, string reason)
     {
         _cluster[2].Crash();
         _cluster[2].PeerUrl = reachesItself ? url : _cluster[2].PeerUrl;
@@ -225,7 +225,7 @@ public sealed class JoinTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_removed_member_stays_out_when_it_is_started_again(bool hasEmptyLog)
+    public void A_removed_member_does_not_rejoin_when_it_is_restarted(bool hasEmptyLog)
     {
         VirtualMember added = _cluster.AddMachine("d");
         _cluster.Loses = message => hasEmptyLog && message.To == added.Member?.Id;
@@ -239,7 +239,8 @@ public sealed class JoinTests
         {
             _cluster.Wait(_joining.Start(added));
 
-            // What the transport does when a peer refuses a removed member. A member with an empty log knows no peer.
+            // Report the removal as the transport does when a peer rejects a removed member. A member with an empty log contacts
+            // no peer, so it gets no such report.
             if (!hasEmptyLog)
             {
                 added.Running.ReportRemoved();
@@ -276,7 +277,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_database_without_its_log_does_not_count_as_a_lost_disk()
+    public void A_database_whose_WAL_is_missing_is_not_treated_as_a_lost_disk()
     {
         _cluster[2].Stop();
         _cluster[2].Adjust = options => options with { WalDirectory = "/not-mounted" };
@@ -292,7 +293,8 @@ public sealed class JoinTests
     [InlineData(4, false)]
     [InlineData(5, false)]
     [InlineData(5, true)]
-    public void A_member_has_the_version_of_its_cluster_also_after_a_restart(int minor, bool crashesBeforeFirstEntry)
+    public void A_joining_member_adopts_the_version_of_its_cluster_and_keeps_it_after_a_restart(
+        int minor, bool crashesBeforeFirstEntry)
     {
         var old = new VirtualCluster("a");
         old[0].CompatVersion = new Version(3, minor);
@@ -312,7 +314,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_that_has_only_its_log_left_has_the_version_of_its_cluster()
+    public void A_member_that_has_lost_everything_but_its_WAL_keeps_the_version_of_its_cluster()
     {
         var old = new VirtualCluster("a");
         old[0].CompatVersion = new Version(3, 5);
@@ -330,7 +332,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_that_is_older_than_the_cluster_does_not_add_itself()
+    public void A_member_whose_version_is_older_than_that_of_the_cluster_does_not_add_itself()
     {
         VirtualMember added = _cluster.AddMachine("d");
         added.CompatVersion = new Version(3, 5);
@@ -348,7 +350,7 @@ public sealed class JoinTests
         return _cluster.Wait(_cluster[0].Running.AddMemberAsync([machine.PeerUrl], isLearner, CancellationToken.None));
     }
 
-    /// <summary>Starts a machine, and asserts that it changes nothing and logs a text.</summary>
+    /// <summary>Starts a machine, and asserts that it logs the given text and does not change the membership.</summary>
     private Task<Member> AssertWaits(VirtualMember machine, string logged)
     {
         Task<Member> start = _joining.Start(machine);

@@ -17,13 +17,13 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     /// <summary>The changes that were requested, such as "add" or "remove", whether or not they were made.</summary>
     public List<string> Requests { get; } = [];
 
-    /// <summary>Machines that a host name stands for, by the URL with that name.</summary>
+    /// <summary>Maps a URL with a host name to the machines that this name resolves to.</summary>
     public Dictionary<string, VirtualMember[]> Names { get; } = [];
 
-    /// <summary>Whether changes are made, but their answers get lost.</summary>
+    /// <summary>Whether membership changes take effect but their responses are lost.</summary>
     public bool LosesAnswers { get; set; }
 
-    /// <summary>While this task runs, answers of waiting members are under way.</summary>
+    /// <summary>Responses from members that wait to join are delayed until this task completes.</summary>
     public Task Delivery { get; set; } = Task.CompletedTask;
 
     public Joiner this[VirtualMember machine] => _joiners[machine];

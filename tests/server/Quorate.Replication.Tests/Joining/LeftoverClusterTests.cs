@@ -3,13 +3,13 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Joining;
 
-/// <summary>Hosts on which etcd once ran alone are started with --join.</summary>
+/// <summary>Tests starting with --join on hosts that still have the data of a single-member cluster.</summary>
 public sealed class LeftoverClusterTests
 {
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void At_most_one_of_the_clusters_of_one_that_start_at_once_stays(bool haveSameIds)
+    public void If_several_former_single_member_clusters_start_with_join_at_once_at_most_one_keeps_running(bool haveSameIds)
     {
         var cluster = new VirtualCluster("a", "b", "c");
         foreach (VirtualMember machine in cluster.Machines)

@@ -3,21 +3,21 @@ using Quorate.Replication.Loop;
 namespace Quorate.Replication.Tests.Loop;
 
 /// <summary>
-/// Runs the windows of greedy members against a model of the log: a write takes a fixed time for disks and network, or as long as
-/// all work under way needs at a fixed rate, if that is longer.
+/// Tests the proposal window, which limits the bytes that a member has proposed but not yet applied. Members at full load write
+/// to a model of the log. In it, a write takes a fixed latency, or longer if the pending writes exceed the log's throughput.
 /// </summary>
 public sealed class LogWindowTests
 {
     private const long MaxSize = 128 << 20;
 
-    /// <summary>Bytes in a millisecond.</summary>
+    /// <summary>The throughput in bytes per millisecond.</summary>
     private const double Rate = 100_000;
 
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
     [InlineData(5)]
-    public void The_queue_stays_short_on_a_fast_log_however_many_members_are_flooded(int members)
+    public void The_proposal_queue_stays_short_on_a_fast_disk_however_many_members_are_overloaded(int members)
     {
         LogWindow[] windows = Windows(members, idleLatency: 1);
         Assert.InRange(Flood(windows, fixedTime: 1, rounds: 2000).Max(round => round.Latency), 1, 14);
@@ -27,7 +27,8 @@ public sealed class LogWindowTests
     [InlineData(5, 5)]
     [InlineData(100, 100)]
     [InlineData(1, 50)]
-    public void A_slow_disk_or_distant_peers_are_kept_busy_also_if_they_became_slow_under_load(double before, double after)
+    public void The_proposal_window_is_large_enough_for_a_slow_disk_or_distant_peers_even_if_they_slow_down_under_load(
+        double before, double after)
     {
         LogWindow[] windows = Windows(3, before);
         Flood(windows, before, rounds: 100);
@@ -37,7 +38,7 @@ public sealed class LogWindowTests
     }
 
     [Fact]
-    public void The_queue_gets_short_again_when_the_disk_recovers_under_load()
+    public void The_proposal_queue_shrinks_again_when_the_disk_recovers_under_load()
     {
         LogWindow[] windows = Windows(3, idleLatency: 1);
         Flood(windows, fixedTime: 50, rounds: 300);
@@ -45,7 +46,7 @@ public sealed class LogWindowTests
     }
 
     [Fact]
-    public void Single_stalls_do_not_widen_the_window()
+    public void Occasional_disk_stalls_do_not_enlarge_the_proposal_window()
     {
         LogWindow[] windows = Windows(1, idleLatency: 1);
         for (int stall = 0; stall < 20; stall++)
@@ -57,7 +58,7 @@ public sealed class LogWindowTests
     }
 
     [Fact]
-    public void A_window_that_is_not_full_does_not_grow() =>
+    public void A_proposal_window_that_is_not_full_does_not_grow() =>
         Assert.Equal(LogWindow.MinSize, Windows(1, idleLatency: 100)[0].Size);
 
     private static LogWindow[] Windows(int members, double idleLatency)
@@ -75,7 +76,7 @@ public sealed class LogWindowTests
         }
     }
 
-    /// <summary>Keeps all windows full. Times are in milliseconds.</summary>
+    /// <summary>Simulates members that always fill their proposal windows. Times are in milliseconds.</summary>
     private static List<(double Latency, long Cost)> Flood(LogWindow[] windows, double fixedTime, int rounds)
     {
         var results = new List<(double, long)>();

@@ -4,10 +4,13 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>A leader whose process ends is replaced at once, and the calls that waited for it get their outcome.</summary>
+/// <summary>A leader whose process exits is replaced at once, and the calls that were waiting for it complete.</summary>
 public sealed class FailoverTests
 {
-    /// <param name="order">The followers that notice the end, by their places; a space lets the members react in between.</param>
+    /// <param name="order">
+    /// The indexes of the followers in the order in which they notice that the leader has stopped. A space lets the members react
+    /// in between.
+    /// </param>
     [Theory]
     [InlineData(3, "01")]
     [InlineData(3, "0 1")]
@@ -16,7 +19,8 @@ public sealed class FailoverTests
     [InlineData(5, "0 1 2")]
     [InlineData(5, "3 2 1")]
     [InlineData(5, "1 30 2")]
-    public void Followers_that_notice_the_end_of_the_leader_elect_another_in_one_term_without_a_timeout(int size, string order)
+    public void Followers_that_notice_that_the_leader_has_stopped_elect_another_in_one_term_without_a_timeout(
+        int size, string order)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(size);
         ulong term = leader.Running.Term;
@@ -36,7 +40,8 @@ public sealed class FailoverTests
     [InlineData(0, 1)]
     [InlineData(1, 0)]
     [InlineData(1, 1)]
-    public void The_follower_with_the_longer_log_takes_over_whichever_notices_first(int longer, int first)
+    public void The_follower_with_the_longer_log_becomes_leader_whichever_follower_notices_the_failure_first(
+        int longer, int first)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(3);
         cluster.Loses = message => message.To == followers[1 - longer].Running.Id;
@@ -57,7 +62,8 @@ public sealed class FailoverTests
     [InlineData(3, 1, true)]
     [InlineData(5, 2, true)]
     [InlineData(3, 2, false)]
-    public void False_reports_do_not_unseat_the_leader_without_a_majority_or_without_pre_votes(int size, int reporters,
+    public void False_reports_that_the_leader_has_stopped_do_not_depose_it_without_a_majority_or_without_pre_vote(
+        int size, int reporters,
         bool hasPreVote)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(size, hasPreVote);
@@ -73,11 +79,13 @@ public sealed class FailoverTests
         Assert.Equal((true, term), (leader.Running.IsLeader, leader.Running.Term));
     }
 
-    /// <summary>A rival whose timeout has ended does not give up, so asking again could split the votes.</summary>
+    /// <summary>
+    /// A rival whose election timeout has expired keeps campaigning, so competing with it again could split the votes.
+    /// </summary>
     [Theory]
     [InlineData(3)]
     [InlineData(5)]
-    public void After_the_election_timeout_an_early_pre_candidate_grants_the_pre_vote_of_a_rival_with_a_lower_id(int size)
+    public void After_the_election_timeout_a_follower_that_campaigned_early_grants_a_pre_vote_to_a_rival_with_a_lower_id(int size)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(size);
         VirtualMember early = followers[^1];
@@ -121,7 +129,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public void A_write_whose_first_copy_reaches_the_old_leader_after_the_election_is_applied_once()
+    public void A_retried_write_is_applied_once_even_if_the_original_reaches_the_old_leader_after_the_election()
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(3);
         leader.IsConnected = false;
@@ -139,7 +147,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public void A_write_that_may_be_inside_a_snapshot_is_not_repeated()
+    public void A_write_is_not_retried_if_a_received_snapshot_may_already_contain_it()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Adjust = options =>

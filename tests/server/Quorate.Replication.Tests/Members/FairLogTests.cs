@@ -6,7 +6,10 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Callers share the log: whatever one of them sends, little of it is ahead of another's write.</summary>
+/// <summary>
+/// Callers share the Raft log fairly: however much one caller sends, only a little of it is queued ahead of another caller's
+/// write.
+/// </summary>
 public sealed class FairLogTests
 {
     private readonly VirtualCluster _cluster = VirtualCluster.Started("a", "b", "c");
@@ -20,7 +23,7 @@ public sealed class FairLogTests
     [InlineData(true, 6000, 100, 300)]
     [InlineData(false, 20, 300_000, 1)]
     [InlineData(true, 20, 300_000, 1)]
-    public void A_small_put_passes_the_waiting_puts_of_another_caller(bool atFollower, int count, int size, int mostAhead)
+    public void A_small_put_overtakes_the_queued_puts_of_another_caller(bool atFollower, int count, int size, int mostAhead)
     {
         VirtualMember machine = atFollower ? Follower : _cluster.Leader;
         Task<object>[] flood = Flood(machine, _greedy, count, () => Put(size));
@@ -29,7 +32,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void A_small_put_passes_the_large_puts_of_the_same_caller()
+    public void A_small_put_overtakes_the_large_puts_of_the_same_caller()
     {
         Flood(_cluster.Leader, _greedy, 20, () => Put(300_000));
         Assert.Equal(1, WritesAheadOf(Propose(_cluster.Leader, _greedy, Put(1))));
@@ -43,7 +46,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void Two_greedy_callers_get_the_same_number_of_bytes_into_the_log()
+    public void Two_callers_at_full_load_get_the_same_number_of_bytes_into_the_log()
     {
         Task<object>[] large = Flood(_cluster.Leader, _greedy, 40, () => Put(400_000));
         Task<object>[] smaller = Flood(_cluster.Leader, _other, 40, () => Put(100_000));
@@ -72,7 +75,7 @@ public sealed class FairLogTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_call_that_ends_before_its_turn_is_never_proposed(bool byToken)
+    public void A_call_that_is_cancelled_while_it_is_queued_is_never_proposed(bool byToken)
     {
         Task<object>[] flood = Flood(_cluster.Leader, _greedy, 3, () => Put(300_000));
         using var cancellation = new CancellationTokenSource();
@@ -94,7 +97,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void Cancelling_proposed_writes_makes_no_room_until_they_are_applied()
+    public void Cancelled_writes_that_were_already_proposed_count_towards_the_proposal_window_until_they_are_applied()
     {
         VirtualMember leader = _cluster.Leader;
         leader.MayRun = loop => loop != "applier";
@@ -110,7 +113,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void A_write_that_is_lost_on_the_way_to_the_leader_does_not_hold_up_later_ones_until_they_time_out()
+    public void A_write_that_is_lost_on_the_way_to_the_leader_does_not_block_later_writes_until_its_timeout()
     {
         int forwarded = 0;
         _cluster.Loses = message => message.Type == MessageType.Prop && forwarded++ == 0;
@@ -120,9 +123,9 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void With_slow_disks_each_sync_covers_much_more_than_the_smallest_window()
+    public void With_slow_disks_each_sync_covers_many_more_writes_than_the_minimum_proposal_window()
     {
-        // The smallest window holds 16 of these puts, so it would take 100 syncs.
+        // The minimum proposal window holds 16 of these puts, so they would need 100 syncs if the window did not grow.
         _cluster.Machines.ForEach(machine => machine.MayRun = loop => loop != "log-writer");
         Task<object>[] flood = Flood(_cluster.Leader, _greedy, 1600, () => Put(15_000));
         for (int sync = 0; sync < 15; sync++)
@@ -136,7 +139,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void While_the_database_is_slow_a_greedy_caller_waits_and_the_applier_does_not()
+    public void A_slow_database_throttles_a_caller_at_full_load_without_blocking_the_apply_loop()
     {
         VirtualMember leader = _cluster.Leader;
         leader.MayRun = loop => loop != "committer";
@@ -152,7 +155,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void Expiring_leases_and_a_greedy_caller_take_turns()
+    public void Lease_expirations_and_a_caller_at_full_load_share_the_log_fairly()
     {
         const int Leases = 3000;
         VirtualMember leader = _cluster.Leader;
@@ -160,7 +163,7 @@ public sealed class FairLogTests
         _cluster.Wait(Task.WhenAll(Flood(leader, _other, Leases,
             () => new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { ID = ++id, TTL = 2 } })));
 
-        // The flood begins when the first expired leases are proposed. No time passes after that.
+        // Start the load when the first lease expirations are proposed. Virtual time does not advance after that.
         var leasesAtPut = new List<int>();
         leader.Running.Keyspace.Changed += (_, _) => leasesAtPut.Add(leader.Running.Leases.Count);
         leader.MayRun = loop => loop != "applier";
@@ -183,7 +186,7 @@ public sealed class FairLogTests
         CancellationToken cancellation = default) =>
         ((IMember)machine.Running).ProposeAsync(request, call, cancellation).AsTask();
 
-    /// <summary>Sends many requests, and lets the member propose as many as it will.</summary>
+    /// <summary>Sends many requests, and runs the member until it proposes no more of them.</summary>
     private static Task<object>[] Flood(VirtualMember machine, Call call, int count, Func<InternalRaftRequest> request)
     {
         Task<object>[] calls = [.. Enumerable.Range(0, count).Select(_ => Propose(machine, call, request()))];

@@ -84,7 +84,7 @@ public sealed class ForeignEntriesTests
     }
 
     [Fact]
-    public void After_a_restart_new_members_get_the_state_and_do_not_apply_the_earlier_entries()
+    public void After_a_restart_new_members_receive_a_snapshot_instead_of_applying_the_earlier_entries()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster.Put(cluster[0], "key", "value");

@@ -49,7 +49,7 @@ public sealed class LeaseCheckpointTests
                 .AsTask());
         cluster.RunFor(TimeSpan.FromMinutes(4));
 
-        // The next entry is the checkpoint. The leader is cut off as it sends it.
+        // The next log entry is the lease checkpoint. Disconnect the leader just as it sends that entry.
         cluster.Loses = message => !(first.IsConnected = message.Entries.Count == 0);
         cluster.Until(() => !first.IsConnected);
         cluster.Loses = null;

@@ -3,10 +3,12 @@ using Quorate.Protocol;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Virtual clusters in which some members pass for Go etcd, and differences between their keys.</summary>
+/// <summary>Creates virtual clusters in which some members pretend to be Go etcd, and makes the data of members differ.</summary>
 public static class MixedClusters
 {
-    /// <summary>Starts a cluster with 20 keys, at revision 21. Members whose names begin with "go" pass for Go etcd.</summary>
+    /// <summary>
+    /// Starts a cluster with 20 keys, at revision 21. Members whose names begin with "go" pretend to be Go etcd.
+    /// </summary>
     /// <param name="names">The names of the members, separated by spaces.</param>
     public static VirtualCluster Start(string names, Action<VirtualMember>? prepare = null)
     {
@@ -35,7 +37,7 @@ public static class MixedClusters
         cluster.Settle();
     }
 
-    /// <summary>Changes the keys of each member outside the log.</summary>
+    /// <summary>Changes the keys of each member directly, bypassing the Raft log.</summary>
     /// <param name="valueOf">Returns a member's value of the key "planted"; null to leave the member as it is.</param>
     public static void Plant(this VirtualCluster cluster, Func<VirtualMember, string?> valueOf)
     {
@@ -49,7 +51,7 @@ public static class MixedClusters
         }
     }
 
-    /// <summary>Gives the Quorate members another value of one key than the Go members, at the same revision.</summary>
+    /// <summary>Gives one key a different value on the Quorate members than on the Go members, at the same revision.</summary>
     public static void PlantOtherValue(this VirtualCluster cluster) =>
         cluster.Plant(machine => machine.ImitatesGo ? "theirs" : "ours");
 

@@ -80,7 +80,8 @@ public sealed class ProposalRulesTests
     [InlineData(7, "npo", Denied, Denied)]
     [InlineData(7, "pnq", Denied, "done")]
     [InlineData(7, "npq", "done", "done")]
-    public void An_empty_range_is_judged_by_the_cluster_version_and_not_proposed_if_members_may_disagree(int minor, string ends,
+    public void The_cluster_version_decides_the_permission_for_an_empty_range_and_ambiguous_requests_are_not_proposed(
+        int minor, string ends,
         string proposed, string applied)
     {
         VirtualCluster cluster = Start(new(3, minor));

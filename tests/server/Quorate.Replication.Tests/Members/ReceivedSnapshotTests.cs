@@ -90,11 +90,11 @@ public sealed class ReceivedSnapshotTests
         }
     }
 
-    /// <summary>Windows replaces the database in two steps, and between them there is none.</summary>
+    /// <summary>On Windows, the database is replaced in two renames, and between them there is no database file.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_crashes_while_it_replaces_its_database_finishes_that_by_itself(bool isLikeWindows)
+    public void A_member_that_crashes_while_replacing_its_database_completes_the_replacement_after_a_restart(bool isLikeWindows)
     {
         _lagging.Stop();
         _lagging.Disk = _lagging.Disk.Copy(1);

@@ -8,7 +8,7 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Quorate has no store for the data of etcd's v2 API, and must not drop it unasked.</summary>
+/// <summary>Quorate cannot store the data of etcd's v2 API, and must not discard it without the operator's consent.</summary>
 public sealed class V2KeysTests
 {
     private const string Refusal = "illegal v2store content";
@@ -18,7 +18,8 @@ public sealed class V2KeysTests
     [InlineData("""{"1":{"Children":{"key":{"Children":null}}}}""", true)]
     [InlineData("""{"2":{"Children":{"users":{"Children":{}},"enabled":{"Children":null}}}}""", false)]
     [InlineData("""{"2":{"Children":{"users":{"Children":{"root":{}}}}}}""", true)]
-    public void Keys_and_users_in_a_snapshot_are_found(string children, bool areFound) => Assert.Equal(areFound, V2Keys.AreIn(
+    public void V2_keys_and_users_in_a_snapshot_are_detected(
+        string children, bool areFound) => Assert.Equal(areFound, V2Keys.AreIn(
         new Snapshot(new SnapshotMetadata(1, 1, ConfState.Empty),
             Encoding.UTF8.GetBytes($$$"""{"Root":{"Children":{{{children}}} }}"""))));
 
@@ -28,7 +29,7 @@ public sealed class V2KeysTests
     [InlineData("PUT", "/2/users/root", true)]
     [InlineData("QGET", "", false)]
     [InlineData("DELETE", "/1/key", false)]
-    public void A_serving_member_reports_a_write_and_starts_again(string method, string path, bool isWrite)
+    public void A_running_member_reports_a_v2_write_and_can_still_restart(string method, string path, bool isWrite)
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember machine = cluster[0];
@@ -42,7 +43,7 @@ public sealed class V2KeysTests
 
         if (isWrite)
         {
-            // Without this file, the directory is like one that etcd has left.
+            // Without this file, the data directory looks like one that Go etcd has written.
             machine.Disk.Mount().Delete("/data/member/v2-ignored");
             string error = Assert.Throws<BootstrapException>(() => machine.Start()).Message;
             Assert.StartsWith(Refusal, error, StringComparison.Ordinal);
@@ -55,7 +56,7 @@ public sealed class V2KeysTests
     }
 
     [Fact]
-    public void A_joining_member_stops_at_a_write_in_the_log()
+    public void A_joining_member_stops_if_the_log_contains_a_v2_write()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         Propose(cluster, "PUT", "/1/key");
@@ -69,7 +70,7 @@ public sealed class V2KeysTests
     }
 
     [Fact]
-    public void A_joining_member_stops_at_a_snapshot_with_keys()
+    public void A_joining_member_stops_if_it_receives_a_snapshot_with_v2_keys()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster[0].Stop();
@@ -86,7 +87,7 @@ public sealed class V2KeysTests
     }
 
     [Fact]
-    public void A_member_that_lags_reports_a_snapshot_with_keys_and_starts_again()
+    public void A_lagging_member_reports_a_snapshot_with_v2_keys_and_can_still_restart()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         foreach (VirtualMember machine in cluster.Machines)

@@ -60,10 +60,10 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// <summary>If set, transforms each entry of the member list that this member reports to its peers.</summary>
     public Func<ClusterMember, ClusterMember>? ReportedMember { get; set; }
 
-    /// <summary>Whether peers take this member for one of Go etcd. It then makes no divergence check of its own.</summary>
+    /// <summary>Whether this member pretends to be Go etcd. If so, it does not run the divergence check itself.</summary>
     public bool ImitatesGo { get; set; }
 
-    /// <summary>Whether it leaves requests for its list of members unanswered, although it is connected.</summary>
+    /// <summary>Whether the member ignores requests for its member list, although it is connected.</summary>
     public bool IgnoresQuestions { get; set; }
 
     /// <summary>If set, transforms each hash that this member reports to its peers.</summary>
@@ -99,7 +99,9 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         Member = cluster.Wait(start);
     }
 
-    /// <summary>Takes over a member that was started in another way, before it uses this machine as its transport.</summary>
+    /// <summary>
+    /// Attaches a member that was started elsewhere. Call this before the member uses this machine as its transport.
+    /// </summary>
     public void Attach(Member member)
     {
         _peers.Clear();

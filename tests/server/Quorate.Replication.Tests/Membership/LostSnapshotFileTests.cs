@@ -60,7 +60,8 @@ public sealed class LostSnapshotFileTests
     [InlineData(null, false)]
     [InlineData(ConfChangeType.UpdateNode, false)]
     [InlineData(ConfChangeType.AddNode, true)]
-    public void A_stored_voter_that_was_a_learner_is_trusted_only_after_a_promotion(ConfChangeType? later, bool isTrusted)
+    public void A_former_learner_that_the_database_lists_as_a_voter_is_trusted_only_if_the_log_has_its_promotion(
+        ConfChangeType? later, bool isTrusted)
     {
         Dictionary<ulong, ClusterMember> members =
             new ulong[] { 1, 2 }.ToDictionary(id => id, id => new ClusterMember(id, [], "name", [], IsLearner: false));

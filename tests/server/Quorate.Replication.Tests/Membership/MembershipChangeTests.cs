@@ -60,7 +60,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void Beside_a_suspended_voter_that_is_still_connected_only_that_one_can_be_removed()
+    public void While_a_voter_is_suspended_but_still_connected_no_other_voter_can_be_removed()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);
@@ -75,7 +75,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void A_leader_that_has_just_lost_both_followers_removes_neither()
+    public void A_leader_that_has_just_lost_both_followers_refuses_to_remove_either()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);

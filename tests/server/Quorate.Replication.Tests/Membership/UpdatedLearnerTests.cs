@@ -10,8 +10,8 @@ using Quorate.Storage.Schema;
 namespace Quorate.Replication.Tests.Membership;
 
 /// <summary>
-/// When the URLs of a learner are updated, old patch releases of etcd store it as a voter, but their Raft keeps it a learner.
-/// These tests read the data of such a release, with the voter 1 and the learner 2.
+/// When the URLs of a learner are updated, old patch releases of etcd store it as a voter in the database, but it remains a
+/// learner in Raft. These tests read the data of such a release, in which member 1 is a voter and member 2 is a learner.
 /// </summary>
 public sealed class UpdatedLearnerTests : IDisposable
 {
@@ -37,7 +37,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     [Theory]
     [InlineData(null)]
     [InlineData("3.6.0")]
-    public void A_start_takes_the_roles_from_the_Raft_configuration_of_the_snapshot(string? storageVersion)
+    public void Voters_and_learners_are_read_from_the_Raft_configuration_of_the_snapshot_at_startup(string? storageVersion)
     {
         ClusterStore cluster = Fill(_backend, storageVersion, SnapshotIndex);
 
@@ -49,7 +49,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     [Theory]
     [InlineData(null)]
     [InlineData("3.6.0")]
-    public void A_start_without_a_snapshot_takes_the_roles_from_the_log(string? storageVersion)
+    public void Without_a_snapshot_voters_and_learners_are_read_from_the_log_at_startup(string? storageVersion)
     {
         ClusterStore cluster = Fill(_backend, storageVersion, 3);
 
@@ -82,7 +82,8 @@ public sealed class UpdatedLearnerTests : IDisposable
     [InlineData(null, false)]
     [InlineData(null, true)]
     [InlineData("3.6.0", true)]
-    public void A_start_does_not_repeat_a_promotion_that_was_refused(string? storageVersion, bool storesConfiguration)
+    public void A_rejected_promotion_does_not_take_effect_when_the_log_is_replayed_at_startup(
+        string? storageVersion, bool storesConfiguration)
     {
         ClusterStore cluster = Fill(_backend, storageVersion, SnapshotIndex + 1);
         if (storesConfiguration)
@@ -99,7 +100,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_start_keeps_a_learner_beyond_the_limit_if_the_database_has_it(bool wasAdded)
+    public void A_learner_beyond_the_maximum_number_is_kept_at_startup_if_the_database_lists_it(bool wasAdded)
     {
         ClusterStore cluster = Fill(_backend, null, SnapshotIndex + 1);
         var second = new ClusterMember(3, ["http://c:2380"], "", [], IsLearner: true);
@@ -114,7 +115,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     [Theory]
     [InlineData(null)]
     [InlineData("3.6.0")]
-    public void A_received_snapshot_takes_the_roles_from_its_Raft_configuration(string? storageVersion)
+    public void Voters_and_learners_are_read_from_the_Raft_configuration_of_a_received_snapshot(string? storageVersion)
     {
         using (Backend received = Backend.Open(_options.Files, "/received"))
         {

@@ -3,7 +3,9 @@ using Quorate.Replication.Tests.Members;
 
 namespace Quorate.Replication.Tests.Upkeep;
 
-/// <summary>A member notices that its keys differ from those of Go members, and acts only if a majority is against it.</summary>
+/// <summary>
+/// A member detects that its keys differ from those of Go members, and stops serving only if it differs from a majority.
+/// </summary>
 public sealed class DivergenceTests
 {
     private static readonly TimeSpan s_minute = TimeSpan.FromMinutes(1);
@@ -15,7 +17,8 @@ public sealed class DivergenceTests
     [InlineData("ours", null, 9)]
     [InlineData(null, "theirs", 0)]
     [InlineData(null, "theirs", 9)]
-    public void A_member_that_differs_from_a_majority_stops_within_a_minute_and_names_the_revision(string? ours, string? theirs,
+    public void A_member_whose_data_differs_from_the_majority_stops_within_a_minute_and_names_the_revision(
+        string? ours, string? theirs,
         int laterWrites)
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
@@ -31,7 +34,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_difference_is_found_while_writes_never_pause()
+    public void Diverged_data_is_detected_under_continuous_writes()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Plant(machine => machine.ImitatesGo ? null : "ours");
@@ -44,7 +47,7 @@ public sealed class DivergenceTests
     [InlineData(true, true)]
     [InlineData(false, true)]
     [InlineData(true, false)]
-    public void A_difference_is_found_while_writes_never_pause_and_one_side_has_refused_a_compaction(bool goIsAhead,
+    public void Diverged_data_is_detected_under_continuous_writes_even_if_one_side_has_rejected_a_compaction(bool goIsAhead,
         bool goAgrees)
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
@@ -54,7 +57,7 @@ public sealed class DivergenceTests
             cluster.Plant(machine => machine.ImitatesGo == goIsAhead ? machine.Name[..(goAgrees ? 1 : 3)] : null);
         }
 
-        // For the other side, this revision is in the future.
+        // The members with the lower revision reject this compaction, because they have not reached its revision.
         cluster.Compact(31);
         WriteDuringEachComparison(cluster);
         cluster.RunFor(s_minute);
@@ -62,7 +65,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void An_extra_revision_is_found_beside_etcd_3_4_after_the_next_write()
+    public void An_extra_revision_is_detected_in_a_cluster_with_etcd_3_4_after_the_next_write()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2", machine => machine.CompatVersion = new Version(3, 4));
         cluster.Plant(machine => machine.ImitatesGo ? null : "ours");
@@ -72,7 +75,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_difference_in_the_compacted_history_is_reported_with_a_bound()
+    public void A_divergence_in_compacted_history_is_reported_with_an_upper_bound_for_its_revision()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.PlantOtherValue();
@@ -83,7 +86,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_large_database_is_not_scanned_but_another_revision_is_found_within_a_minute()
+    public void A_large_database_is_not_hashed_but_a_different_revision_is_detected_within_a_minute()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2",
             machine => machine.Adjust = options => options with { DivergenceHashBytes = 1 });
@@ -106,7 +109,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void Another_value_in_a_large_database_is_found_by_the_hashes_that_compactions_have_stored()
+    public void A_different_value_in_a_large_database_is_detected_by_the_hashes_stored_during_compactions()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2",
             machine => machine.Adjust = options => options with { DivergenceHashBytes = 1 });
@@ -125,7 +128,7 @@ public sealed class DivergenceTests
     [InlineData("q go1", "No majority of the voters is known to agree")]
     [InlineData("q1 q2 go1 go2", "No majority of the voters is known to agree")]
     [InlineData("q1 q2 go1", "`etcdctl member replace go1`")]
-    public void Without_a_majority_against_it_a_member_only_warns(string names, string remedy)
+    public void A_member_only_warns_if_its_data_differs_from_that_of_a_minority(string names, string remedy)
     {
         VirtualCluster cluster = MixedClusters.Start(names);
         cluster.MoveLeader(cluster[0]);
@@ -143,7 +146,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void Peers_that_differ_from_each_other_are_no_majority()
+    public void Peers_whose_data_differs_from_each_other_do_not_count_as_a_majority()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Plant(machine => machine.Name);
@@ -152,7 +155,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_voter_that_is_down_counts_for_neither_side_until_it_returns()
+    public void A_voter_that_is_down_is_left_out_of_the_comparison_until_it_returns()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.MoveLeader(cluster[1]);
@@ -169,7 +172,8 @@ public sealed class DivergenceTests
     [Theory]
     [InlineData("q go1", "go2", false)]
     [InlineData("go1", "q", true)]
-    public void A_learner_adds_nothing_to_a_majority_but_can_differ_from_one(string voters, string learner, bool stops)
+    public void A_learner_does_not_count_towards_the_majority_but_can_be_found_to_differ_from_it(
+        string voters, string learner, bool stops)
     {
         VirtualCluster cluster = MixedClusters.Start(voters);
         cluster.RunFor(TimeSpan.FromSeconds(6));
@@ -200,7 +204,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_diverged_leader_hands_over_to_a_member_that_has_not_diverged()
+    public void A_diverged_leader_transfers_leadership_to_a_member_that_has_not_diverged()
     {
         VirtualCluster cluster = MixedClusters.Start("q1 q2 go1 go2 go3");
         cluster.MoveLeader(cluster[0]);
@@ -220,7 +224,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_write_that_only_a_diverged_member_and_a_lost_leader_have_stored_survives()
+    public void A_write_survives_even_if_only_a_diverged_member_and_a_lost_leader_have_stored_it()
     {
         VirtualCluster cluster = Diverged();
         cluster.MoveLeader(cluster[1]);
@@ -278,7 +282,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_member_that_is_recovered_as_a_new_cluster_serves_again()
+    public void A_diverged_member_serves_again_after_it_is_recovered_as_a_new_cluster()
     {
         VirtualCluster cluster = Diverged();
         cluster.Machines.ForEach(machine => machine.Stop());

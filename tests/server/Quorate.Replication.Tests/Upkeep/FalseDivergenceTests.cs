@@ -5,14 +5,15 @@ using Quorate.Replication.Tests.Members;
 namespace Quorate.Replication.Tests.Upkeep;
 
 /// <summary>
-/// Answers that differ although the keys do not. In each test a majority gives them. The simulator adds random faults.
+/// Tests cases in which a majority reports different hashes although the keys are the same. None may raise an alarm. The
+/// simulator covers this with random faults too.
 /// </summary>
 public sealed class FalseDivergenceTests
 {
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
-    public void Peers_that_apply_late_and_have_missed_a_compaction_raise_no_alarm(int minor)
+    public void Lagging_peers_that_have_not_applied_a_compaction_yet_raise_no_alarm(int minor)
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2", machine => machine.CompatVersion = new Version(3, minor));
         cluster.MoveLeader(cluster[0]);
@@ -26,7 +27,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void A_member_that_applies_late_raises_no_alarm()
+    public void A_member_that_applies_entries_late_raises_no_alarm()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.MoveLeader(cluster[1]);
@@ -39,7 +40,7 @@ public sealed class FalseDivergenceTests
 
     /// <summary>A peer that restarts between two requests, or installs a snapshot, can report an old revision.</summary>
     [Fact]
-    public void Wrong_answers_that_pass_raise_no_alarm_however_often_they_return()
+    public void Intermittent_wrong_hashes_raise_no_alarm_however_often_they_recur()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         foreach (VirtualMember go in cluster.Machines.Skip(1))
@@ -84,7 +85,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void Stored_hashes_that_differ_raise_no_alarm_if_the_computed_ones_agree()
+    public void Different_stored_hashes_raise_no_alarm_if_the_freshly_computed_hashes_agree()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Compact(5);
@@ -94,7 +95,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void Peers_that_report_the_revision_of_a_stored_hash_as_their_own_raise_no_alarm()
+    public void Peers_that_report_the_revision_of_a_stored_hash_as_their_current_revision_raise_no_alarm()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Compact(5);
@@ -104,7 +105,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void Hashes_with_another_compacted_revision_are_not_compared()
+    public void Hashes_are_not_compared_if_their_compacted_revisions_differ()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster[1].ReportedHash = cluster[2].ReportedHash = hash => hash with { Hash = 1, CompactRevision = 5 };
@@ -112,7 +113,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void Peers_without_a_route_for_hashes_raise_no_alarm()
+    public void Peers_that_do_not_serve_hashes_raise_no_alarm()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster[1].ReportedHash = cluster[2].ReportedHash = _ => null;

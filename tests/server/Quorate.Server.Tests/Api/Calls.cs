@@ -24,7 +24,7 @@ internal static class Calls
         return ((int)error.StatusCode, error.Status.Detail);
     }
 
-    /// <summary>Creates the context for calling a service directly. The call has an account and a budget of its own.</summary>
+    /// <summary>Creates the context for calling a service directly. The call gets its own memory budget.</summary>
     public static GatewayCall Context(CancellationToken cancellation)
     {
         var method = new Method<string, string>(MethodType.DuplexStreaming, "service", "method",

@@ -17,7 +17,7 @@ public sealed class DivergedMemberTests
         ((int)StatusCode.Unavailable, $"etcdserver: member has diverged: {Reason}");
 
     [Fact]
-    public async Task Calls_are_refused_except_those_that_inspect_the_member()
+    public async Task A_diverged_member_rejects_all_calls_except_those_that_inspect_it()
     {
         await using TestServer server = await TestServer.StartAsync();
         var maintenance = new Maintenance.MaintenanceClient(server.Channel);
@@ -36,7 +36,7 @@ public sealed class DivergedMemberTests
     }
 
     [Fact]
-    public async Task Running_watches_renewals_locks_and_observers_end()
+    public async Task Open_watches_lease_renewals_lock_requests_and_election_observers_end_when_the_member_diverges()
     {
         await using TestServer server = await TestServer.StartAsync();
         var leases = new Lease.LeaseClient(server.Channel);
@@ -66,7 +66,7 @@ public sealed class DivergedMemberTests
     }
 
     [Fact]
-    public async Task The_member_is_alive_but_neither_ready_nor_healthy()
+    public async Task A_diverged_member_is_alive_but_neither_ready_nor_healthy()
     {
         await using TestServer server = await TestServer.StartAsync();
         using AsyncServerStreamingCall<HealthCheckResponse> health =

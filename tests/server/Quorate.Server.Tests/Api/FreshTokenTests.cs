@@ -5,7 +5,7 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Calls at a member that has not yet applied a login or another change of users (spec 03 §6.4).</summary>
+/// <summary>Tests calls to a member that has not yet applied a login or another auth change (spec 03 §6.4).</summary>
 public sealed class FreshTokenTests
 {
     private readonly VirtualCluster _cluster = VirtualCluster.Started("a", "b", "c");
@@ -24,7 +24,7 @@ public sealed class FreshTokenTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void A_member_catches_up_with_the_login_before_it_judges_a_token(string path, bool knowsThatAuthIsOn)
+    public void A_member_waits_until_it_has_applied_the_login_before_it_validates_a_token(string path, bool knowsThatAuthIsOn)
     {
         SetPaused(!knowsThatAuthIsOn);
         Apply(new InternalRaftRequest { AuthEnable = new AuthEnableRequest() });
@@ -38,7 +38,7 @@ public sealed class FreshTokenTests
     }
 
     [Fact]
-    public void A_token_with_an_index_that_the_log_has_not_reached_is_refused_without_waiting_for_it()
+    public void A_token_with_a_log_index_in_the_future_is_rejected_without_waiting()
     {
         Apply(new InternalRaftRequest { AuthEnable = new AuthEnableRequest() });
 

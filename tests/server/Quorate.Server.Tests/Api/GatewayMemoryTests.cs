@@ -25,7 +25,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public async Task A_stalled_upload_loses_its_memory_to_a_smaller_caller_and_gets_a_clear_error()
+    public async Task A_stalled_upload_is_evicted_for_a_smaller_caller_and_gets_a_clear_error()
     {
         await using Stream stalled = await StallAsync(1_000_000, "");
         Assert.True(SpinWait.SpinUntil(() => _server.Context.Accounts.Budget.Used >= 1_000_000, s_timeout));
@@ -43,7 +43,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_transaction_whose_response_finds_no_memory_reports_that_it_was_applied()
+    public async Task A_transaction_whose_response_does_not_fit_into_the_memory_budget_reports_that_it_was_applied()
     {
         Accounts accounts = _server.Context.Accounts;
         _server.Member.Keyspace.Changed += (_, _) => accounts.Create().Reserve(evict: null).TryAdd(Limit - accounts.Budget.Used);
@@ -66,7 +66,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     [Theory]
     [InlineData("/v3/kv/put")]
     [InlineData("/v3/lease/keepalive")]
-    public async Task A_request_over_a_WebSocket_that_does_not_fit_is_refused(string path)
+    public async Task A_WebSocket_request_that_exceeds_the_memory_budget_is_refused(string path)
     {
         using var timeout = new CancellationTokenSource(s_timeout);
         using var socket = new ClientWebSocket();
@@ -83,7 +83,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     [InlineData("{\"}\\\"}\":\"\\\\\"}}", 13)]
     [InlineData("{\"a\":", -1)]
     [InlineData("[{}]", -2)]
-    public void The_end_of_an_object_is_found_when_it_arrives_byte_by_byte(string json, int end)
+    public void The_end_of_a_JSON_object_is_found_when_it_arrives_byte_by_byte(string json, int end)
     {
         var scanner = default(JsonObjectScanner);
         long length = Encoding.UTF8.GetBytes(json)

@@ -20,7 +20,7 @@ public sealed class HeavyTxnTests
     };
 
     [Fact]
-    public void The_parts_of_an_encoded_transaction_include_those_of_nested_ones()
+    public void Counting_the_parts_of_an_encoded_transaction_includes_nested_transactions()
     {
         TxnRequest txn = Nest(s_get, 3, 4);
         txn.Compare.Add(new Compare { Key = Calls.Bytes("k"), Version = -1 });
@@ -30,7 +30,7 @@ public sealed class HeavyTxnTests
     }
 
     [Fact]
-    public async Task Nesting_cannot_multiply_the_limit_of_operations_without_bound()
+    public async Task Nested_transactions_cannot_exceed_the_operation_limit_without_bound()
     {
         await using TestServer server = await TestServer.StartAsync();
         TxnRequest allowed = Nest(s_get, 64, 64), refused = Nest(s_get, 35, 35, 35);
@@ -97,7 +97,7 @@ public sealed class HeavyTxnTests
     }
 
     [Fact]
-    public void Merged_deletions_cover_the_same_keys_as_the_single_ones()
+    public void Merged_delete_ranges_cover_the_same_keys_as_the_original_ranges()
     {
         var random = new Random(1);
         ByteString RandomKey() => ByteString.CopyFrom([.. random.GetItems<byte>([0, 1, 2, 3], random.Next(1, 4))]);

@@ -69,7 +69,7 @@ public sealed class LargeResponseTests : IDisposable
     [InlineData(7)]
     [InlineData(16 * 1024)]
     [InlineData(1 << 24)]
-    public void The_gRPC_body_is_the_same_in_pieces_of_any_size(int pieceSize)
+    public void The_gRPC_body_is_identical_whatever_chunk_size_it_is_encoded_with(int pieceSize)
     {
         var body = new LazyBody(_response);
         byte[] bytes = new byte[body.Size];
@@ -84,7 +84,7 @@ public sealed class LargeResponseTests : IDisposable
     }
 
     [Fact]
-    public void The_JSON_comes_in_small_pieces_even_for_large_keys_and_values()
+    public void The_JSON_response_is_written_in_small_chunks_even_for_large_keys_and_values()
     {
         ArrayBufferWriter<byte> inPieces = new(), whole = new();
         using var writer = new Utf8JsonWriter(inPieces, GatewayMethod.JsonOptions);

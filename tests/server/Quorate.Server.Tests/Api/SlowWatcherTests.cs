@@ -11,7 +11,9 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Watchers whose clients are in the middle of a large response, by each route. The budget's time is virtual.</summary>
+/// <summary>
+/// Tests watchers whose clients have read only part of a large response, over each protocol. The memory budget uses virtual time.
+/// </summary>
 public sealed class SlowWatcherTests : IAsyncLifetime
 {
     private const int Limit = 24_000_000;
@@ -50,7 +52,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         _time.Advance(MemoryBudget.StallTime);
         await body.ReadExactlyAsync(start.AsMemory(1000), _timeout.Token);
 
-        // This caller is the largest, so it can get the watcher's memory only if that has stalled.
+        // This caller holds the most memory, so it can evict the watcher only if the watcher has stalled.
         using (Reservation other = _accounts.Create().Reserve(evict: null))
         {
             other.TryAdd(Limit - ValueSize);
@@ -60,7 +62,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watcher_that_has_stalled_is_reset_with_a_code_that_does_not_claim_an_unprocessed_stream()
+    public async Task A_stalled_watch_stream_is_reset_with_a_code_other_than_REFUSED_STREAM()
     {
         const int InternalError = 2;
         await PutAsync("a", 4 * ValueSize);
@@ -110,7 +112,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task JSON_in_pieces_has_the_same_content_as_gRPC_wherever_the_pieces_end()
+    public async Task A_JSON_response_has_the_same_content_as_the_gRPC_response_wherever_it_is_split_into_chunks()
     {
         var lease = new Lease.LeaseClient(_server.Channel);
         long id = (await lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 3600 })).ID;

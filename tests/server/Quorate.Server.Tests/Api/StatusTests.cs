@@ -3,11 +3,14 @@ using Quorate.Replication.Tests.Members;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>The errors of a status, in which programs take any text for ill health (spec 03 §4.2).</summary>
+/// <summary>
+/// Tests the field "errors" of a status response. Tools treat any text in it as a sign that the member is unhealthy (spec 03
+/// §4.2).
+/// </summary>
 public sealed class StatusTests
 {
     [Fact]
-    public void A_peer_with_an_old_patch_release_is_a_notice_and_not_an_error()
+    public void A_peer_with_an_old_patch_release_is_reported_as_a_notice_and_not_as_an_error()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster[1].ReportedVersion = "3.5.16";

@@ -10,7 +10,7 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>What a watch stream holds in memory is limited, whatever its client asks for.</summary>
+/// <summary>The memory that a watch stream uses is limited, whatever its client requests.</summary>
 public sealed class WatchMemoryTests
 {
     [Theory]
@@ -97,7 +97,9 @@ public sealed class WatchMemoryTests
         })).WaitAsync(TimeSpan.FromMinutes(1));
     }
 
-    /// <summary>A client whose next request is always ready. It cancels the call when it has an answer for each.</summary>
+    /// <summary>
+    /// A client that sends requests as fast as the server reads them. It cancels the call once all have been answered.
+    /// </summary>
     private sealed class EagerClient(int requests, Func<int, WatchRequest> request)
         : IAsyncStreamReader<WatchRequest>, IServerStreamWriter<WatchResponse>, IDisposable
     {

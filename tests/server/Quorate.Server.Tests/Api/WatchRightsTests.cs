@@ -65,7 +65,7 @@ public sealed class WatchRightsTests : IAsyncLifetime
     [Theory]
     [InlineData("u", "root")]
     [InlineData("root", "u")]
-    public async Task A_new_password_ends_the_streams_of_its_user_with_a_status_after_which_clients_resume(string user,
+    public async Task A_password_change_ends_the_streams_of_that_user_with_a_retryable_status(string user,
         string other)
     {
         Enable();
@@ -85,7 +85,7 @@ public sealed class WatchRightsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_new_password_ends_the_observation_of_an_election()
+    public async Task A_password_change_ends_the_election_observers_of_that_user()
     {
         Enable();
         _server.Keys.Put(new PutRequest { Key = Bytes("e/1") }, _root);

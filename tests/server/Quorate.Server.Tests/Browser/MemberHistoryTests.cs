@@ -6,9 +6,11 @@ namespace Quorate.Server.Tests.Browser;
 
 public sealed class MemberHistoryTests
 {
-    /// <summary>The number of recorded times is limited, so each one that a request added would push out an old one.</summary>
+    /// <summary>
+    /// A member records the times of only a limited number of revisions. If a query added a record, it would push out an old one.
+    /// </summary>
     [Fact]
-    public void Asking_for_the_times_of_revisions_shows_the_current_revision_without_recording_it()
+    public void Querying_revision_times_returns_the_current_revision_without_recording_it()
     {
         var cluster = VirtualCluster.Started("a");
         var history = new MemberHistory(cluster[0].Running);

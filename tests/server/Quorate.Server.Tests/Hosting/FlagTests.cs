@@ -316,7 +316,7 @@ public sealed class FlagTests : IDisposable
     [InlineData("experimental-max-concurrent-streams: 5000000000")]
     [InlineData("experimental-max-learners: -1e25")]
     [InlineData("experimental-warning-apply-duration: 99999999999999h")]
-    public void A_bad_value_under_an_old_key_is_refused_with_its_line(string line)
+    public void An_invalid_value_under_an_old_config_file_key_is_rejected_with_its_line_number(string line)
     {
         File.WriteAllText(_file, line);
         Exception error = Assert.ThrowsAny<Exception>(() => Parse(["--config-file", _file]));

@@ -10,7 +10,9 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>The flags and the ports of a member with --join. Quorate.Replication.Tests has the tests of its decisions.</summary>
+/// <summary>
+/// Tests the flags and ports of a member with --join. The logic of joining is tested in Quorate.Replication.Tests.
+/// </summary>
 public sealed class JoinTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("quorate-join-");
@@ -34,11 +36,11 @@ public sealed class JoinTests : IDisposable
     [InlineData("one password", "--join=http://a:1", "--join-user=root")]
     [InlineData("one password", "--join=http://a:1", "--join-password=secret")]
     [InlineData("one password", "--join=http://a:1", "--join-user=root:a", "--join-password-file=b")]
-    public void Contradicting_flags_are_refused(string reason, params string[] flags) =>
+    public void Contradictory_join_flags_are_rejected(string reason, params string[] flags) =>
         Assert.Contains(reason, Assert.Throws<OptionsException>(() => Parse(flags).Validate()).Message);
 
     [Fact]
-    public void A_configuration_file_has_the_same_settings()
+    public void The_join_settings_can_also_be_given_in_a_configuration_file()
     {
         string path = Path.Combine(_directory.FullName, "etcd.yml");
         File.WriteAllText(path, "join: [http://b:2379, http://a:2379]\njoin-as-learner: true\njoin-user: root:secret\n");
@@ -58,7 +60,7 @@ public sealed class JoinTests : IDisposable
         "--listen-peer-urls=http://0.0.0.0:7", "--listen-client-urls=http://10.0.0.1:8")]
     [InlineData("http://0.0.0.0:7 http://m.example:7 http://10.0.0.1:8 http://10.0.0.1:8",
         "--initial-advertise-peer-urls=http://m.example:7", "--advertise-client-urls=http://10.0.0.1:8")]
-    public async Task Urls_that_are_left_out_follow_from_the_others(string expected, params string[] flags)
+    public async Task Omitted_urls_are_derived_from_the_given_ones(string expected, params string[] flags)
     {
         (EtcdOptions options, _) =
             await JoinUrls.ApplyAsync(Parse(["--join=http://127.0.0.1:1", .. flags]), new RecordedLog().Log, _limit.Token);
@@ -68,9 +70,9 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task Without_addresses_for_join_a_member_waits_unless_it_still_has_that_of_its_last_start()
+    public async Task A_member_waits_for_its_join_urls_to_resolve_unless_it_has_saved_its_address_from_the_last_start()
     {
-        // This name is too long to be looked up. The other URL stands for the host's own name.
+        // This host name is too long to be resolved. The second URL represents the member's own host.
         string gone = string.Join('.', Enumerable.Repeat(new string('a', 60), 5));
         EtcdOptions options = Parse($"--data-dir={_directory.FullName}", $"--join=http://{gone}:1,http://127.0.0.1:1");
         _directory.CreateSubdirectory("member");
@@ -89,7 +91,7 @@ public sealed class JoinTests : IDisposable
     [Theory]
     [InlineData("http", true)]
     [InlineData("https", false)]
-    public async Task The_password_is_sent_without_tls_only_if_join_has_none(string scheme, bool logsIn)
+    public async Task The_password_is_sent_without_TLS_only_if_the_join_urls_do_not_use_TLS(string scheme, bool logsIn)
     {
         await using EtcdServer server = await EtcdServer.StartAsync(Embedded("plain"), _limit.Token);
         await using var root = new EtcdClient(new EtcdClientOptions { Endpoints = server.ClientUrls });
@@ -134,7 +136,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_learner_that_lost_its_disk_before_it_was_listed_as_started_starts_over()
+    public async Task A_learner_that_lost_its_disk_before_it_was_listed_as_started_joins_again_with_a_new_id()
     {
         await using EtcdServer first = await EtcdServer.StartAsync(Embedded("first"), _limit.Token);
         var place = Place.Find();
@@ -142,7 +144,7 @@ public sealed class JoinTests : IDisposable
         (options.ListenPeerUrls, options.Join) = ([$"http://{place.Address}:{place.PeerPort}"], [.. first.ClientUrls]);
         ulong spent = (await first.Member.AddMemberAsync(options.ListenPeerUrls, isLearner: true, _limit.Token)).Id;
 
-        // With this limit, the member cannot publish itself.
+        // With a request limit of one byte, the member cannot publish its name and client URLs, so it is never listed as started.
         options.Flags["max-request-bytes"] = "1";
         using var crash = CancellationTokenSource.CreateLinkedTokenSource(_limit.Token);
         Task<EtcdServer> start = EtcdServer.StartAsync(options, crash.Token);
@@ -181,7 +183,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_waiting_member_is_alive_but_not_ready_and_founds_a_cluster_on_the_same_ports()
+    public async Task A_waiting_member_is_alive_but_not_ready_and_keeps_its_ports_when_the_cluster_is_created()
     {
         var place = Place.Find();
         string client = $"http://{place.Address}:{place.ClientPort}", metrics = $"http://{place.Address}:{place.PeerPort}";
@@ -211,7 +213,7 @@ public sealed class JoinTests : IDisposable
 
     [Fact]
     [LinuxOnly]
-    public async Task Members_found_and_join_with_their_own_certificates_and_refuse_a_caller_without_one()
+    public async Task Members_create_and_join_a_cluster_with_their_own_certificates_and_reject_a_caller_without_one()
     {
         using var authority = new TestAuthority(_directory.FullName);
         var place = Place.Find();
@@ -240,7 +242,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_client_writes_at_another_member_if_the_first_one_waits()
+    public async Task A_client_writes_through_another_member_if_the_first_one_is_still_waiting_to_join()
     {
         await using EtcdServer running = await EtcdServer.StartAsync(Embedded("running"), _limit.Token);
         var place = Place.Find();

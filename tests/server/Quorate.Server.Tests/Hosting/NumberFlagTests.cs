@@ -8,7 +8,7 @@ namespace Quorate.Server.Tests.Hosting;
 /// <summary>Malformed and extreme values of every flag that takes a number or a duration (spec 06 §1.2).</summary>
 public sealed class NumberFlagTests
 {
-    /// <summary>Without the flags that have an upper limit, above which they are refused.</summary>
+    /// <summary>Leave out the flags that have an upper limit, because they reject such large values.</summary>
     public static TheoryData<string> UnlimitedNumbers =>
         [.. NamesOf(FlagKind.Integer, FlagKind.Unsigned)
             .Except(["heartbeat-interval", "election-timeout", "max-concurrent-streams"])];
@@ -26,7 +26,7 @@ public sealed class NumberFlagTests
     /// <summary>Cut to 32 bits, 2147483648 would be negative and 4294967297 would be 1.</summary>
     [Theory]
     [MemberData(nameof(UnlimitedNumbers))]
-    public void A_number_beyond_32_bits_never_becomes_a_smaller_setting(string name)
+    public void A_flag_value_beyond_32_bits_is_not_truncated_to_a_smaller_number(string name)
     {
         Dictionary<string, long> before = SettingsOf($"--{name}=1000000");
         foreach (long value in (long[])[int.MaxValue, 1L << 31, (1L << 32) + 1, long.MaxValue])

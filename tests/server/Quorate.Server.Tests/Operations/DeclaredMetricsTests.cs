@@ -7,8 +7,8 @@ using Quorate.Server.Operations.Metrics;
 namespace Quorate.Server.Tests.Operations;
 
 /// <summary>
-/// A metric that nothing feeds stays at zero, and an alert on it never fires. Many metrics count faults that are hard to cause,
-/// so this test reads the compiled code instead of running it.
+/// A metric that is never updated stays at zero, and an alert on it never fires. Many metrics count faults that are hard to
+/// cause, so this test inspects the compiled code instead of running it.
 /// </summary>
 public sealed class DeclaredMetricsTests
 {
@@ -19,7 +19,7 @@ public sealed class DeclaredMetricsTests
         .Select(field => (OpCode)field.GetValue(null)!).ToDictionary(code => code.Value);
 
     [Fact]
-    public void Every_declared_metric_is_used_by_code_that_does_the_work()
+    public void Every_declared_metric_is_updated_somewhere_in_the_code()
     {
         Type[] types = [.. ((string[])["Backup", "Http", "Proxy", "Replication", "Server"])
             .SelectMany(name => Assembly.Load($"Quorate.{name}").GetTypes())];
@@ -35,7 +35,9 @@ public sealed class DeclaredMetricsTests
         bool IsFed(MemberInfo metric) => users[metric].Any(user => user != metric && (!IsMetric(user) || IsFed(user)));
     }
 
-    /// <summary>Whether a member holds or returns a metric, or is a method by which a class of metrics is fed.</summary>
+    /// <summary>
+    /// Whether a field, property or method holds or returns a metric, or is a method that updates the metrics of its class.
+    /// </summary>
     private static bool IsMetric(MemberInfo member) => !member.DeclaringType!.IsDefined(typeof(CompilerGeneratedAttribute))
         && member switch
         {

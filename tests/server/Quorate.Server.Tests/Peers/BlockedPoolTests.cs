@@ -7,7 +7,9 @@ using Member = Quorate.Server.Replication.Member;
 
 namespace Quorate.Server.Tests.Peers;
 
-/// <summary>Consensus goes on while the thread pool runs nothing. No other test can run meanwhile.</summary>
+/// <summary>
+/// Raft keeps working while the thread pool is completely blocked. This test cannot run in parallel with others.
+/// </summary>
 [Collection(nameof(BlockedPoolTests))]
 [CollectionDefinition(nameof(BlockedPoolTests), DisableParallelization = true)]
 [NotUnderWine]
@@ -30,7 +32,7 @@ public sealed class BlockedPoolTests : IDisposable
         EtcdServer[] servers = await Task.WhenAll(places.Select((place, index) => StartAsync(index, place, urls, logs[index])));
         try
         {
-            // Opening a stream needs the pool.
+            // Wait for the peer streams before blocking the thread pool, because opening a stream needs the pool.
             Await(() => logs.All(log => log.Text.AsSpan().Count("established TCP streaming") >= 8), "all streams");
             Member[] members = [.. servers.Select(server => (Member)server.Member)];
             await PeerThread.RunAsync("test", () => WithBlockedPool(() => Exercise(members)));
@@ -47,7 +49,7 @@ public sealed class BlockedPoolTests : IDisposable
         Member leader = members.First(member => member.IsLeader), follower = members.First(member => member != leader);
         ulong term = leader.Term;
 
-        // More than the sockets take at once, in both directions.
+        // Send more data than the socket buffers hold, in both directions.
         long revision = leader.Keyspace.Revision;
         var put = new PutRequest { Key = ByteString.CopyFromUtf8("key"), Value = ByteString.CopyFrom(new byte[1_400_000]) };
         for (int count = 0; count < 10; count++)

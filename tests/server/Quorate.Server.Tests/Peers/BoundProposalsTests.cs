@@ -8,7 +8,7 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class BoundProposalsTests
 {
     [Fact]
-    public async Task A_proposal_with_a_term_has_an_effect_only_at_a_receiver_that_knows_its_type()
+    public async Task A_proposal_bound_to_a_term_is_ignored_by_a_receiver_that_does_not_know_this_message_type()
     {
         var cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

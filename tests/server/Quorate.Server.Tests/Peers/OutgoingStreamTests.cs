@@ -13,12 +13,12 @@ public sealed class OutgoingStreamTests
         using var stream = new OutgoingStream(isAppendStream: false, new MemberMetrics().ClientSentBytes);
         Task running = stream.RunAsync(new FailingWriter(), output: null, TimeProvider.System, CancellationToken.None);
 
-        // The stream's own thread sends the messages until it is idle.
+        // Messages are sent on the stream's own thread only while that thread is busy, so keep sending until it fails.
         Assert.True(SpinWait.SpinUntil(() => !stream.TrySend(new Message { Type = MessageType.Heartbeat }), 60_000));
         await Assert.ThrowsAsync<ArithmeticException>(() => running.WaitAsync(TimeSpan.FromSeconds(60)));
     }
 
-    /// <summary>Discards all bytes, but fails on the thread that has created it.</summary>
+    /// <summary>A writer that discards all bytes, but throws if it is called on the thread that created it.</summary>
     private sealed class FailingWriter : PipeWriter
     {
         private readonly int _thread = Environment.CurrentManagedThreadId;

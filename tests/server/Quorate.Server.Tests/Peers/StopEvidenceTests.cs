@@ -4,7 +4,9 @@ namespace Quorate.Server.Tests.Peers;
 
 public sealed class StopEvidenceTests
 {
-    /// <param name="events">A stream opens (+) or closes (-), or the URL a or b refuses a connection.</param>
+    /// <param name="events">
+    /// The sequence of events: "+" opens a stream, "-" closes one, and "a" or "b" means that this URL refuses a connection.
+    /// </param>
     /// <param name="reports">How often the peer is reported as stopped.</param>
     [Theory]
     [InlineData("+-ab", 1)]
@@ -14,7 +16,8 @@ public sealed class StopEvidenceTests
     [InlineData("++-ab", 0)]
     [InlineData("+-bb+-b", 0)]
     [InlineData("+-b+-a", 0)]
-    public void A_peer_counts_as_stopped_once_all_its_URLs_have_refused_after_its_last_stream(string events, int reports)
+    public void A_peer_counts_as_stopped_once_its_last_stream_has_closed_and_all_its_URLs_refuse_connections(
+        string events, int reports)
     {
         var evidence = new StopEvidence();
         int count = 0;

@@ -22,7 +22,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
     private readonly Dictionary<int, PreviousState> _previousStates = [];
     private readonly List<RaftNode> _lostCores = [];
 
-    /// <summary>Is raised after each step of a member, for further checks.</summary>
+    /// <summary>Raised after each step of a member, so that further checks can run.</summary>
     public event Action<Machine, RaftNode>? Checked;
 
     public int Elections => _leaders.Count;
@@ -101,7 +101,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
     }
 
     /// <summary>
-    /// What a member had on its lost disk still counts for the commits that are under way. A learner may take its id again.
+    /// Records that a member has lost its disk. A voter's earlier acknowledgements still count for pending commits. A learner's
+    /// are forgotten, because its id may be used again.
     /// </summary>
     public void LostDisk(RaftNode core)
     {
@@ -163,7 +164,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
                 $"{core.Id:x} commits {index}@{term}, others committed it in term {_committed[index]}");
             if (log[index] is { Type: EntryType.Normal, Data.Length: > 0 } entry)
             {
-                // Each request has an id of its own.
+                // Each request contains a unique id, so equal data means that the same request was committed twice.
                 UInt128 request = XxHash128.HashToUInt128(entry.Data.Span);
                 Require(_requests.TryAdd(request, index) || _requests[request] == index,
                     $"a request is committed twice: at {_requests[request]} and at {index}");

@@ -15,21 +15,21 @@ public sealed partial class Machine
     private Func<MemberOptions, ulong, Joiner>? _newJoiner;
     private ulong _spentId;
 
-    /// <summary>Is raised when the process has ended because its member was removed.</summary>
+    /// <summary>Raised when the process has exited because its member was removed.</summary>
     public event Action? Left;
 
-    /// <summary>Is raised when a member has deleted its own log to get a new id.</summary>
+    /// <summary>Raised when a member has deleted its own WAL in order to join again with a new id.</summary>
     public event Action? Discarded;
 
-    /// <summary>It has no host name, because the client library would look that up.</summary>
+    /// <summary>The URL uses an IP address, because the client library would try to resolve a host name.</summary>
     public string ClientUrl => $"http://127.0.0.1:{FirstClientPort + Number}";
 
     public bool UsesJoin => _newJoiner is not null;
 
-    /// <summary>That of the latest incarnation.</summary>
+    /// <summary>The object that performs the join for the most recently started process.</summary>
     internal Joiner? Joiner { get; private set; }
 
-    /// <summary>The ids under which peers have lately called this machine while it had no id.</summary>
+    /// <summary>The member ids that peers have recently used when calling this machine while it had no id.</summary>
     internal IReadOnlyCollection<ulong> CalledIds =>
         [.. _peerCalls.Where(call => Now - call.Value <= s_callLifetime).Select(call => call.Key)];
 
@@ -42,7 +42,7 @@ public sealed partial class Machine
         Forget();
     }
 
-    /// <param name="newJoiner">Is called at each start, with the options and <see cref="Joiner.SpentId"/>.</param>
+    /// <param name="newJoiner">Called at each start, with the member's options and <see cref="Joiner.SpentId"/>.</param>
     internal void StartWithJoin(Func<MemberOptions, ulong, Joiner> newJoiner)
     {
         _newJoiner = newJoiner;
@@ -78,7 +78,9 @@ public sealed partial class Machine
         return member;
     }
 
-    /// <summary>A server does this only while it starts.</summary>
+    /// <summary>
+    /// Restarts the member if it must join again with a new id. Like a real server, it does so only during startup.
+    /// </summary>
     private bool RestartIfSpent(Member failed)
     {
         if (failed.IsReady)

@@ -359,7 +359,8 @@ public sealed partial class Machine
             throw new SimulationFailure($"machine {Number} cannot continue: {failure.Message}", failure);
         }
 
-        // Even one hash that differs counts: if the writes had paused at its revision, it would have been confirmed.
+        // Treat even one different hash as a failure: if the writes had paused at its revision, the member would have reported a
+        // divergence.
         if (member.Divergence is not { Reason: null, Warnings: [] } || member.Options.Metrics.HashMismatches.Value > 0)
         {
             throw new SimulationFailure($"machine {Number} finds a difference where there is none: "

@@ -24,7 +24,7 @@ public sealed record Settings
     /// <summary>The maximum number of in-flight appends per follower.</summary>
     public required int Window { get; init; }
 
-    /// <summary>Members refuse changes that would endanger the quorum.</summary>
+    /// <summary>Whether members reject membership changes that would endanger the quorum.</summary>
     public required bool StrictReconfiguration { get; init; }
 
     public required int Clients { get; init; }
@@ -52,8 +52,8 @@ public sealed record Settings
     public Version FirstVersion { get; init; } = s_newest;
 
     /// <summary>
-    /// Whether the machines with an even number pass for Go etcd, so that all members compare their keys with them several times
-    /// a second. No member may then report a difference.
+    /// Whether the machines with an even number pretend to be Go etcd, so that all members compare their keys with them several
+    /// times a second. No member may then report a difference.
     /// </summary>
     public bool ComparesKeys { get; init; }
 

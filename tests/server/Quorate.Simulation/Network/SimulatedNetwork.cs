@@ -64,7 +64,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
 
     internal void Attach(int machine, SimulatedTransport transport) => _endpoints[machine] = transport;
 
-    /// <summary>Ends the connections of a machine. Most peers notice that soon; after a power loss none would.</summary>
+    /// <summary>Closes the connections of a machine. Most peers notice that soon, unlike after a power loss.</summary>
     internal void Detach(int machine)
     {
         if (_endpoints.Remove(machine))
@@ -76,7 +76,9 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         }
     }
 
-    /// <summary>Resets some connections and refuses the next ones, as a firewall does. Running members then seem stopped.</summary>
+    /// <summary>
+    /// Resets some connections and refuses the next ones, as a firewall does. Running members then appear to have stopped.
+    /// </summary>
     public void ResetSome(Random choice)
     {
         double share = choice.NextDouble();
@@ -95,7 +97,9 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     internal SimulatedTransport? Reach(int from, int to) =>
         IsCut(from, to) || IsCut(to, from) ? null : _endpoints.GetValueOrDefault(to);
 
-    /// <param name="history">Identifies the founding, restore or forced recovery that the sender's data comes from.</param>
+    /// <param name="history">
+    /// Identifies the cluster creation, restore or forced recovery that the sender's data comes from.
+    /// </param>
     /// <param name="mayDouble">
     /// Whether the message may be duplicated. False for a proposal, which a real connection never delivers twice.
     /// </param>

@@ -69,7 +69,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// Joining and replacing depend on when a connection began or ended, and on the calls that arrive at a waiting member.
+    /// Records when a connection to a peer began or ended, and notifies the peer of the call. Joining and replacing members
+    /// depend on both.
     /// </summary>
     private void TrackContact(ulong id, int to)
     {
@@ -169,7 +170,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     TimeSpan? IPeerTransport.SinceLastContact(ulong id) =>
         _lastContact.TryGetValue(id, out long last) ? machine.Clock.GetElapsedTime(last) : null;
 
-    /// <summary>One machine in four stands for etcd, to which proposals are sent without a term.</summary>
+    /// <summary>One machine in four imitates Go etcd, which receives proposals without a term.</summary>
     bool IPeerTransport.HonoursProposalTerms(ulong id) => _peers.TryGetValue(id, out int to) && to % 4 != 2;
 
     internal void ReportStopped(int peer)
@@ -255,14 +256,14 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         }
         catch (IOException) when (machine.UsesJoin)
         {
-            // The error of the real transport, after which the member tries again.
+            // Throw the same error as the real transport, so that the member retries.
             throw EtcdErrors.TimedOut;
         }
     }
 
     public async Task<Mvcc.KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation)
     {
-        // The request and its answer take varying times, in which both members write, compact, or restart.
+        // The request and its response take varying times, during which both members may write, compact or restart.
         await machine.Clock.PauseAsync(TimeSpan.FromMilliseconds(1 << (_hashRequests++ % 7)), cancellation);
         try
         {
@@ -318,7 +319,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>Returns the response to a request for the member list.</summary>
-    /// <param name="asker">Null for a machine that has no id yet.</param>
+    /// <param name="asker">The id of the requesting member; null for a machine that has no id yet.</param>
     private RemoteCluster? Describe(ulong? asker)
     {
         if (Member is not Server.Replication.Member own)

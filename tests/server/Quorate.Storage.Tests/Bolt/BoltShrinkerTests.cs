@@ -34,7 +34,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void Where_a_mapped_file_cannot_be_shortened_that_happens_when_the_database_is_closed()
+    public void If_the_system_cannot_truncate_a_mapped_file_it_is_truncated_when_the_database_is_closed()
     {
         SimulatedFileSystem files = new SimulatedDisk(1) { IsLikeWindows = true }.Mount();
         BoltDatabase database = BoltDatabase.Open(files, "/db", s_options);

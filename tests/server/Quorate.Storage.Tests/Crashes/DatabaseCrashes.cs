@@ -55,7 +55,8 @@ public sealed class DatabaseCrashes
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_crash_while_a_mapped_database_is_replaced_leaves_the_new_one_under_one_of_its_names(bool isLikeWindows)
+    public void A_crash_while_a_mapped_database_is_replaced_leaves_the_new_file_under_its_temporary_or_final_name(
+        bool isLikeWindows)
     {
         var disk = new SimulatedDisk(6) { IsLikeWindows = isLikeWindows };
         SimulatedFileSystem files = disk.Mount();
@@ -71,7 +72,7 @@ public sealed class DatabaseCrashes
             using BoltDatabase database = BoltDatabase.Open(left, path, s_options);
             Assert.Equal("k=new", Read(database));
 
-            // Tools that only read must be able to open what a crash has left.
+            // Read-only tools must be able to open the files that a crash has left.
             Assert.Equal(names, left.List("/data"));
             return Read(database);
         });

@@ -3,7 +3,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Tests.Files;
 
-/// <summary>What both implementations of the real file system must do.</summary>
+/// <summary>Tests the behaviour that both implementations of the real file system, Linux and portable, must have.</summary>
 public abstract class LocalFileTests(bool isPortable) : IDisposable
 {
     private readonly LocalFileSystem _files = new(isPortable);
@@ -53,7 +53,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
     [Theory]
     [InlineData(LockKind.Whole)]
     [InlineData(LockKind.Record)]
-    public void A_lock_excludes_other_locks_but_no_readers_and_ends_with_its_file(LockKind kind)
+    public void A_file_lock_excludes_other_locks_but_not_readers_and_is_released_when_the_file_is_closed(LockKind kind)
     {
         using IFile holder = _files.Open(_directory["file"], OpenMode.Create);
         using IFile other = _files.Open(_directory["file"], OpenMode.ReadWrite);
@@ -69,7 +69,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
     }
 
     [Fact]
-    public void Open_modes_create_keep_or_refuse_a_file()
+    public void Each_open_mode_creates_keeps_or_rejects_a_file_as_documented()
     {
         Assert.Throws<FileNotFoundException>(() => _files.Open(_directory["file"], OpenMode.ReadWrite));
         Assert.Throws<FileNotFoundException>(() => _files.Open(_directory["missing/file"], OpenMode.Create));
@@ -109,7 +109,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
     }
 
     [Fact]
-    public void A_reader_keeps_its_state_while_the_file_grows_and_is_replaced_and_the_old_file_goes_with_it()
+    public void A_reader_keeps_its_snapshot_while_the_file_grows_and_is_replaced_and_the_old_file_is_deleted_after_it_ends()
     {
         var options = new BoltOptions { GrowthStep = 1 << 16 };
         using (var next = BoltDatabase.Open(_files, _directory["next"], options))

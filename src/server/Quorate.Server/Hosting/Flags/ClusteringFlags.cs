@@ -40,7 +40,8 @@ internal sealed class ClusteringFlags(FlagReader flags)
         "How --auto-compaction-retention is interpreted: 'periodic' for a time, or 'revision' for a number of revisions.");
 
     public Flag<string> V2Deprecation { get; } = flags.Text("v2-deprecation", "",
-        "'write-only-drop-data' or 'write-only-skip-check' gives up data of etcd's v2 API, which a member otherwise refuses.",
+        "A member refuses to start if it finds data of etcd's v2 API. Set 'write-only-drop-data' or 'write-only-skip-check' "
+        + "to discard that data and start anyway.",
         validate: value => value is "write-only" or "write-only-skip-check" or "write-only-drop-data" or "gone" or "not-yet"
             ? null
             : $"invalid value \"{value}\"");

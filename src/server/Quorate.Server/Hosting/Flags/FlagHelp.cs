@@ -10,22 +10,22 @@ internal static class FlagHelp
         Usage:
 
           etcd [flags]
-            Start an etcd server.
+            Run a member of a cluster.
 
           etcd --version
-            Show the version of etcd.
+            Print the version.
 
           etcd -h | --help
-            Show the help information about etcd.
+            Print this help.
 
           etcd --config-file
-            Path to the server configuration file. Note that if a configuration file is provided, other command line flags and environment variables will be ignored.
+            Read the settings from a YAML file. All other flags and environment variables are then ignored.
 
           etcd gateway
-            Run the stateless pass-through etcd TCP connection forwarding proxy.
+            Run a proxy that forwards TCP connections to the members.
 
           etcd grpc-proxy
-            Run the stateless etcd v3 gRPC L7 reverse proxy.
+            Run a gRPC proxy that caches reads and shares watches among its clients.
         """;
 
     /// <summary>Returns all flags by their headings, except those in the usage text.</summary>

@@ -4,14 +4,14 @@ namespace Quorate.Server.Hosting.Flags;
 internal sealed class JoinFlags(FlagReader flags)
 {
     public Flag<IReadOnlyList<EtcdUrl>> Urls { get; } = flags.Urls("join", "",
-        "Client URLs of a cluster. Without data, the member adds itself to it, also after a lost disk, or waits for 'etcdctl "
-        + "cluster init'. With data, it restarts. Only Quorate has the --join flags.");
+        "Client URLs of the cluster to join. A member without data adds itself to that cluster, or waits for 'etcdctl "
+        + "cluster init' if there is no cluster yet. A member with data restarts as usual. Only Quorate has the --join flags.");
 
     public Flag<bool> AsLearner { get; } = flags.Boolean("join-as-learner", "false",
-        "With --join, stay a learner instead of becoming a voter.");
+        "With --join, remain a learner (a non-voting member) instead of becoming a voter.");
 
     public Flag<string> CaCert { get; } = flags.Text("join-cacert", "",
-        "Path of the CA certificates that verify the members at --join. The default is --trusted-ca-file.");
+        "Path of the CA certificates that verify the members at the --join URLs. The default is --trusted-ca-file.");
 
     public Flag<string> Cert { get; } = flags.Text("join-cert", "",
         "Path of the TLS client certificate for --join. The default is --client-cert-file, or else --cert-file.");
@@ -20,10 +20,10 @@ internal sealed class JoinFlags(FlagReader flags)
         "Path of the private key for --join-cert.");
 
     public Flag<bool> InsecureSkipTlsVerify { get; } = flags.Boolean("join-insecure-skip-tls-verify", "false",
-        "Do not verify the TLS certificates of the members at --join, as is needed with --auto-tls.");
+        "Do not verify the TLS certificates of the members at the --join URLs. This is needed if they use --auto-tls.");
 
     public Flag<string> User { get; } = flags.Text("join-user", "",
-        "User with the role root for --join, as user or user:password.");
+        "User to authenticate as for --join, as user or user:password. It must have the root role.");
 
     public Flag<string> Password { get; } = flags.Text("join-password", "",
         "Password for --join-user.");

@@ -17,8 +17,8 @@ internal sealed class SecurityFlags(FlagReader flags)
         key: ClientSection + "key-file");
 
     public Flag<string> ClientCertFile { get; } = flags.Text("client-cert-file", "",
-        "Path of the certificate with which etcd connects to its own client URLs. Quorate checks the file, but makes no such "
-        + "connections.",
+        "Path of the TLS client certificate that Go etcd uses to connect to its own client URLs. Quorate uses it only as the "
+        + "default of --join-cert.",
         key: ClientSection + "client-cert-file");
 
     public Flag<string> ClientKeyFile { get; } = flags.Text("client-key-file", "",

@@ -90,7 +90,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_password_hash_is_refused_beside_members_of_etcd_34()
+    public void A_password_hash_is_rejected_in_a_cluster_with_etcd_3_4_members()
     {
         var cluster = new VirtualCluster("a", "b");
         cluster[0].CompatVersion = new Version(3, 5);
@@ -106,7 +106,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_lease_look_up_at_a_leader_that_hands_over_fails_with_leader_changed()
+    public void A_lease_query_during_a_leadership_transfer_fails_with_leader_changed()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

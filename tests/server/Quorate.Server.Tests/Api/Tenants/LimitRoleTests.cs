@@ -4,7 +4,10 @@ using Kind = Quorate.Protocol.Tenants.Limit.Types.Kind;
 
 namespace Quorate.Server.Tests.Api.Tenants;
 
-/// <summary>The names of these roles are stored data: later versions must read them in the same way.</summary>
+/// <summary>
+/// Limits are stored as roles with special names. These names are persistent data, so later versions must parse them in the same
+/// way.
+/// </summary>
 public sealed class LimitRoleTests
 {
     [Theory]
@@ -13,7 +16,7 @@ public sealed class LimitRoleTests
     [InlineData(Kind.Leases, "613A623D", 5, "quorate-limit:leases=5:a:b=")]
     [InlineData(Kind.Bytes, "2F00FF2022252F", long.MaxValue, "quorate-limit:bytes=9223372036854775807:/%00%FF%20%22%25/")]
     [InlineData(Kind.Keys, "EFB790C285", 1, "quorate-limit:keys=1:%EF%B7%90%C2%85")]
-    public void A_limit_and_the_name_of_its_role_convert_to_each_other(Kind kind, string subject, long max, string name)
+    public void A_limit_round_trips_through_the_name_of_the_role_that_stores_it(Kind kind, string subject, long max, string name)
     {
         var limit = new LimitRole(kind, ByteString.CopyFrom(Convert.FromHexString(subject)), max);
         Assert.Equal(name, limit.Name);
@@ -28,5 +31,5 @@ public sealed class LimitRoleTests
     [InlineData("quorate-limit:keys=99999999999999999999:a")]
     [InlineData("quorate-limit:=1:a")]
     [InlineData("quorate-limit:reads=1:a")]
-    public void Other_names_are_ordinary_roles(string name) => Assert.Null(LimitRole.Parse(name));
+    public void Role_names_that_do_not_encode_a_limit_are_ordinary_roles(string name) => Assert.Null(LimitRole.Parse(name));
 }

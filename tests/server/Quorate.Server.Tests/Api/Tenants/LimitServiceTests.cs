@@ -12,7 +12,7 @@ using Permission = Quorate.Protocol.Authentication.Permission;
 
 namespace Quorate.Server.Tests.Api.Tenants;
 
-/// <summary>Limits as clients meet them. The user "a" may read and write the prefix /a/. Tokens are JWTs.</summary>
+/// <summary>Tests limits through the API. The user "a" may read and write the prefix /a/. Tokens are JWTs.</summary>
 public sealed class LimitServiceTests : IAsyncLifetime
 {
     private const string Denied = "etcdserver: permission denied";
@@ -45,7 +45,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Every_route_of_a_write_is_refused_with_the_name_of_the_limit()
+    public async Task Every_kind_of_write_over_a_limit_is_rejected_with_the_name_of_the_limit()
     {
         _limits.LimitSet(Request((Kind.Keys, "/a/", 0)));
         var put = new PutRequest { Key = Bytes("/a/k") };
@@ -71,7 +71,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void The_first_write_after_a_new_limit_or_a_compaction_is_judged_by_the_true_use()
+    public void The_first_write_after_a_new_limit_or_a_compaction_is_checked_against_the_actual_usage()
     {
         var put = new PutRequest { Key = Bytes("/a/k"), Value = Bytes(new string('v', 932)) };
         _server.Keys.Put(put);
@@ -84,9 +84,9 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Setting_replaces_all_roles_of_a_limit_and_setting_the_same_again_keeps_tokens_valid()
+    public void Setting_a_limit_replaces_all_its_roles_and_setting_the_same_value_again_keeps_tokens_valid()
     {
-        // What an interrupted change leaves.
+        // Create two roles for the same limit, as an interrupted change of the limit would leave them.
         _auth.RoleAdd(new AuthRoleAddRequest { Name = "quorate-limit:leases=20:a" });
         _auth.RoleAdd(new AuthRoleAddRequest { Name = "quorate-limit:leases=3:a" });
         Assert.Equal(["Leases a 3"], List([]));
@@ -101,7 +101,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Only_root_changes_limits_and_a_user_sees_only_its_own()
+    public void Only_root_can_change_limits_and_a_user_can_see_only_its_own_limits()
     {
         _limits.LimitSet(Request((Kind.Keys, "/a/", 1), (Kind.Keys, "/", 2), (Kind.Leases, "a", 3), (Kind.Leases, "root", 4)));
         Enable();
@@ -113,7 +113,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_write_without_permission_does_not_meet_the_limit_of_another_tenant()
+    public void A_write_without_permission_is_denied_without_revealing_the_limit_of_another_tenant()
     {
         _limits.LimitSet(Request((Kind.Bytes, "/b/", 0)));
         Enable();
@@ -121,7 +121,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void The_lease_that_a_lock_grants_for_its_caller_counts()
+    public void The_lease_that_a_lock_request_creates_counts_towards_the_lease_limit_of_its_user()
     {
         _limits.LimitSet(Request((Kind.Leases, "a", 1)));
         Enable();
@@ -131,7 +131,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Watchers_of_all_streams_count_also_those_that_are_older_than_the_limit()
+    public async Task The_watcher_limit_counts_watchers_on_all_streams_including_those_opened_before_the_limit_was_set()
     {
         const string Text = "etcdserver: limit exceeded: user \"a\" is limited to 2 watchers";
         var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("/a/k") } };

@@ -28,7 +28,7 @@ public sealed class TenantLimitsTests
     private long Used => _limits.All.Single().Used;
 
     [Fact]
-    public void Overwritten_and_deleted_values_count_until_a_compaction()
+    public void Overwritten_and_deleted_values_count_towards_the_limit_until_a_compaction()
     {
         Assert.True(Passes(Put("/a/k")));
         Set("bytes=3000:/a/");
@@ -49,7 +49,7 @@ public sealed class TenantLimitsTests
     [InlineData("bytes=3000:/a/")]
     [InlineData("keys=3:/a/")]
     [InlineData("writes-per-second=3:u")]
-    public void Writes_that_are_not_yet_applied_count(string limit)
+    public void Writes_that_are_not_yet_applied_count_towards_the_limit(string limit)
     {
         Set(limit);
         Task<object>[] puts = [.. Enumerable.Range(0, 10).Select(number => Begin(Put($"/a/{number}")))];
@@ -59,7 +59,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_cancelled_write_keeps_its_room_while_it_may_still_be_applied()
+    public void A_cancelled_write_counts_towards_the_limit_while_it_may_still_be_applied()
     {
         Set("keys=1:/a/");
         using var cancellation = new CancellationTokenSource();
@@ -76,7 +76,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_write_that_times_out_keeps_its_room_while_it_may_still_be_applied()
+    public void A_write_that_times_out_counts_towards_the_limit_while_it_may_still_be_applied()
     {
         Set("keys=1:/a/");
         _cluster.Loses = message => message.Type == Raft.MessageType.Prop;
@@ -89,7 +89,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void The_key_of_a_pending_put_keeps_its_room_when_it_is_deleted()
+    public void The_key_of_a_pending_put_still_counts_towards_the_limit_when_it_is_deleted()
     {
         Set("keys=2:/a/");
         Assert.True(Passes(Put("/a/1")));
@@ -105,7 +105,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_put_that_keeps_the_value_counts_with_that_value_even_if_it_is_not_yet_applied()
+    public void A_put_with_ignore_value_is_charged_for_the_existing_value_even_if_that_is_not_yet_applied()
     {
         Set("bytes=2500:/a/");
         InternalRaftRequest Again() => new() { Put = new PutRequest { Key = Bytes("/a/k"), IgnoreValue = true } };
@@ -116,7 +116,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_transaction_counts_as_its_larger_branch_with_nested_ones_and_may_always_delete()
+    public void A_transaction_is_charged_for_its_larger_branch_including_nested_ones_and_deletes_are_always_allowed()
     {
         static RequestOp Op(string key) => new() { RequestPut = Put(key).Put };
         InternalRaftRequest Txn() => new()
@@ -137,7 +137,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_key_counts_for_each_prefix_that_it_has_and_may_be_overwritten_at_the_limit()
+    public void A_key_counts_towards_every_matching_prefix_and_can_be_overwritten_at_the_limit()
     {
         Set("keys=3:/a", "keys=1:/a/b/", "keys=0:/a/b/c", "keys=0:/0");
         string[] keys = ["/a/b/c1", "/a/b/d", "/a/b/e", "/a/c", "/a", "/a/d", "/a/b/d", "/b", "/"];
@@ -145,7 +145,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void Room_for_writes_returns_with_time_and_a_large_transaction_is_paid_for_afterwards()
+    public void The_write_allowance_refills_over_time_and_a_large_transaction_delays_later_writes()
     {
         Set("writes-per-second=2:u");
         var large = new InternalRaftRequest { Txn = new TxnRequest(), Header = Put("").Header };
@@ -160,7 +160,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void Leases_count_whichever_member_granted_them_until_they_are_revoked_or_expire()
+    public void Leases_granted_by_any_member_count_towards_the_limit_until_they_are_revoked_or_expire()
     {
         _cluster.Wait(_cluster.Leader.Running.ProposeAsync(Grant(1, ttl: 5), CancellationToken.None).AsTask());
         Set("leases=2:u");
@@ -172,7 +172,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void Limits_and_the_use_of_prefixes_survive_a_crash()
+    public void Limits_and_the_usage_of_prefixes_survive_a_crash()
     {
         Set("bytes=2000:/a/");
         Assert.Equal([true, true], [Passes(Put("/a/k")), Passes(Put("/a/k"))]);
@@ -186,7 +186,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_received_snapshot_brings_new_limits_and_corrects_the_use()
+    public void Installing_a_snapshot_updates_the_limits_and_their_usage()
     {
         Set("bytes=99000:/a/", "leases=5:u");
         Assert.Equal([true, true], [Passes(Grant(1)), Passes(Grant(2))]);
@@ -232,7 +232,9 @@ public sealed class TenantLimitsTests
         Measure();
     }
 
-    /// <summary>Waits for the scans, which run on the thread pool, while virtual time stands still.</summary>
+    /// <summary>
+    /// Waits for the scans that measure the usage of prefixes. They run on the thread pool, so virtual time is not advanced.
+    /// </summary>
     private void Measure() => Assert.All(_limits.All, limit => Assert.True(limit.RefreshAsync().Wait(TimeSpan.FromMinutes(1))));
 
     private Task<object> Begin(InternalRaftRequest request, CancellationToken cancellation = default) =>
