@@ -6,6 +6,7 @@ namespace Quorate.EndToEnd.Tests.Backups;
 /// <summary>
 /// QUORATE_FIRST_SEED sets the first seed, QUORATE_SEEDS the number of seeds, and QUORATE_STEPS the steps of each.
 /// </summary>
+[Long]
 public sealed class RandomBackupTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;

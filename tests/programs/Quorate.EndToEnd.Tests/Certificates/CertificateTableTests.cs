@@ -13,6 +13,7 @@ namespace Quorate.EndToEnd.Tests.Certificates;
 /// Presents each kind of certificate to each program that verifies certificates. The tests also run against Go etcd if it
 /// is installed, which confirms that the expected results match its behaviour.
 /// </summary>
+[Long]
 public sealed class CertificateTableTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-certificates-").FullName;

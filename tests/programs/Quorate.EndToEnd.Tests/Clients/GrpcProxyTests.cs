@@ -43,6 +43,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
+    [Long]
     public async Task Etcdctl_commands_work_when_etcdctl_proxy_and_server_are_all_from_Quorate()
     {
         string[] session = await RunSessionAsync(Programs.Etcd, Programs.Etcd, Programs.Etcdctl);
@@ -51,6 +52,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
+    [Long]
     public async Task The_proxy_coalesces_watches_on_one_range_and_keeps_them_through_a_member_crash()
     {
         const int Watchers = 40, Changes = 30;
@@ -177,13 +179,14 @@ public sealed partial class GrpcProxyTests
     /// With an open stream, a client may ping as often as --grpc-keepalive-min-time allows. Without one, every two hours.
     /// </summary>
     [Fact]
+    [Long]
     public async Task A_client_that_pings_too_often_is_disconnected()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         await using Proxy strict = await Proxy.StartAsync(Programs.Etcd, cluster, "--grpc-keepalive-min-time=1h");
         await using Proxy lenient = await Proxy.StartAsync(Programs.Etcd, cluster, "--grpc-keepalive-min-time=1ms");
-        Assert.False(await SurvivesAsync(strict));
-        Assert.True(await SurvivesAsync(lenient));
+        Task<bool> atStrict = SurvivesAsync(strict), atLenient = SurvivesAsync(lenient);
+        Assert.Equal((false, true), (await atStrict, await atLenient));
 
         static async Task<bool> SurvivesAsync(Proxy proxy)
         {

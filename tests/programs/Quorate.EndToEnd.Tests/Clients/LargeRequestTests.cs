@@ -6,6 +6,7 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>Sends gRPC requests larger than the HTTP/2 window of 1 MiB. <see cref="ReverseProxyTests"/> covers JSON.</summary>
+[Long]
 public sealed class LargeRequestTests
 {
     [Theory]

@@ -10,6 +10,7 @@ public sealed class BackupTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Theory]
+    [Long]
     [InlineData("")]
     [InlineData("3.4", Traits = [Needs.Key, Needs.Interop])]
     [InlineData("3.5", Traits = [Needs.Key, Needs.Interop])]

@@ -131,6 +131,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
+    [Long]
     public async Task Make_mirror_from_a_revision_keeps_the_key_prefix()
     {
         await member.Ctl.RunAsync("put", "kept/a", "not to be touched");
@@ -161,6 +162,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
+    [Long]
     public async Task Make_mirror_copies_a_prefix_and_then_replicates_its_changes()
     {
         await member.Ctl.RunAsync("put", "from/1", "a");

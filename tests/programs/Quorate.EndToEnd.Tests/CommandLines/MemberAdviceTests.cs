@@ -4,6 +4,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>Tests etcdctl's advice on membership problems. The tests check the message and then follow its remedy.</summary>
+[Long]
 public sealed partial class MemberAdviceTests
 {
     private const string LongTimeout = "--command-timeout=60s";

@@ -10,6 +10,7 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 /// Runs the commands of docs/operating.md as written, each against a cluster that has the problem that its section
 /// describes. The test changes only the addresses. .ci/installed runs the commands for the Debian package.
 /// </summary>
+[Long]
 public sealed partial class OperatingPageTests : IDisposable
 {
     private const string LostQuorum = "A lost quorum\n";

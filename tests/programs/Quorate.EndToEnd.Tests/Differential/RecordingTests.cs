@@ -13,6 +13,7 @@ namespace Quorate.EndToEnd.Tests.Differential;
 /// Compares Quorate with recorded responses of etcd versions that need not be installed. README.md in this folder explains
 /// how to record and replay.
 /// </summary>
+[Long]
 public sealed class RecordingTests(ITestOutputHelper output)
 {
     private const string Flag = "--unsafe-no-fsync";

@@ -60,6 +60,7 @@ public sealed class LifecycleTests
     }
 
     [Fact]
+    [Long]
     public async Task A_stopping_leader_transfers_leadership_and_closes_its_watches_as_unavailable()
     {
         // With the default election timeout, a busy machine could elect another leader before this one is stopped.

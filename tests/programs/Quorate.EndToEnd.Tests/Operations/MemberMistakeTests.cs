@@ -4,6 +4,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Operations;
 
 /// <summary>Each test makes a membership mistake, checks the resulting message, and follows its remedy.</summary>
+[Long]
 public sealed class MemberMistakeTests
 {
     [Fact]

@@ -74,6 +74,7 @@ public sealed class OperatorHabitTests
 
     /// <summary>A machine that was rolled back, for example to a VM snapshot, has lost entries that it acknowledged.</summary>
     [Fact]
+    [Long]
     public async Task A_member_with_a_rolled_back_data_directory_exits_and_logs_a_remedy()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
@@ -115,6 +116,7 @@ public sealed class OperatorHabitTests
             StringComparison.Ordinal);
 
     [Fact]
+    [Long]
     public async Task The_proxy_logs_the_endpoints_that_auto_sync_discovers()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);

@@ -13,6 +13,7 @@ namespace Quorate.EndToEnd.Tests.Safety;
 /// watcher's events and be consistent with every response. The test runs one round, or repeats for QUORATE_STRESS_SECONDS.
 /// A round's number is its random seed.
 /// </summary>
+[Long]
 public sealed class ClusterStressTests(ITestOutputHelper output)
 {
     private const int Stop = 19;

@@ -5,6 +5,7 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>Kills leaders with SIGKILL. QUORATE_LEADER_KILLS sets how many are killed under load.</summary>
+[Long]
 public sealed class FailoverTests
 {
     [Fact]

@@ -3,6 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>Kills members with SIGKILL under write load. No acknowledged write may be lost, and all hashes must match.</summary>
+[Long]
 public sealed class KillTests
 {
     /// <param name="snapshotCount">With 50, a restarted member catches up from a snapshot; with 10,000, from the log.</param>

@@ -4,6 +4,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>A member is added with a peer URL that points to an unrelated web server.</summary>
+[Long]
 public sealed class StrangerTests
 {
     [Theory]

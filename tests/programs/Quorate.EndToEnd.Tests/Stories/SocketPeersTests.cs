@@ -3,6 +3,7 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Stories;
 
+[Long]
 public sealed class SocketPeersTests
 {
     [Fact]

@@ -1,0 +1,13 @@
+using Xunit.v3;
+
+namespace Quorate.EndToEnd.Tests.Processes;
+
+/// <summary>
+/// Marks tests that start many processes, put them under load or wait for real timeouts. They run only if QUORATE_BIN names a
+/// folder with native executables, as in .ci/run, because each start of another build takes a second or more to compile its code.
+/// </summary>
+[AttributeUsage(AttributeTargets.Class | AttributeTargets.Method)]
+public sealed class LongAttribute : Attribute, ITraitAttribute
+{
+    public IReadOnlyCollection<KeyValuePair<string, string>> GetTraits() => [new("Duration", "Long")];
+}
