@@ -23,7 +23,6 @@ public sealed partial class RaftNode
         Require(Role != RaftRole.Leader, "invalid transition [leader -> pre-candidate]");
         _votes.Clear();
         _leader = 0;
-        _isEarly = false;
         Role = RaftRole.PreCandidate;
         Log($"{Id:x} became pre-candidate at term {_term}");
     }
@@ -78,6 +77,7 @@ public sealed partial class RaftNode
         }
 
         Log($"{Id:x} is starting a new election at term {_term}");
+        _stoppedLeader = 0;
         Elect(preVote: _options.PreVote && !transfer, transfer);
     }
 
@@ -184,6 +184,9 @@ public sealed partial class RaftNode
                 break;
             case VoteResult.Lost:
                 BecomeFollower(_term, 0);
+                break;
+            default:
+                RepeatSplitElection();
                 break;
         }
     }

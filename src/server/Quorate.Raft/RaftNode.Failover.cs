@@ -6,8 +6,8 @@ namespace Quorate.Raft;
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>Whether this member's last pre-vote began before its election timeout.</summary>
-    private bool _isEarly;
+    /// <summary>The leader whose end has begun this member's last campaign early; 0 if it began in another way.</summary>
+    private ulong _stoppedLeader;
 
     /// <summary>Reports that the process of a member seems to have ended.</summary>
     internal void ReportStopped(ulong member)
@@ -17,14 +17,27 @@ public sealed partial class RaftNode
         {
             Log($"{Id:x} forgets leader {member:x} at term {_term}, because its process seems to have ended");
             _leader = 0;
-            CampaignEarly();
+            CampaignEarly(member);
         }
     }
 
-    private void CampaignEarly()
+    private void CampaignEarly(ulong stoppedLeader)
     {
         Hup(transfer: IsPlanted(Bug.StoppedLeaderNeedsNoMajority));
-        _isEarly = Role == RaftRole.PreCandidate;
+        _stoppedLeader = Role == RaftRole.PreCandidate ? stoppedLeader : 0;
+    }
+
+    /// <summary>
+    /// Called while an election is undecided. Among five voters, two early pre-candidates may both win before they hear of each
+    /// other, and split the votes. If only the vote of the stopped leader is missing, neither can win, so they start again.
+    /// </summary>
+    private void RepeatSplitElection()
+    {
+        if (Role == RaftRole.Candidate && _stoppedLeader != 0
+            && _configuration.Voters.Voters.All(voter => voter == _stoppedLeader || _votes.ContainsKey(voter)))
+        {
+            CampaignEarly(_stoppedLeader);
+        }
     }
 
     /// <summary>
@@ -35,8 +48,8 @@ public sealed partial class RaftNode
     /// </summary>
     private bool SettleEarlyRivalry(Message request)
     {
-        if (request.Type != MessageType.PreVote || request.Term != _term + 1 || Role != RaftRole.PreCandidate || !_isEarly
-            || _electionElapsed >= _options.ElectionTick)
+        if (request.Type != MessageType.PreVote || request.Term != _term + 1 || Role != RaftRole.PreCandidate
+            || _stoppedLeader == 0 || _electionElapsed >= _options.ElectionTick)
         {
             return true;
         }
@@ -47,7 +60,7 @@ public sealed partial class RaftNode
             return true;
         }
 
-        CampaignEarly();
+        CampaignEarly(_stoppedLeader);
         return false;
     }
 

@@ -35,6 +35,34 @@ public sealed class FailoverTests
         Assert.Equal(term + 1, Assert.Single(followers, follower => follower.Running.IsLeader).Running.Term);
     }
 
+    [Fact]
+    public void Two_followers_that_split_the_votes_repeat_the_election_without_a_timeout()
+    {
+        (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(5);
+        ulong term = leader.Running.Term;
+        ulong[] ids = [.. followers.Select(follower => follower.Running.Id)];
+        List<Message> late = [];
+        leader.IsConnected = false;
+
+        // The last two followers hear of each other too late, and each of them reaches one of the other two first.
+        cluster.Loses = message =>
+        {
+            bool isLate = (message.Type, Array.IndexOf(ids, message.From), Array.IndexOf(ids, message.To))
+                is (_, 2, 3) or (_, 3, 2) or (MessageType.Vote, 2, 1) or (MessageType.Vote, 3, 0);
+            late.AddRange(isLate ? [message] : []);
+            return isLate;
+        };
+        ReportStopped(leader, followers);
+        cluster.Settle();
+        Assert.All(followers, follower => Assert.Equal((term + 1, false), (follower.Running.Term, follower.Running.IsLeader)));
+
+        cluster.Loses = null;
+        late.ForEach(message => cluster.Carry(cluster.Find(message.From), message));
+        cluster.Settle();
+
+        Assert.Equal(term + 2, Assert.Single(followers, follower => follower.Running.IsLeader).Running.Term);
+    }
+
     [Theory]
     [InlineData(0, 0)]
     [InlineData(0, 1)]
