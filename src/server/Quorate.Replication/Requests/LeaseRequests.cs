@@ -31,7 +31,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
                 {
                     return await RenewLocalAsync(id, cancellation).ConfigureAwait(false) ?? 0;
                 }
-                catch (NotPrimaryException) when (IsTakingOver(started))
+                catch (NotPrimaryException) when (MayRepeat(started))
                 {
                     await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
                     continue;
@@ -66,7 +66,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
                 {
                     return await LocalTimeToLiveAsync(id, withKeys, cancellation).ConfigureAwait(false);
                 }
-                catch (Exception error) when (IsTakingOver(started)
+                catch (Exception error) when (MayRepeat(started)
                     && error is NotPrimaryException or EtcdException { Kind: EtcdErrorKind.LeaderChanged })
                 {
                     await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
@@ -153,9 +153,9 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
 
     private static LeaseTimeToLiveResponse Unknown(long id) => new() { ID = id, TTL = -1 };
 
-    /// <summary>Whether a call may wait for this member, which leads but has not taken over the leases yet.</summary>
-    private bool IsTakingOver(long started) =>
-        local.IsLeader && _time.GetElapsedTime(started) < _options.RequestTimeout && !local.Ending.IsCancellationRequested;
+    /// <summary>Whether a call may be repeated that found this member deposed, or not yet in charge of the leases.</summary>
+    private bool MayRepeat(long started) =>
+        _time.GetElapsedTime(started) < _options.RequestTimeout && !local.Ending.IsCancellationRequested;
 
     /// <summary>Deletes the stored remaining time of a lease, before the lease is renewed.</summary>
     private Task ForgetCheckpointAsync(long lease)

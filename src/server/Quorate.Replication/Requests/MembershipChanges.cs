@@ -1,3 +1,4 @@
+using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -76,16 +77,31 @@ internal sealed class MembershipChanges(MemberContext local, ClusterStore cluste
                 return;
             }
 
+            CancellationToken nextLeader = local.NextLeader;
+            if (local.LeaderId != leader.Id)
+            {
+                continue;
+            }
+
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, nextLeader);
             try
             {
-                await local.Transport.PromoteAsync(leader, id, token, cancellation).ConfigureAwait(false);
+                await local.Transport.PromoteAsync(leader, id, token, either.Token).ConfigureAwait(false);
                 return;
+            }
+            catch (OperationCanceledException) when (nextLeader.IsCancellationRequested && !cancellation.IsCancellationRequested)
+            {
+                // A leader that has fallen silent would keep the call waiting, so the next one is asked.
+                if (_time.GetElapsedTime(started) >= _options.RequestTimeout)
+                {
+                    throw EtcdErrors.TimedOut;
+                }
             }
             catch (EtcdException error) when (error.Kind == EtcdErrorKind.TimedOut
                 && _time.GetElapsedTime(started) < _options.RequestTimeout)
             {
                 // The leader could not be reached. There may be a new one soon.
-                await _time.PauseAsync(_options.HeartbeatInterval, cancellation).ConfigureAwait(false);
+                await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
             }
         }
     }

@@ -60,6 +60,34 @@ public sealed class DeposedLeaderTests
         Assert.All(renewals, renewal => Assert.Equal(600, renewal.IsCompletedSuccessfully ? renewal.Result : -1));
     }
 
+    [Fact]
+    public void Lease_calls_that_a_leader_has_begun_before_it_is_deposed_get_the_answer_of_the_next_one()
+    {
+        Grant(ttl: 600);
+        _old.MayRun = _ => false;
+        Task<long> renewal = _old.Running.RenewLeaseAsync(Id, CancellationToken.None);
+        Task<LeaseTimeToLiveResponse> lookUp = _old.Running.LeaseTimeToLiveAsync(Id, withKeys: false, CancellationToken.None);
+
+        Depose();
+        _old.MayRun = null;
+
+        Assert.Equal((600, 600), (_cluster.Wait(renewal), _cluster.Wait(lookUp).GrantedTTL));
+    }
+
+    [Fact]
+    public void A_promotion_that_waits_for_a_silent_leader_goes_to_the_next_one_as_soon_as_that_is_known()
+    {
+        _old.MayRun = _ => false;
+        Task[] promotions = [.. _cluster.Machines.Where(machine => machine != _old)
+            .Select(follower => follower.Running.PromoteMemberAsync(id: 99, token: null, CancellationToken.None))];
+
+        Depose();
+        _cluster.Settle();
+
+        Assert.All(promotions, promotion =>
+            Assert.Equal(EtcdErrors.MemberNotFound.Message, promotion.Exception?.InnerException?.Message));
+    }
+
     private void Grant(long ttl) => Propose(_old, new InternalRaftRequest
     {
         LeaseGrant = new LeaseGrantRequest { ID = Id, TTL = ttl },
