@@ -23,6 +23,8 @@ internal sealed class UnreadCalls : IAsyncDisposable
         SslOptions = { RemoteCertificateValidationCallback = (_, certificate, _, _) => certificate is not null },
     });
 
+    /// <summary>Responses and sockets. An HTTP/2 stream stays open after a cancelled read, until it is disposed.</summary>
+    private readonly ConcurrentQueue<IDisposable> _open = [];
     private readonly Task[] _calls;
     private int _uploaded;
 
@@ -60,6 +62,11 @@ internal sealed class UnreadCalls : IAsyncDisposable
     {
         await _ending.CancelAsync();
         await Task.WhenAll(_calls);
+        foreach (IDisposable open in _open)
+        {
+            open.Dispose();
+        }
+
         _http.Dispose();
         _ending.Dispose();
     }
@@ -100,9 +107,7 @@ internal sealed class UnreadCalls : IAsyncDisposable
     {
         try
         {
-            using IDisposable open = form == Form.WebSocket ? await StartSocketAsync(call, url, body)
-                : await StartRequestAsync(call, url, form, body);
-            await Task.Delay(Timeout.Infinite, _ending.Token);
+            await (form == Form.WebSocket ? StartSocketAsync(call, url, body) : StartRequestAsync(call, url, form, body));
         }
         catch (Exception error) when (error is IOException or HttpRequestException or WebSocketException
             or OperationCanceledException)
@@ -111,7 +116,7 @@ internal sealed class UnreadCalls : IAsyncDisposable
         }
     }
 
-    private async Task<IDisposable> StartRequestAsync(HeavyCall call, string url, Form form, byte[] body)
+    private async Task StartRequestAsync(HeavyCall call, string url, Form form, byte[] body)
     {
         bool isGrpc = form is Form.Grpc or Form.Gzip;
         using var request = new HttpRequestMessage(HttpMethod.Post, url + (isGrpc ? $"/etcdserverpb.{call.Method}" : call.Path))
@@ -123,18 +128,19 @@ internal sealed class UnreadCalls : IAsyncDisposable
         request.Content.Headers.ContentType = new(isGrpc ? "application/grpc" : "application/json");
         request.Headers.Add("grpc-encoding", form == Form.Gzip ? "gzip" : "identity");
         HttpResponseMessage response = await _http.SendAsync(request, _ending.Token);
+        _open.Enqueue(response);
         byte[] start = new byte[StartSize];
         Stream content = await response.Content.ReadAsStreamAsync(_ending.Token);
         int length = await content.ReadAtLeastAsync(start, StartSize, throwOnEndOfStream: false, _ending.Token);
         IEnumerable<string> status = response.Headers.Concat(response.TrailingHeaders)
             .Where(field => field.Key is "grpc-status" or "grpc-message").SelectMany(field => field.Value);
         Outcomes.Enqueue(OutcomeOf(start.AsSpan(0, length), string.Join(' ', status)));
-        return response;
     }
 
-    private async Task<IDisposable> StartSocketAsync(HeavyCall call, string url, byte[] body)
+    private async Task StartSocketAsync(HeavyCall call, string url, byte[] body)
     {
         var socket = new ClientWebSocket();
+        _open.Enqueue(socket);
         await socket.ConnectAsync(new Uri($"ws{url["http".Length..]}{call.Path}?method=POST"), _http, _ending.Token);
         await socket.SendAsync(body, WebSocketMessageType.Text, endOfMessage: !call.Stalls, _ending.Token);
         Interlocked.Add(ref _uploaded, call.Stalls ? 1 : 0);
@@ -146,7 +152,6 @@ internal sealed class UnreadCalls : IAsyncDisposable
         }
 
         Outcomes.Enqueue(OutcomeOf(start.AsSpan(0, length), ""));
-        return socket;
     }
 
     private sealed class StalledContent(byte[] body, UnreadCalls calls) : HttpContent
