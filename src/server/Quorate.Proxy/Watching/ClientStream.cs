@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Grpc.Core;
 using Quorate.Client;
@@ -20,7 +21,10 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     /// <summary>The number of requests without a queued answer at which the stream takes no more.</summary>
     private const int MaxUnanswered = 32;
 
+    /// <summary>Guards the watchers. Only the loop that reads the requests changes them, so it reads them without it.</summary>
+    private readonly Lock _lock = new();
     private readonly Dictionary<long, Watcher> _watchers = [];
+    private readonly ConcurrentQueue<Watcher> _refused = [];
     private readonly CancellationTokenSource _oldToken = new();
     private readonly Channel<bool> _unanswered = Channel.CreateBounded<bool>(MaxUnanswered);
     private readonly CallMemory _watcherMemory = new(account);
@@ -81,6 +85,9 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     /// <summary>Called once for each watcher, when it has queued its first answer or has ended without one.</summary>
     public void CountAnswer() => _unanswered.Reader.TryRead(out _);
 
+    /// <summary>Called before a watcher queues its refusal. The client cannot cancel it, so the stream removes it.</summary>
+    public void NoteRefusal(Watcher watcher) => _refused.Enqueue(watcher);
+
     public void Dispose()
     {
         Answers.Dispose();
@@ -91,6 +98,15 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     {
         while (await requests.MoveNext(cancellation).ConfigureAwait(false))
         {
+            while (_refused.TryDequeue(out Watcher? refused))
+            {
+                await refused.Running.ConfigureAwait(false);
+                if (_watchers.GetValueOrDefault(refused.Id) == refused)
+                {
+                    await RemoveAsync(refused).ConfigureAwait(false);
+                }
+            }
+
             await HandleAsync(requests.Current, cancellation).ConfigureAwait(false);
         }
     }
@@ -103,10 +119,9 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
                 await CreateAsync(request.CreateRequest, cancellation).ConfigureAwait(false);
                 break;
             case WatchRequest.RequestUnionOneofCase.CancelRequest:
-                if (_watchers.Remove(request.CancelRequest.WatchId, out Watcher? watcher))
+                if (_watchers.TryGetValue(request.CancelRequest.WatchId, out Watcher? watcher))
                 {
-                    ResponseHeader header = await watcher.EndAsync().ConfigureAwait(false);
-                    _watcherMemory.Release(watcher.Size);
+                    ResponseHeader header = await RemoveAsync(watcher).ConfigureAwait(false);
                     var end = new WatchResponse { Header = header, WatchId = watcher.Id, Canceled = true };
                     await Answers.AddAsync(end, maySplit: false, cancellation).ConfigureAwait(false);
                 }
@@ -149,7 +164,23 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
 
         await _unanswered.Writer.WriteAsync(true, cancellation).ConfigureAwait(false);
         long id = request.WatchId != 0 ? request.WatchId : FreeId();
-        _watchers[id] = new Watcher(this, shared, id, request, cancellation);
+        lock (_lock)
+        {
+            _watchers[id] = new Watcher(this, shared, id, request, cancellation);
+        }
+    }
+
+    /// <inheritdoc cref="Watcher.EndAsync"/>
+    private async Task<ResponseHeader> RemoveAsync(Watcher watcher)
+    {
+        lock (_lock)
+        {
+            _watchers.Remove(watcher.Id);
+        }
+
+        ResponseHeader header = await watcher.EndAsync().ConfigureAwait(false);
+        _watcherMemory.Release(watcher.Size);
+        return header;
     }
 
     private long FreeId()
@@ -177,10 +208,19 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
 
         ResponseHeader?[] progress = await Task.WhenAll(joined.Select(watch => watch!.ProgressAsync(cancellation)))
             .ConfigureAwait(false);
-        if (!progress.Contains(null) && watchers.All(watcher => joined.Contains(watcher.Joined)))
+        if (progress.Contains(null))
         {
-            ResponseHeader least = progress.MinBy(header => header!.Revision)!;
-            Answers.TryAdd(new WatchResponse { Header = least, WatchId = AllWatchers }, maySplit: false);
+            return;
+        }
+
+        // The client applies the answer to all its watchers, also to those that it has created since the request.
+        ResponseHeader least = progress.MinBy(header => header!.Revision)!;
+        lock (_lock)
+        {
+            if (_watchers.Values.All(watcher => watcher.Joined is not null && watcher.Next > least.Revision))
+            {
+                Answers.TryAdd(new WatchResponse { Header = least, WatchId = AllWatchers }, maySplit: false);
+            }
         }
     }
 

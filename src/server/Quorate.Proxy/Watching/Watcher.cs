@@ -23,19 +23,22 @@ internal sealed class Watcher
     private readonly SharedWatches _shared;
     private readonly WatchCreateRequest _request;
     private readonly CancellationTokenSource _ending;
-    private readonly Task _running;
     private ResponseHeader _header = new();
     private bool _isCreated;
+    private bool _hasFallenBehind;
 
     public Watcher(ClientStream stream, SharedWatches shared, long id, WatchCreateRequest request,
         CancellationToken cancellation)
     {
         (_stream, _shared, Id, _request, Next) = (stream, shared, id, request, request.StartRevision);
         _ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        _running = Task.Run(RunAsync, CancellationToken.None);
+        Running = Task.Run(RunAsync, CancellationToken.None);
     }
 
     public long Id { get; }
+
+    /// <summary>Completes when the watcher has queued its last response.</summary>
+    public Task Running { get; }
 
     public long Size => SizeOf(_request);
 
@@ -71,7 +74,8 @@ internal sealed class Watcher
     public async Task<ResponseHeader> EndAsync()
     {
         await _ending.CancelAsync().ConfigureAwait(false);
-        await _running.ConfigureAwait(false);
+        await Running.ConfigureAwait(false);
+        _ending.Dispose();
         return _header;
     }
 
@@ -83,7 +87,8 @@ internal sealed class Watcher
             {
                 Joined!.Start();
                 await Left.Task.WaitAsync(_ending.Token).ConfigureAwait(false);
-                Joined = null;
+                Joined.Leave(this);
+                (Joined, _hasFallenBehind) = (null, true);
             }
         }
         catch (OperationCanceledException)
@@ -92,15 +97,7 @@ internal sealed class Watcher
         }
         catch (EtcdException error)
         {
-            var end = new WatchResponse
-            {
-                Header = _header,
-                WatchId = _isCreated ? Id : Refused,
-                Created = !_isCreated,
-                Canceled = true,
-                CancelReason = error.Message,
-            };
-            await _stream.Answers.AddAsync(end, maySplit: false, _ending.Token)
+            await SendEndAsync(new WatchResponse { Header = _header, Canceled = true, CancelReason = error.Message })
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         finally
@@ -163,11 +160,7 @@ internal sealed class Watcher
                         return false;
                     }
 
-                    // A client that already has the watch would ignore a refusal, which has no id.
-                    WatchResponse end = response.Clone();
-                    end.Created &= !_isCreated;
-                    end.WatchId = end.Created ? Refused : Id;
-                    await _stream.Answers.AddAsync(end, maySplit: false, _ending.Token).ConfigureAwait(false);
+                    await SendEndAsync(response.Clone()).ConfigureAwait(false);
                     return false;
                 }
 
@@ -193,7 +186,9 @@ internal sealed class Watcher
                     Advance(response);
                 }
 
-                if (_shared.TryJoin(this, _stream, _request) is { } joined)
+                // A shared watch does not wait for a slow client. It would drop the watcher again after a few responses.
+                bool mayJoin = !_hasFallenBehind || Next > response.Header.Revision;
+                if (mayJoin && _shared.TryJoin(this, _stream, _request) is { } joined)
                 {
                     Joined = joined;
                     return true;
@@ -205,6 +200,18 @@ internal sealed class Watcher
             await caughtUp.CancelAsync().ConfigureAwait(false);
             await asking.ConfigureAwait(false);
         }
+    }
+
+    /// <summary>Queues the last response. A client that already has the watch would ignore a refusal, which has no id.</summary>
+    private Task SendEndAsync(WatchResponse end)
+    {
+        (end.Created, end.WatchId) = _isCreated ? (false, Id) : (true, Refused);
+        if (!_isCreated)
+        {
+            _stream.NoteRefusal(this);
+        }
+
+        return _stream.Answers.AddAsync(end, maySplit: false, _ending.Token);
     }
 
     /// <summary>Tells the client that the watch exists, unless an earlier watch at a member has done that.</summary>

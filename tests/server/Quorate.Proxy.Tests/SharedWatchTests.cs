@@ -1,0 +1,190 @@
+using System.Threading.Channels;
+using Google.Protobuf;
+using Grpc.Core;
+using Quorate.Client;
+using Quorate.Client.Tests;
+using Quorate.Fairness;
+using Quorate.Protocol;
+using Quorate.Protocol.KeyValues;
+using Quorate.Proxy.Metrics;
+using Quorate.Proxy.Watching;
+
+namespace Quorate.Proxy.Tests;
+
+/// <summary>How watchers join and leave shared watches. Each test plays both the client and the member.</summary>
+public sealed class SharedWatchTests : IAsyncLifetime
+{
+    private const long NoId = -1;
+
+    /// <summary>In bytes. The queue of a client has room for only one such value.</summary>
+    private const int LargeValue = 3_000_000;
+
+    private static readonly WatchRequest s_progress = new() { ProgressRequest = new() };
+
+    private readonly CancellationTokenSource _ending = new(TimeSpan.FromMinutes(1));
+    private readonly ScriptedMember _member = new();
+    private readonly ScriptedCall _call = new();
+    private FakeServer _server = null!;
+    private EtcdClient _client = null!;
+    private ClientStream _stream = null!;
+    private Task _running = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        _server = await FakeServer.StartAsync(_member);
+        _client = new EtcdClient(_server.Endpoint);
+        _stream = new ClientStream(_client, new SharedWatches(new ProxyMetrics()), [], "", new Accounts().Create());
+        _running = _stream.RunAsync(_call, _call, _ending.Token);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _ending.CancelAsync();
+        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _stream.Dispose();
+        await _client.DisposeAsync();
+        await _server.DisposeAsync();
+        _ending.Dispose();
+    }
+
+    [Fact]
+    public async Task A_shared_watch_ends_when_it_drops_its_last_watcher_which_then_catches_up_alone()
+    {
+        MemberStream shared = await JoinAsync(id: 1);
+        await shared.Responses.WriteAsync(Change(3, LargeValue));
+        await shared.Responses.WriteAsync(Change(4, LargeValue));
+        await shared.Closed.WaitAsync(_ending.Token);
+        await ExpectChangeAsync(3);
+
+        MemberStream own = await AcceptAsync(startRevision: 4);
+        foreach (long revision in (long[])[4, 5, 6])
+        {
+            WatchResponse old = Change(revision);
+            old.Header.Revision = 6;
+            await own.Responses.WriteAsync(old);
+            await ExpectChangeAsync(revision);
+        }
+
+        await AcceptAsync(startRevision: 7);
+    }
+
+    [Fact]
+    public async Task Progress_is_not_reported_to_a_watcher_that_was_created_after_the_request_and_lacks_events()
+    {
+        MemberStream shared = await JoinAsync(id: 1);
+        await ExpectProgressAsync(shared);
+        Send(s_progress);
+        Assert.True(await shared.Requests.MoveNext(_ending.Token));
+        Create(id: 2, startRevision: 1);
+        MemberStream own = await AcceptAsync(startRevision: 1);
+        Assert.True(await NextAsync() is { WatchId: 2, Created: true });
+
+        await shared.Responses.WriteAsync(Progress(2));
+        await shared.Responses.WriteAsync(Change(3));
+        await ExpectChangeAsync(3);
+        await own.Responses.WriteAsync(Change(1));
+        await ExpectChangeAsync(1);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task A_refused_watcher_neither_keeps_its_id_nor_prevents_progress_reports(long nextId)
+    {
+        Create(id: 1, startRevision: 0);
+        MemberStream refusing = await _member.Streams.Reader.ReadAsync(_ending.Token);
+        await refusing.Responses.WriteAsync(
+            new WatchResponse { Header = new(), WatchId = NoId, Created = true, Canceled = true, CancelReason = "refused" });
+        Assert.True(await NextAsync() is { WatchId: NoId, Created: true, Canceled: true, CancelReason: "refused" });
+
+        await ExpectProgressAsync(await JoinAsync(nextId));
+    }
+
+    private static WatchResponse Progress(long revision) => new() { Header = new() { Revision = revision }, WatchId = NoId };
+
+    private static WatchResponse Change(long revision, int size = 0) => new()
+    {
+        Header = new() { Revision = revision },
+        Events = { new Event { Kv = new KeyValue { ModRevision = revision, Value = ByteString.CopyFrom(new byte[size]) } } },
+    };
+
+    private void Send(WatchRequest request) => _call.Requests.Writer.TryWrite(request);
+
+    private void Create(long id, long startRevision) =>
+        Send(new WatchRequest { CreateRequest = new() { WatchId = id, StartRevision = startRevision } });
+
+    private ValueTask<WatchResponse> NextAsync() => _call.Responses.Reader.ReadAsync(_ending.Token);
+
+    private async Task ExpectChangeAsync(long revision) =>
+        Assert.Equal(revision, Assert.Single((await NextAsync()).Events).Kv.ModRevision);
+
+    private async Task ExpectProgressAsync(MemberStream shared)
+    {
+        Send(s_progress);
+        Assert.True(await shared.Requests.MoveNext(_ending.Token));
+        await shared.Responses.WriteAsync(Progress(2));
+        Assert.Equal(Progress(2), await NextAsync());
+    }
+
+    /// <summary>Waits for the proxy's next watch at the member, and confirms it at revision 1.</summary>
+    private async Task<MemberStream> AcceptAsync(long startRevision)
+    {
+        MemberStream stream = await _member.Streams.Reader.ReadAsync(_ending.Token);
+        Assert.Equal(startRevision, stream.Requests.Current.CreateRequest.StartRevision);
+        await stream.Responses.WriteAsync(new WatchResponse { Header = new() { Revision = 1 }, Created = true });
+        return stream;
+    }
+
+    /// <summary>Creates a watcher, and returns the stream of its shared watch after that has delivered revision 2.</summary>
+    private async Task<MemberStream> JoinAsync(long id)
+    {
+        Create(id, startRevision: 0);
+        await AcceptAsync(startRevision: 0);
+        Assert.True(await NextAsync() is { Created: true, Canceled: false });
+        MemberStream shared = await AcceptAsync(startRevision: 2);
+        await shared.Responses.WriteAsync(Change(2));
+        await ExpectChangeAsync(2);
+        return shared;
+    }
+
+    private sealed record MemberStream(
+        IAsyncStreamReader<WatchRequest> Requests, IServerStreamWriter<WatchResponse> Responses, Task Closed);
+
+    /// <summary>Hands each stream to the test after its first request.</summary>
+    private sealed class ScriptedMember : Watch.WatchBase
+    {
+        public Channel<MemberStream> Streams { get; } = Channel.CreateUnbounded<MemberStream>();
+
+        public override async Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
+            IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
+        {
+            await requestStream.MoveNext();
+            Task closed = Task.WhenAny(Task.Delay(Timeout.Infinite, context.CancellationToken));
+            Streams.Writer.TryWrite(new MemberStream(requestStream, responseStream, closed));
+            await closed;
+        }
+    }
+
+    /// <summary>A client's call. The write of a response completes only when the test takes it.</summary>
+    private sealed class ScriptedCall : IAsyncStreamReader<WatchRequest>, IServerStreamWriter<WatchResponse>
+    {
+        public Channel<WatchRequest> Requests { get; } = Channel.CreateUnbounded<WatchRequest>();
+
+        public Channel<WatchResponse> Responses { get; } = Channel.CreateBounded<WatchResponse>(0);
+
+        public WatchRequest Current { get; private set; } = new();
+
+        public WriteOptions? WriteOptions { get; set; }
+
+        public async Task<bool> MoveNext(CancellationToken cancellationToken)
+        {
+            Current = await Requests.Reader.ReadAsync(cancellationToken);
+            return true;
+        }
+
+        public Task WriteAsync(WatchResponse message) => WriteAsync(message, CancellationToken.None);
+
+        public Task WriteAsync(WatchResponse message, CancellationToken cancellationToken) =>
+            Responses.Writer.WriteAsync(message, cancellationToken).AsTask();
+    }
+}
