@@ -47,7 +47,7 @@ public sealed class DeposedLeaderTests
     }
 
     [Fact]
-    public void A_renewal_that_waits_for_a_silent_leader_goes_to_the_next_one_as_soon_as_that_is_known()
+    public void A_lease_renewal_sent_to_an_unresponsive_leader_is_resent_as_soon_as_a_new_leader_is_known()
     {
         Grant(ttl: 600);
         _old.MayRun = _ => false;
