@@ -106,7 +106,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_lease_query_during_a_leadership_transfer_fails_with_leader_changed()
+    public void A_lease_query_during_a_leadership_transfer_is_answered_by_the_new_leader()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);
@@ -114,7 +114,7 @@ public sealed class ClusterErrorTests
         Task<(int, string)> lookUp = Call(leader, LookUp, new LeaseTimeToLiveRequest { ID = 1 });
         cluster.Settle();
         cluster.Wait(leader.Running.MoveLeaderAsync(follower.Running.Id, CancellationToken.None));
-        Check(cluster, [(14, "etcdserver: leader changed", lookUp)]);
+        Check(cluster, [(0, "", lookUp)]);
     }
 
     [Fact]

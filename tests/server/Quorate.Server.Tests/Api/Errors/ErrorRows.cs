@@ -89,8 +89,6 @@ internal static class ErrorRows
         ]),
         (nameof(ClusterErrorTests.A_stopping_member_fails_pending_and_new_requests), ["etcdserver: server stopped"]),
         (nameof(ClusterErrorTests.An_isolated_leader_does_not_renew_leases), ["not a primary lessor"]),
-        (nameof(ClusterErrorTests.A_lease_query_during_a_leadership_transfer_fails_with_leader_changed),
-            ["etcdserver: leader changed"]),
         (nameof(ClusterErrorTests.A_write_forwarded_to_a_failed_leader_times_out_and_names_the_leader_failure),
             ["etcdserver: request timed out, possibly due to previous leader failure"]),
         (nameof(ClusterErrorTests.A_write_lost_in_a_disconnect_times_out_and_names_the_lost_connection),
@@ -112,11 +110,12 @@ internal static class ErrorRows
     /// <summary>
     /// Errors that etcd's client library defines but a member never sends over gRPC. A cluster ID mismatch is reported between
     /// peers over HTTP, a cancelled or expired call gets gRPC's own error, and until the cluster version is known every call
-    /// fails with "not capable".
+    /// fails with "not capable". After a change of leader, reads are repeated.
     /// </summary>
     public static readonly string[] Unsent =
     [
         "etcdserver: cluster ID mismatch",
+        "etcdserver: leader changed",
         "etcdserver: request canceled",
         "etcdserver: context deadline exceeded",
         "etcdserver: cluster version not found during downgrade",
