@@ -5,7 +5,7 @@ using Quorate.Bench.Tenants;
 
 // Starts each program in turn with the same load on the same machine, and prints each figure with its ratio.
 const string Usage = """
-    usage: Quorate.Bench [--tls] GO_ETCD OUR_ETCD [MEMBERS [SECONDS [ROWS [NODES]]]]
+    usage: Quorate.Bench [--tls] [--chart FILE.svg] GO_ETCD OUR_ETCD [MEMBERS [SECONDS [ROWS [NODES]]]]
            Quorate.Bench --attach ADDRESS PROCESS_ID [SECONDS [ROWS]]
            Quorate.Bench [--tls] --large ETCD [GIGABYTES [NODES [TASKS]]]
     """;
@@ -17,12 +17,14 @@ if (args is ["--tls", not "--attach", ..])
     args = args[1..];
 }
 
+string? chart = args is ["--chart", string file, ..] ? file : null;
+args = chart is null ? args : args[2..];
 Row[] known =
 [
     .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All,
     .. KubernetesRows.For(args.Length > 5 && args[0] != "--attach" ? int.Parse(args[5]) : 0),
 ];
-if (args.Length < 2 || args[0] == "--tls")
+if (args.Length < 2 || args[0] is "--tls" or "--chart")
 {
     Console.Error.WriteLine($"{Usage}\nrows: {string.Join(' ', known.Select(row => row.Name))}");
     return 2;
@@ -88,8 +90,9 @@ catch (Exception error) when (error is IOException or System.ComponentModel.Win3
     return 1;
 }
 
-Console.WriteLine($"{string.Join(" and ", rows.Select(row => row.Members ?? members).Distinct())} member(s), "
-    + $"{duration.TotalSeconds} s a row{(Tls.Current is null ? "" : ", TLS")}");
+string setting = $"{string.Join(" and ", rows.Select(row => row.Members ?? members).Distinct())} member(s)"
+    + (Tls.Current is null ? "" : " with TLS");
+Console.WriteLine($"{setting}, {duration.TotalSeconds} s a row");
 Console.WriteLine("| row | figure | Go etcd | Quorate | ratio |\n|---|---|---|---|---|");
 foreach (Row row in rows)
 {
@@ -99,6 +102,17 @@ foreach (Row row in rows)
         string ratio = other is > 0 ? $"{figure.Value / other:F2}x" : "";
         Console.WriteLine($"| {row.Name} | {figure.Name} | {(other is { } value ? Text(value) : "")} | {Text(figure.Value)} | {ratio} |");
     }
+}
+
+if (chart is not null)
+{
+    // A row that paces its calls has the same rate on both servers.
+    File.WriteAllText(chart, Chart.Draw($"Calls a second, {setting.Replace("(s)", members > 1 ? "s" : "")}",
+    [
+        .. from row in rows
+           where row.Name != "put-slow" && theirs.GetValueOrDefault(row.Name) is [{ Name: Chart.Rate }, ..]
+           select (row.Name, theirs[row.Name][0].Value, ours[row.Name][0].Value),
+    ]));
 }
 
 return 0;
