@@ -1,5 +1,6 @@
 using Quorate.Server.Logging;
 using Quorate.Server.Replication;
+using Quorate.Storage.Files;
 
 namespace Quorate.Server.Hosting;
 
@@ -70,19 +71,12 @@ internal static class DataDirectory
     private static void MakeWritable(string path, string what, EtcdLog log)
     {
         string probe = Path.Combine(path, ".touch");
-        string step = $"mkdir {path}";
+        string step = "";
         try
         {
             if (!Directory.Exists(path))
             {
-                if (OperatingSystem.IsWindows())
-                {
-                    Directory.CreateDirectory(path);
-                }
-                else
-                {
-                    Directory.CreateDirectory(path, Recommended);
-                }
+                LocalFileSystem.Instance.CreateDurableDirectory(path);
             }
             else if (!OperatingSystem.IsWindows() && File.GetUnixFileMode(path) is var mode && mode != Recommended)
             {
@@ -91,17 +85,17 @@ internal static class DataDirectory
                     + "permission is \"-rwx------\" to prevent possible unprivileged access to the data"));
             }
 
-            step = $"open {probe}";
+            step = $"open {probe}: ";
             File.WriteAllBytes(probe, []);
             File.Delete(probe);
         }
         catch (UnauthorizedAccessException error)
         {
-            throw new IOException($"cannot access {what} directory: {step}: permission denied", error);
+            throw new IOException($"cannot access {what} directory: {step}permission denied", error);
         }
         catch (IOException error)
         {
-            throw new IOException($"cannot access {what} directory: {step}: {error.Message}", error);
+            throw new IOException($"cannot access {what} directory: {step}{error.Message}", error);
         }
     }
 

@@ -3,6 +3,7 @@ using Quorate.Http.Tls;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
 using Quorate.Server.Security;
+using Quorate.Storage.Files;
 
 namespace Quorate.Server.Hosting;
 
@@ -79,6 +80,7 @@ internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
 
         try
         {
+            LocalFileSystem.Instance.CreateDurableDirectory(options.DataDirectory);
             string directory = Path.Combine(options.DataDirectory, "fixtures", side);
             IEnumerable<string> hosts = urls.Where(url => !url.IsUnix).Select(url => url.Host);
             return SelfSignedCertificate.Ensure(directory, hosts, _flags.SelfSignedCertValidity.Value, log);

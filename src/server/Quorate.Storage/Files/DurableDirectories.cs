@@ -20,15 +20,11 @@ public static class DurableDirectories
 
         files.CreateDurableDirectory(parent);
         files.CreateDirectory(path);
-        if (OperatingSystem.IsWindows())
+        if (!files.TrySyncParent(path) || OperatingSystem.IsWindows())
         {
-            // Users may create a directory in C:\, but may not open C:\ to flush it. NTFS has one journal for all names.
-            files.SyncName(path);
+            // Users may create a directory in C:\, but may not open C:\ to flush it; Unix has such directories too. A file system
+            // with a journal, such as NTFS or ext4, writes the name together with the new directory.
             files.SyncDirectory(path);
-        }
-        else
-        {
-            files.SyncDirectory(parent);
         }
     }
 
@@ -37,17 +33,7 @@ public static class DurableDirectories
     /// that. If the parent directory is not accessible, an administrator must have created the directory earlier, so nothing is
     /// left to do.
     /// </summary>
-    public static void SyncName(this IFileSystem files, string path)
-    {
-        try
-        {
-            files.SyncDirectory(ParentOf(path));
-        }
-        catch (IOException error) when (error.InnerException is UnauthorizedAccessException)
-        {
-            // Nothing to do, see above.
-        }
-    }
+    public static void SyncName(this IFileSystem files, string path) => files.TrySyncParent(path);
 
     /// <summary>Returns the directory that contains a path, or the path itself if it is a root.</summary>
     internal static string ParentOf(string path)
@@ -56,5 +42,19 @@ public static class DurableDirectories
         int slash = trimmed.AsSpan().LastIndexOfAny('/', Path.DirectorySeparatorChar);
         int root = Path.GetPathRoot(path.AsSpan()).Length;
         return slash < 0 && root == 0 ? "." : path[..Math.Max(slash, root)];
+    }
+
+    /// <summary>Returns false if this user may not open the parent directory.</summary>
+    private static bool TrySyncParent(this IFileSystem files, string path)
+    {
+        try
+        {
+            files.SyncDirectory(ParentOf(path));
+            return true;
+        }
+        catch (IOException error) when (error.InnerException is UnauthorizedAccessException)
+        {
+            return false;
+        }
     }
 }

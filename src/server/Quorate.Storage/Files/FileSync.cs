@@ -11,6 +11,7 @@ internal static partial class FileSync
 {
     private const int Interrupted = 4;
     private const int Invalid = 22;
+    private const int UnknownControl = 25;
     private const int NotSupportedOnMacs = 45;
 
     /// <summary>F_FULLFSYNC. On macOS, fsync leaves the data in the cache of the drive.</summary>
@@ -25,7 +26,7 @@ internal static partial class FileSync
         {
             file.Flush(flushToDisk: true);
         }
-        else if (SyncOnUnix(file.SafeFileHandle) is not (0 or Invalid) and int error)
+        else if (file.CanSeek && SyncOnUnix(file.SafeFileHandle) is not (0 or Invalid) and int error)
         {
             throw Failure(file.Name, error);
         }
@@ -62,9 +63,9 @@ internal static partial class FileSync
         while ((isFull ? fcntl(handle, FullSync) : fsync(handle)) != 0)
         {
             int error = Marshal.GetLastPInvokeError();
-            if (isFull && error == NotSupportedOnMacs)
+            if (isFull && error is Invalid or UnknownControl or NotSupportedOnMacs)
             {
-                // Some network file systems have only fsync.
+                // Some file systems have only fsync. They differ in the error with which they say so.
                 isFull = false;
             }
             else if (error != Interrupted)
