@@ -44,7 +44,7 @@ internal static partial class Document
     public static async Task RunAsync(string page, Action<HostApplicationBuilder>? configure = null)
     {
         string text = await File.ReadAllTextAsync(Path.Combine(PublicApi.Repository(), page));
-        string[] blocks = [.. Block().Matches(text).Select(match => match.Groups[1].Value)];
+        string[] blocks = [.. Block().Matches(text).Select(match => PeerHost().Replace(match.Groups[1].Value, "127.0.0.1:1"))];
         Assert.NotEmpty(blocks);
         foreach (string block in blocks)
         {
@@ -82,6 +82,10 @@ internal static partial class Document
         {
             throw new OperationCanceledException(code, cancelled);
         }
+        catch (TimeoutException error)
+        {
+            throw new TimeoutException($"this code block did not end:\n{code}", error);
+        }
     }
 
     [GeneratedRegex("^```csharp\n(.*?)^```", RegexOptions.Multiline | RegexOptions.Singleline)]
@@ -92,4 +96,8 @@ internal static partial class Document
     /// </summary>
     [GeneratedRegex(@"(?<=(http://|@))[\d.]+:2379")]
     private static partial Regex Endpoint();
+
+    /// <summary>Matches the address of a peer in a private network, which the test cluster must not try to reach.</summary>
+    [GeneratedRegex(@"192\.168\.[\d.]+:2380")]
+    private static partial Regex PeerHost();
 }
