@@ -9,6 +9,9 @@ public sealed partial class RaftNode
     /// <summary>The leader whose end has begun this member's last campaign early; 0 if it began in another way.</summary>
     private ulong _stoppedLeader;
 
+    /// <summary>The term in which a leader's end was last reported.</summary>
+    private ulong _stoppedInTerm;
+
     /// <summary>Reports that the process of a member seems to have ended.</summary>
     internal void ReportStopped(ulong member)
     {
@@ -16,7 +19,7 @@ public sealed partial class RaftNode
         if (Role == RaftRole.Follower && member == _leader && isHarmless)
         {
             Log($"{Id:x} forgets leader {member:x} at term {_term}, because its process seems to have ended");
-            _leader = 0;
+            (_leader, _stoppedInTerm) = (0, _term);
             CampaignEarly(member);
         }
     }
@@ -30,10 +33,11 @@ public sealed partial class RaftNode
     /// <summary>
     /// Called while an election is undecided. Among five voters, two early pre-candidates may both win before they hear of each
     /// other, and split the votes. If only the vote of the stopped leader is missing, neither can win, so they start again.
+    /// They do so only once: that leader may be back, and new terms without a pause would keep its vote from ever counting.
     /// </summary>
     private void RepeatSplitElection()
     {
-        if (Role == RaftRole.Candidate && _stoppedLeader != 0
+        if (Role == RaftRole.Candidate && _stoppedLeader != 0 && _term == _stoppedInTerm + 1 && _votes.ContainsValue(false)
             && _configuration.Voters.Voters.All(voter => voter == _stoppedLeader || _votes.ContainsKey(voter)))
         {
             CampaignEarly(_stoppedLeader);

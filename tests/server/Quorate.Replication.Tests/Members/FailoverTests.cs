@@ -36,6 +36,22 @@ public sealed class FailoverTests
     }
 
     [Fact]
+    public void A_candidate_that_needs_the_vote_of_a_restarted_leader_waits_for_it_in_the_same_term()
+    {
+        (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(2);
+        ulong term = leader.Running.Term;
+        leader.Crash();
+        leader.Start();
+        int requests = 0;
+        cluster.Loses = message => message.Type == MessageType.Vote && ++requests < 100;
+
+        ReportStopped(leader, followers);
+        cluster.Settle();
+
+        Assert.Equal((1, term + 1), (requests, followers[0].Running.Term));
+    }
+
+    [Fact]
     public void Two_followers_that_split_the_votes_repeat_the_election_without_a_timeout()
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(5);
