@@ -43,7 +43,7 @@ public sealed class FailoverTests
         leader.Crash();
         leader.Start();
         int requests = 0;
-        cluster.Loses = message => message.Type == MessageType.Vote && ++requests < 100;
+        cluster.Loses = message => (message.Type == MessageType.Vote && ++requests > 0) || requests > 100;
 
         ReportStopped(leader, followers);
         cluster.Settle();
