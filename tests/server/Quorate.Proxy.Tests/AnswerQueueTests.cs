@@ -60,7 +60,7 @@ public sealed class AnswerQueueTests
     }
 
     [Fact]
-    public void Unread_queues_together_stay_within_the_memory_budget_and_release_their_memory()
+    public void Unread_queues_together_stay_within_the_memory_budget_and_release_their_memory_when_disposed()
     {
         Account account = _accounts.Create();
         AnswerQueue[] queues = [.. Enumerable.Range(0, 100).Select(_ => new AnswerQueue(1_000_000, account, () => { }))];

@@ -47,7 +47,7 @@ public sealed class RangeCacheTests
     }
 
     [Fact]
-    public void The_cache_is_emptied_when_calls_need_its_memory()
+    public void The_cache_is_emptied_when_client_calls_need_the_memory_that_it_holds()
     {
         using var cache = new RangeCache(_metrics, _accounts.Create(), _time);
         Add(cache, "a", 1_000_000);

@@ -81,7 +81,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_streamed_read_is_made_linearizable_and_later_reads_may_not_be_older_than_it()
+    public async Task The_proxy_makes_RangeStream_linearizable_and_later_reads_never_return_an_older_revision()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5, 9);
 

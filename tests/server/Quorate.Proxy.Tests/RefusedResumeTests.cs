@@ -9,7 +9,9 @@ using Quorate.Proxy.Watching;
 
 namespace Quorate.Proxy.Tests;
 
-/// <summary>What a client receives when the proxy loses the stream of its watch, and the member refuses to resume it.</summary>
+/// <summary>
+/// What a client receives when the proxy loses its watch stream to a member, and the member refuses to resume the watch.
+/// </summary>
 public sealed class RefusedResumeTests
 {
     private const long WatchId = 7;
@@ -20,7 +22,7 @@ public sealed class RefusedResumeTests
             Assert.True(await next is { WatchId: WatchId, Created: false, Canceled: true }));
 
     [Fact]
-    public Task With_an_old_token_the_stream_ends_so_that_the_client_authenticates_again() =>
+    public Task If_the_auth_token_is_no_longer_valid_the_stream_ends_so_that_the_client_authenticates_again() =>
         WatchAsync("rpc error: code = Unauthenticated desc = etcdserver: invalid auth token", async (running, next) =>
         {
             Assert.Same(running, await Task.WhenAny(running, next));
@@ -63,7 +65,7 @@ public sealed class RefusedResumeTests
             Responses.Writer.WriteAsync(message, cancellationToken).AsTask();
     }
 
-    /// <summary>Confirms the first watch and ends its stream. Refuses all later ones.</summary>
+    /// <summary>A fake member that confirms the first watch, then ends that stream, and refuses all later watches.</summary>
     private sealed class RefusingMember(string refusal) : Watch.WatchBase
     {
         private int _streams;

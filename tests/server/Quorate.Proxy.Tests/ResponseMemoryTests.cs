@@ -19,7 +19,7 @@ public sealed class ResponseMemoryTests
     [InlineData(1)]
     [InlineData(7)]
     [InlineData(1 << 20)]
-    public async Task Small_messages_pass_through_unchanged_and_a_large_one_is_buffered_separately_for_any_read_size(int size)
+    public async Task GatedStream_passes_small_messages_unchanged_and_buffers_a_large_one_separately_at_any_read_size(int size)
     {
         byte[] body = [.. Message(0), .. Message(20_000), .. Message(3), 0, 0];
         using var memory = new ResponseMemory(_accounts.Create(), Cancellation);
@@ -31,7 +31,7 @@ public sealed class ResponseMemoryTests
     }
 
     [Fact]
-    public async Task A_large_response_waits_for_the_memory_of_an_earlier_one_but_a_small_response_does_not_wait()
+    public async Task A_large_response_waits_until_an_earlier_one_frees_its_memory_but_a_small_response_does_not_wait()
     {
         Account account = _accounts.Create();
         using ResponseMemory first = new(account, Cancellation), second = new(account, Cancellation);

@@ -11,12 +11,15 @@ using Quorate.Proxy.Watching;
 
 namespace Quorate.Proxy.Tests;
 
-/// <summary>How watchers join and leave shared watches. Each test plays both the client and the member.</summary>
+/// <summary>
+/// The proxy serves the watchers of the same keys from one shared watch on a member. These tests check how watchers join and
+/// leave a shared watch. Each test plays both the client and the member.
+/// </summary>
 public sealed class SharedWatchTests : IAsyncLifetime
 {
     private const long NoId = -1;
 
-    /// <summary>In bytes. The queue of a client has room for only one such value.</summary>
+    /// <summary>A value size in bytes, so large that the proxy's queue for a client has room for only one such value.</summary>
     private const int LargeValue = 3_000_000;
 
     private static readonly WatchRequest s_progress = new() { ProgressRequest = new() };
@@ -48,7 +51,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_shared_watch_ends_when_it_drops_its_last_watcher_which_then_catches_up_alone()
+    public async Task A_shared_watch_ends_when_its_only_watcher_falls_behind_and_that_watcher_catches_up_separately()
     {
         MemberStream shared = await JoinAsync(id: 1);
         await shared.Responses.WriteAsync(Change(3, LargeValue));
@@ -69,7 +72,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Progress_is_not_reported_to_a_watcher_that_was_created_after_the_request_and_lacks_events()
+    public async Task A_progress_response_is_withheld_if_a_watcher_created_after_the_progress_request_is_still_behind()
     {
         MemberStream shared = await JoinAsync(id: 1);
         await ExpectProgressAsync(shared);
@@ -89,7 +92,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task A_refused_watcher_neither_keeps_its_id_nor_prevents_progress_reports(long nextId)
+    public async Task A_watch_that_the_member_refuses_frees_its_id_and_does_not_block_progress_responses(long nextId)
     {
         Create(id: 1, startRevision: 0);
         MemberStream refusing = await _member.Streams.Reader.ReadAsync(_ending.Token);
@@ -126,7 +129,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
         Assert.Equal(Progress(2), await NextAsync());
     }
 
-    /// <summary>Waits for the proxy's next watch at the member, and confirms it at revision 1.</summary>
+    /// <summary>Waits until the proxy opens its next watch on the member, and confirms that watch at revision 1.</summary>
     private async Task<MemberStream> AcceptAsync(long startRevision)
     {
         MemberStream stream = await _member.Streams.Reader.ReadAsync(_ending.Token);
@@ -135,7 +138,10 @@ public sealed class SharedWatchTests : IAsyncLifetime
         return stream;
     }
 
-    /// <summary>Creates a watcher, and returns the stream of its shared watch after that has delivered revision 2.</summary>
+    /// <summary>
+    /// Creates a watcher and waits until it has received revision 2 from a shared watch. Returns the member's side of the shared
+    /// watch's stream.
+    /// </summary>
     private async Task<MemberStream> JoinAsync(long id)
     {
         Create(id, startRevision: 0);
@@ -150,7 +156,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     private sealed record MemberStream(
         IAsyncStreamReader<WatchRequest> Requests, IServerStreamWriter<WatchResponse> Responses, Task Closed);
 
-    /// <summary>Hands each stream to the test after its first request.</summary>
+    /// <summary>A fake member that hands each watch stream to the test once the stream's first request has arrived.</summary>
     private sealed class ScriptedMember : Watch.WatchBase
     {
         public Channel<MemberStream> Streams { get; } = Channel.CreateUnbounded<MemberStream>();
@@ -165,7 +171,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
         }
     }
 
-    /// <summary>A client's call. The write of a response completes only when the test takes it.</summary>
+    /// <summary>A fake client call. Writing a response to it completes only when the test reads that response.</summary>
     private sealed class ScriptedCall : IAsyncStreamReader<WatchRequest>, IServerStreamWriter<WatchResponse>
     {
         public Channel<WatchRequest> Requests { get; } = Channel.CreateUnbounded<WatchRequest>();

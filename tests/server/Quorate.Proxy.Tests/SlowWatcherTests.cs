@@ -41,13 +41,13 @@ public sealed class SlowWatcherTests
             call.NoteProgress();
         }
 
-        // This caller holds the most memory, so it can evict only a caller that has stalled.
+        // This new reservation would be the largest in the budget, so it may evict the watcher only if the watcher has stalled.
         Assert.Equal(!isReading, accounts.Create().Reserve(evict: null).TryAdd(Limit - (ValueSize / 2)));
         await ending.CancelAsync();
         await Assert.ThrowsAsync<RpcException>(() => running);
     }
 
-    /// <summary>Creates one watch. The write of its first event does not complete.</summary>
+    /// <summary>A fake client call that creates one watch. Writing the first event to this call never completes.</summary>
     private sealed class SlowCall(Account account, CancellationToken aborted)
         : ClientCall(account, timeout: null), IAsyncStreamReader<WatchRequest>, IServerStreamWriter<WatchResponse>
     {

@@ -48,7 +48,7 @@ public sealed class FreshTokenTests
     [Theory]
     [InlineData("kv/range")]
     [InlineData("kv/txn")]
-    public void A_role_that_is_added_while_a_read_waits_does_not_fail_the_read(string path)
+    public void A_read_that_waits_for_the_member_to_catch_up_succeeds_even_if_a_role_is_added_meanwhile(string path)
     {
         Apply(new InternalRaftRequest { AuthEnable = new AuthEnableRequest() });
         string token = LogIn();

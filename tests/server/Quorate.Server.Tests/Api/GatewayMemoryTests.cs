@@ -25,7 +25,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public async Task A_stalled_upload_is_evicted_for_a_smaller_caller_and_gets_a_clear_error()
+    public async Task A_stalled_upload_is_aborted_with_status_429_when_a_smaller_request_needs_its_memory()
     {
         await using Stream stalled = await StallAsync(1_000_000, "");
         Assert.True(SpinWait.SpinUntil(() => _server.Context.Accounts.Budget.Used >= 1_000_000, s_timeout));
@@ -35,7 +35,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_small_read_is_served_when_the_budget_is_full()
+    public async Task A_small_read_is_served_even_when_the_memory_budget_is_exhausted()
     {
         Assert.True(_server.Context.Accounts.Create().Reserve(evict: null).TryAdd(Limit));
         using HttpResponseMessage read = await _server.Http.PostAsync("/v3/kv/range", new StringContent("{\"key\":\"aw==\"}"));

@@ -8,7 +8,7 @@ using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Tests small transactions that would take much memory or time on every member.</summary>
+/// <summary>Tests transactions that are small on the wire but would cost every member a lot of memory or time.</summary>
 public sealed class HeavyTxnTests
 {
     private static readonly RequestOp s_get = new() { RequestRange = new RangeRequest { Key = Calls.Bytes("k") } };
@@ -20,7 +20,7 @@ public sealed class HeavyTxnTests
     };
 
     [Fact]
-    public void Counting_the_parts_of_an_encoded_transaction_includes_nested_transactions()
+    public void The_count_of_compares_and_operations_in_an_encoded_transaction_includes_nested_transactions()
     {
         TxnRequest txn = Nest(s_get, 3, 4);
         txn.Compare.Add(new Compare { Key = Calls.Bytes("k"), Version = -1 });
@@ -30,7 +30,7 @@ public sealed class HeavyTxnTests
     }
 
     [Fact]
-    public async Task Nested_transactions_cannot_exceed_the_operation_limit_without_bound()
+    public async Task The_total_number_of_operations_in_nested_transactions_is_limited()
     {
         await using TestServer server = await TestServer.StartAsync();
         TxnRequest allowed = Nest(s_get, 64, 64), refused = Nest(s_get, 35, 35, 35);

@@ -52,7 +52,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         _time.Advance(MemoryBudget.StallTime);
         await body.ReadExactlyAsync(start.AsMemory(1000), _timeout.Token);
 
-        // This caller holds the most memory, so it can evict the watcher only if the watcher has stalled.
+        // This new reservation would be the largest in the budget, so it may evict the watcher only if the watcher has stalled.
         using (Reservation other = _accounts.Create().Reserve(evict: null))
         {
             other.TryAdd(Limit - ValueSize);
@@ -62,7 +62,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stalled_watch_stream_is_reset_with_a_code_other_than_REFUSED_STREAM()
+    public async Task A_stalled_watch_stream_is_reset_with_INTERNAL_ERROR_so_that_clients_resume_the_watch()
     {
         const int InternalError = 2;
         await PutAsync("a", 4 * ValueSize);
@@ -83,7 +83,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
     [Theory]
     [InlineData("grpc")]
     [InlineData("json")]
-    public async Task The_previous_values_of_a_huge_revision_take_no_memory_and_do_not_delay_another_watcher(string route)
+    public async Task A_slow_watcher_of_a_huge_delete_does_not_buffer_the_previous_values_or_delay_other_watchers(string route)
     {
         const int Keys = Limit / 2 / ValueSize;
         WatchCreateRequest request = await DeleteManyAsync(Keys);
@@ -145,7 +145,9 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         return value;
     }
 
-    /// <summary>Deletes large keys in one revision, and returns the request for a watch that begins with it.</summary>
+    /// <summary>
+    /// Puts large values, deletes them all in one revision, and returns a watch request that starts at that revision.
+    /// </summary>
     private async Task<WatchCreateRequest> DeleteManyAsync(int keys)
     {
         for (int key = 0; key < keys; key++)
@@ -157,7 +159,10 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         return new WatchCreateRequest { Key = Bytes("a"), RangeEnd = Bytes("b"), StartRevision = keys + 2, PrevKv = true };
     }
 
-    /// <summary>Returns the body of a watch after its first response. The server sends only as fast as it is read.</summary>
+    /// <summary>
+    /// Opens a watch, reads its "created" response, and returns the rest of the HTTP body. The server sends only as fast as the
+    /// test reads.
+    /// </summary>
     private async Task<Stream> WatchAsync(string route, WatchCreateRequest create)
     {
         var watch = new WatchRequest { CreateRequest = create };

@@ -25,7 +25,7 @@ public sealed class StatusTests
     [Theory]
     [InlineData(6, "memberID:7 alarm:NOSPACE ")]
     [InlineData(7, "memberID:7 alarm:NOSPACE")]
-    public void The_text_of_an_alarm_ends_with_a_space_up_to_etcd_3_6(int minor, string expected)
+    public void The_text_of_an_alarm_has_a_trailing_space_when_emulating_etcd_3_6_but_not_3_7(int minor, string expected)
     {
         var cluster = new VirtualCluster("a");
         cluster[0].CompatVersion = new Version(3, minor);

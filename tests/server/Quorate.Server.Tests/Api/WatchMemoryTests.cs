@@ -41,7 +41,8 @@ public sealed class WatchMemoryTests
     [InlineData(false, true)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public async Task Many_watchers_on_separate_connections_get_a_large_value_with_a_small_budget(bool isPast, bool withPrevious)
+    public async Task Many_watchers_on_separate_connections_receive_a_large_value_despite_a_small_memory_budget(
+        bool isPast, bool withPrevious)
     {
         await using TestServer server = await TestServer.StartAsync(api: new ApiOptions { Accounts = new(8_000_000) });
         var value = ByteString.CopyFrom([.. Enumerable.Range(0, 1_000_000).Select(index => (byte)(index % 251))]);
@@ -79,7 +80,7 @@ public sealed class WatchMemoryTests
     }
 
     [Fact]
-    public async Task Many_JSON_watchers_get_a_large_value_with_a_small_budget()
+    public async Task Many_JSON_watchers_receive_a_large_value_despite_a_small_memory_budget()
     {
         await using TestServer server = await TestServer.StartAsync(api: new ApiOptions { Accounts = new(8_000_000) });
         byte[] value = new byte[300_000];
@@ -98,7 +99,7 @@ public sealed class WatchMemoryTests
     }
 
     /// <summary>
-    /// A client that sends requests as fast as the server reads them. It cancels the call once all have been answered.
+    /// A client that sends requests as fast as the server reads them, and cancels the call once every request is answered.
     /// </summary>
     private sealed class EagerClient(int requests, Func<int, WatchRequest> request)
         : IAsyncStreamReader<WatchRequest>, IServerStreamWriter<WatchResponse>, IDisposable

@@ -7,10 +7,11 @@ namespace Quorate.Server.Tests.Browser;
 public sealed class MemberHistoryTests
 {
     /// <summary>
-    /// A member records the times of only a limited number of revisions. If a query added a record, it would push out an old one.
+    /// A member keeps timestamps for only a limited number of revisions. If a query stored a timestamp, it would push out an
+    /// older one.
     /// </summary>
     [Fact]
-    public void Querying_revision_times_returns_the_current_revision_without_recording_it()
+    public void A_query_for_revision_timestamps_includes_the_current_revision_but_stores_no_timestamp_for_it()
     {
         var cluster = VirtualCluster.Started("a");
         var history = new MemberHistory(cluster[0].Running);

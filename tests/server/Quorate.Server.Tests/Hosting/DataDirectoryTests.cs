@@ -10,13 +10,13 @@ public sealed class DataDirectoryTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     /// <summary>
-    /// The file layer creates each directory for its owner alone and syncs its name. .NET would do neither for the parents, and
-    /// of these two effects a test can see only the first.
+    /// Quorate's file system layer gives each new directory owner-only permissions and syncs its directory entry to disk. .NET
+    /// would do neither for parent directories. The test checks only the permissions, because it cannot observe the sync.
     /// </summary>
     [Fact]
     [System.Runtime.Versioning.UnsupportedOSPlatform("windows")]
     [NotOnWindows]
-    public void The_missing_parents_of_a_data_directory_are_created_by_the_file_layer()
+    public void The_missing_parents_of_a_data_directory_are_created_with_owner_only_permissions()
     {
         DataDirectory.Prepare($"{_directory.FullName}/a/b/data", EtcdLog.Default);
 
@@ -26,7 +26,7 @@ public sealed class DataDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void A_data_directory_below_a_file_is_refused()
+    public void A_data_directory_whose_parent_is_a_regular_file_is_refused()
     {
         string file = Path.Combine(_directory.FullName, "file");
         File.WriteAllText(file, "kept");

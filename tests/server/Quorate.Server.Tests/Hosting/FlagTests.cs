@@ -81,7 +81,10 @@ public sealed class FlagTests : IDisposable
         Assert.Equal("\"5\" is not a valid flag", Assert.Throws<OptionsException>(() => Parse(["--snapshot", "5"])).Message);
     }
 
-    /// <summary>A renamed flag sets its replacement. Every old flag logs a warning, which names the replacement if any.</summary>
+    /// <summary>
+    /// The old name of a renamed flag sets the new flag. Every old flag logs a warning that names its replacement, if there is
+    /// one.
+    /// </summary>
     [Theory]
     [InlineData("experimental-corrupt-check-time", "5s", "corrupt-check-time", "use --corrupt-check-time instead")]
     [InlineData("experimental-watch-progress-notify-interval", "5s", "watch-progress-notify-interval",
@@ -189,7 +192,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Used_unknown_and_reserved_environment_variables_are_logged()
+    public void Environment_variables_are_logged_whether_they_are_used_unknown_or_reserved()
     {
         var environment = new Dictionary<string, string>
         {
@@ -380,7 +383,7 @@ public sealed class FlagTests : IDisposable
     [InlineData("election-timeout", "7")]
     [InlineData("tls-min-version", "1.2")]
     [InlineData("v2-deprecation", "not-yet")]
-    public void Validation_errors_for_a_config_file_name_the_line_and_the_key(string key, string value)
+    public void A_validation_error_in_a_config_file_is_reported_with_its_line_and_key(string key, string value)
     {
         File.WriteAllText(_file, $"name: m\n{key}: {value}\n");
         Assert.EndsWith($"({_file} line 2: {key})", Assert.ThrowsAny<Exception>(() =>

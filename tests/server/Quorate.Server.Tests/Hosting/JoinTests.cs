@@ -163,7 +163,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_copy_of_the_directory_of_a_running_member_does_not_start()
+    public async Task A_server_refuses_to_start_from_a_copy_of_the_data_directory_of_a_running_member()
     {
         await using EtcdServer first = await EtcdServer.StartAsync(Embedded("first"), _limit.Token);
         EtcdServerOptions options = Embedded("second"), copy = Embedded("copy");
@@ -183,7 +183,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_waiting_member_is_alive_but_not_ready_and_keeps_its_ports_when_the_cluster_is_created()
+    public async Task A_member_waiting_to_join_is_alive_but_not_ready_and_keeps_its_ports_when_the_cluster_is_created()
     {
         var place = Place.Find();
         string client = $"http://{place.Address}:{place.ClientPort}", metrics = $"http://{place.Address}:{place.PeerPort}";
@@ -242,7 +242,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_client_writes_through_another_member_if_the_first_one_is_still_waiting_to_join()
+    public async Task A_client_writes_through_another_member_if_its_first_endpoint_is_still_waiting_to_join()
     {
         await using EtcdServer running = await EtcdServer.StartAsync(Embedded("running"), _limit.Token);
         var place = Place.Find();

@@ -8,7 +8,7 @@ namespace Quorate.Server.Tests.Hosting;
 /// <summary>Malformed and extreme values of every flag that takes a number or a duration (spec 06 §1.2).</summary>
 public sealed class NumberFlagTests
 {
-    /// <summary>Leave out the flags that have an upper limit, because they reject such large values.</summary>
+    /// <summary>The integer flags, except those with an upper limit, which would reject the large test values.</summary>
     public static TheoryData<string> UnlimitedNumbers =>
         [.. NamesOf(FlagKind.Integer, FlagKind.Unsigned)
             .Except(["heartbeat-interval", "election-timeout", "max-concurrent-streams"])];
@@ -43,7 +43,7 @@ public sealed class NumberFlagTests
     private static EtcdOptions Parse(params string[] flags) =>
         EtcdOptions.FromCommandLine(flags, new Dictionary<string, string>());
 
-    /// <summary>Returns the whole numbers among the settings of the member and its API.</summary>
+    /// <summary>Parses the flag, and returns all integer settings of the resulting member and API options by name.</summary>
     private static Dictionary<string, long> SettingsOf(string flag)
     {
         using var log = new RecordedLog();

@@ -96,7 +96,7 @@ public sealed class TracingTests : IDisposable
     }
 
     [Fact]
-    public async Task Enable_pprof_serves_the_diagnostic_pages()
+    public async Task The_enable_pprof_flag_turns_on_the_diagnostic_pages()
     {
         using var http = new HttpClient { BaseAddress = new Uri(ClientUrl) };
         CancellationToken cancellation = TestContext.Current.CancellationToken;

@@ -53,8 +53,8 @@ public sealed class DeclaredMetricsTests
         || (type.IsGenericType && type.Name.StartsWith("LabeledFamily", StringComparison.Ordinal));
 
     /// <summary>
-    /// Returns the fields that a method reads and the methods that it calls. A metric that it only fetches in order to register
-    /// it, and then discards, does not count.
+    /// Returns the fields that a method reads and the methods that it calls. Leaves out a metric that is fetched only to register
+    /// it and is then discarded.
     /// </summary>
     private static IEnumerable<MemberInfo> UsedBy(MethodBase method)
     {

@@ -7,7 +7,7 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Peers;
 
-/// <summary>The log lines from which start scripts learn that a data directory is outdated (spec 06 §13).</summary>
+/// <summary>Tests the log lines that startup scripts search for to detect an outdated data directory (spec 06 §13).</summary>
 public sealed class MismatchLogTests : IAsyncDisposable
 {
     private readonly RecordedLog _log = new();
@@ -31,7 +31,7 @@ public sealed class MismatchLogTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_peer_that_expects_another_member_at_this_URL_is_logged()
+    public async Task A_peer_request_addressed_to_another_member_id_is_logged_as_an_ID_mismatch()
     {
         _transport.AddPeer(5, ["unix://nowhere"]);
         var call = new DefaultHttpContext { Request = { Method = "GET", Path = "/raft/stream/message/5" } };

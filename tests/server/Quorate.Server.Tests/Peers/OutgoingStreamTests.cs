@@ -8,12 +8,12 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class OutgoingStreamTests
 {
     [Fact]
-    public async Task An_unexpected_exception_on_the_sending_thread_ends_the_stream()
+    public async Task An_unexpected_write_exception_on_the_thread_that_calls_TrySend_ends_the_stream()
     {
         using var stream = new OutgoingStream(isAppendStream: false, new MemberMetrics().ClientSentBytes);
         Task running = stream.RunAsync(new FailingWriter(), output: null, TimeProvider.System, CancellationToken.None);
 
-        // Messages are sent on the stream's own thread only while that thread is busy, so keep sending until it fails.
+        // TrySend writes on the calling thread only while the stream's own thread is idle, so keep sending until a write fails.
         Assert.True(SpinWait.SpinUntil(() => !stream.TrySend(new Message { Type = MessageType.Heartbeat }), 60_000));
         await Assert.ThrowsAsync<ArithmeticException>(() => running.WaitAsync(TimeSpan.FromSeconds(60)));
     }

@@ -10,7 +10,7 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class PreCopyTests
 {
     [Fact]
-    public async Task A_database_copy_completes_although_writes_change_pages_faster_than_it_sends_them()
+    public async Task A_database_copy_completes_even_if_writes_change_pages_faster_than_the_pages_are_sent()
     {
         IFileSystem files = new SimulatedDisk(1).Mount();
         using var records = new MemoryStream();
@@ -80,7 +80,8 @@ public sealed class PreCopyTests
     }
 
     /// <summary>
-    /// Copies a database, and overwrites all its values after each chunk is sent. Each value holds the number of the overwrite.
+    /// Copies a database. After each chunk is sent, overwrites all values in the source database, filling them with the number of
+    /// that round of overwrites.
     /// </summary>
     private static async Task CopyUnderWritesAsync(IFileSystem files, long capacity, Stream records)
     {

@@ -5,7 +5,8 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class StopEvidenceTests
 {
     /// <param name="events">
-    /// The sequence of events: "+" opens a stream, "-" closes one, and "a" or "b" means that this URL refuses a connection.
+    /// The sequence of events: "+" opens a stream, "-" closes a stream, and "a" or "b" means that the peer's URL of that name
+    /// refuses a connection.
     /// </param>
     /// <param name="reports">How often the peer is reported as stopped.</param>
     [Theory]

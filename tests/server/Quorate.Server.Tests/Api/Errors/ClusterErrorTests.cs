@@ -118,7 +118,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_write_forwarded_to_a_failed_leader_times_out_and_names_the_leader_failure()
+    public void A_write_forwarded_to_a_failed_leader_times_out_with_an_error_that_names_the_leader_failure()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -128,7 +128,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_write_lost_in_a_disconnect_times_out_and_names_the_lost_connection()
+    public void A_write_lost_in_a_disconnect_times_out_with_an_error_that_names_the_lost_connection()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);

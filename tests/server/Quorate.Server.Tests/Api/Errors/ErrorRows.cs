@@ -89,9 +89,9 @@ internal static class ErrorRows
         ]),
         (nameof(ClusterErrorTests.A_stopping_member_fails_pending_and_new_requests), ["etcdserver: server stopped"]),
         (nameof(ClusterErrorTests.An_isolated_leader_does_not_renew_leases), ["not a primary lessor"]),
-        (nameof(ClusterErrorTests.A_write_forwarded_to_a_failed_leader_times_out_and_names_the_leader_failure),
+        (nameof(ClusterErrorTests.A_write_forwarded_to_a_failed_leader_times_out_with_an_error_that_names_the_leader_failure),
             ["etcdserver: request timed out, possibly due to previous leader failure"]),
-        (nameof(ClusterErrorTests.A_write_lost_in_a_disconnect_times_out_and_names_the_lost_connection),
+        (nameof(ClusterErrorTests.A_write_lost_in_a_disconnect_times_out_with_an_error_that_names_the_lost_connection),
             ["etcdserver: request timed out, possibly due to connection lost"]),
         (nameof(ClusterErrorTests.Lease_and_promote_requests_time_out_when_the_leader_is_slow_to_apply),
             ["etcdserver: request timed out, waiting for the applied index took too long"]),
@@ -108,9 +108,9 @@ internal static class ErrorRows
     }.SelectMany(test => test.Texts, (test, text) => (text, test.Test)).ToDictionary();
 
     /// <summary>
-    /// Errors that etcd's client library defines but a member never sends over gRPC. A cluster ID mismatch is reported between
-    /// peers over HTTP, a cancelled or expired call gets gRPC's own error, and until the cluster version is known every call
-    /// fails with "not capable". After a change of leader, reads are repeated.
+    /// Errors that etcd's client library defines but a member never sends over gRPC. A cluster ID mismatch is reported only
+    /// between peers, over HTTP. A read is retried instead of failing with "leader changed". A cancelled or expired call gets
+    /// gRPC's own error. Until the cluster version is known, every call fails with "not capable".
     /// </summary>
     public static readonly string[] Unsent =
     [

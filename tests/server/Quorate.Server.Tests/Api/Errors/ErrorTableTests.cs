@@ -271,7 +271,7 @@ public sealed class ErrorTableTests
         ErrorRows.Check([error.Status.Detail]);
     }
 
-    /// <summary>Makes each call, and expects it to fail with the code and text of its row.</summary>
+    /// <summary>Makes each call, and expects it to fail with the status code and error text that are listed with it.</summary>
     private void Check(params (int Code, string Text, Action Call)[] rows)
     {
         Assert.Equal(rows.Select(row => (row.Code, row.Text)), rows.Select(row => Outcome(row.Call)));

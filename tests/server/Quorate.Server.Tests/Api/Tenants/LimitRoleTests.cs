@@ -5,8 +5,8 @@ using Kind = Quorate.Protocol.Tenants.Limit.Types.Kind;
 namespace Quorate.Server.Tests.Api.Tenants;
 
 /// <summary>
-/// Limits are stored as roles with special names. These names are persistent data, so later versions must parse them in the same
-/// way.
+/// Tenant limits are stored as roles with special names. These names are persistent data, so their format must not change in
+/// later versions.
 /// </summary>
 public sealed class LimitRoleTests
 {

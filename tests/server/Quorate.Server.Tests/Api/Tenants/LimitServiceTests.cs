@@ -12,7 +12,7 @@ using Permission = Quorate.Protocol.Authentication.Permission;
 
 namespace Quorate.Server.Tests.Api.Tenants;
 
-/// <summary>Tests limits through the API. The user "a" may read and write the prefix /a/. Tokens are JWTs.</summary>
+/// <summary>Tests per-tenant limits through the API. The user "a" may read and write the prefix /a/. Tokens are JWTs.</summary>
 public sealed class LimitServiceTests : IAsyncLifetime
 {
     private const string Denied = "etcdserver: permission denied";
@@ -84,7 +84,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Setting_a_limit_replaces_all_its_roles_and_setting_the_same_value_again_keeps_tokens_valid()
+    public void Setting_a_limit_replaces_all_roles_that_store_it_and_repeating_the_request_keeps_tokens_valid()
     {
         // Create two roles for the same limit, as an interrupted change of the limit would leave them.
         _auth.RoleAdd(new AuthRoleAddRequest { Name = "quorate-limit:leases=20:a" });

@@ -5,7 +5,10 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api.Tenants;
 
-/// <summary>How members count and enforce limits, in virtual time. A put of "/a/k" with 932 bytes counts as 1,000.</summary>
+/// <summary>
+/// How members measure usage and enforce per-tenant limits, in virtual time. A put of "/a/k" with a 932-byte value counts as
+/// 1,000 bytes, including the key and a fixed overhead.
+/// </summary>
 public sealed class TenantLimitsTests
 {
     private readonly VirtualCluster _cluster = new("a", "b", "c");
@@ -89,7 +92,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void The_key_of_a_pending_put_still_counts_towards_the_limit_when_it_is_deleted()
+    public void A_key_with_a_pending_put_still_counts_towards_the_key_limit_after_the_key_is_deleted()
     {
         Set("keys=2:/a/");
         Assert.True(Passes(Put("/a/1")));
@@ -105,7 +108,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_put_with_ignore_value_is_charged_for_the_existing_value_even_if_that_is_not_yet_applied()
+    public void A_put_with_ignore_value_is_charged_for_the_previous_value_even_if_its_write_is_still_pending()
     {
         Set("bytes=2500:/a/");
         InternalRaftRequest Again() => new() { Put = new PutRequest { Key = Bytes("/a/k"), IgnoreValue = true } };
@@ -116,7 +119,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_transaction_is_charged_for_its_larger_branch_including_nested_ones_and_deletes_are_always_allowed()
+    public void A_transaction_is_charged_for_its_larger_branch_including_nested_puts_and_deletes_are_always_allowed()
     {
         static RequestOp Op(string key) => new() { RequestPut = Put(key).Put };
         InternalRaftRequest Txn() => new()
