@@ -44,7 +44,7 @@ public sealed class PasswordTests
     [InlineData("QQ==QQ==", null)]
     [InlineData("QUJD====", null)]
     [InlineData("-_-_", null)]
-    public void A_hash_is_decoded_as_etcd_does(string hashed, string? stored)
+    public void A_password_hash_is_decoded_as_in_etcd(string hashed, string? stored)
     {
         AuthStore store = TestStore.Create();
         store.UserAdd(new AuthUserAddRequest { Name = "u", HashedPassword = "b2xk" });

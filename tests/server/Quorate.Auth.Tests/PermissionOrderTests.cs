@@ -22,7 +22,7 @@ public sealed class PermissionOrderTests
     [InlineData("badbdcbadccacacccdcccbadcccdcccccdcbdccbbbcdcadbdccab",
         "D7B1Mjp30LZdef6lqUPASOWQKTbEIGFCcJ5Vgi9YnoH24XRh8akNm")]
     [InlineData("aaaaaaaaaaaaaaaa", "0123456789ABCDEF")]
-    public void Permissions_with_the_same_key_are_in_the_order_of_etcd(string keys, string order)
+    public void Permissions_with_the_same_key_are_listed_in_the_same_order_as_in_etcd(string keys, string order)
     {
         AuthStore store = TestStore.Create();
         store.RoleAdd(new AuthRoleAddRequest { Name = "r" });

@@ -77,7 +77,8 @@ public sealed class RangePermissionsTests
     [InlineData("d", "c", "b", false, false)]
     [InlineData("b", "d", "d", true, true)]
     [InlineData("d", "b", "\0", true, false)]
-    public void Etcd_3_7_checks_an_empty_range_against_same_key_permissions_sorted_by_range_end(string first, string second,
+    public void An_empty_range_is_checked_against_permissions_with_equal_keys_in_range_end_order_only_from_etcd_3_7(
+        string first, string second,
         string third, bool from37, bool before37)
     {
         var permissions = Of(Grant(Both, "a", first), Grant(Both, "a", second), Grant(Both, "a", third));

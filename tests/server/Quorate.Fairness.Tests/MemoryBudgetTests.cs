@@ -34,7 +34,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void Many_small_reservations_are_evicted_for_a_larger_one_only_after_they_have_stalled()
+    public void Small_reservations_are_evicted_for_a_larger_request_only_after_they_have_been_idle_for_a_while()
     {
         Reservation[] small = [.. Enumerable.Range(0, 10).Select(number => Hold($"small{number}", 10))];
         Reservation large = _accounts.Of("large").Reserve(() => { });

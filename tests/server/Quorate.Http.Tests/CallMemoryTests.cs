@@ -71,7 +71,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task Cancelled_calls_are_charged_until_their_work_ends_but_leave_memory_for_other_callers()
+    public async Task Cancelled_calls_count_against_the_memory_budget_until_their_handlers_end_but_cannot_use_all_of_it()
     {
         const uint End = 4000;
         await BeginAsync();
@@ -93,7 +93,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task If_idle_streams_fill_the_budget_one_of_their_connections_is_closed_to_serve_another_caller()
+    public async Task If_idle_streams_fill_the_memory_budget_a_connection_with_such_streams_is_closed_to_serve_another_caller()
     {
         var time = new FakeTimeProvider();
         Accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(Limit, time));
@@ -142,7 +142,7 @@ public sealed class CallMemoryTests : CallTestBase
         await CallAsync(3, Get, new RangeRequest { Limit = 1_500_000 });
         Assert.Contains(Refused, await TrailersAsync(3));
 
-        // A caller that holds less memory evicts this one.
+        // A second caller, which holds less memory, evicts the unsent response of the first caller.
         await BeginAsync();
         await CallAsync(1, Get, new RangeRequest { Limit = 900_000 });
         Assert.Contains(StatusOk, await TrailersAsync(1));
@@ -196,7 +196,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_client_that_triggers_acknowledgements_without_reading_them_is_disconnected()
+    public async Task A_client_that_floods_SETTINGS_frames_without_reading_the_acknowledgements_is_disconnected()
     {
         await BeginAsync(unreadLimit: 1000);
         byte[] settings = Frame(FrameType.Settings, 0, 0);
@@ -294,8 +294,8 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     /// <summary>
-    /// A method that leaves a refused stream open. A real stream stays open like this until the thread that evicts its request
-    /// has ended the call.
+    /// A gRPC method that leaves its stream open when a request is refused for lack of memory. This imitates the moment in a
+    /// real server after another thread has evicted the request, but before that thread has ended the call.
     /// </summary>
     private sealed class SlowToRefuse : DirectMethod
     {

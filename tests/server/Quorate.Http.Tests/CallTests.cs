@@ -173,7 +173,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task An_error_response_includes_the_trailers_of_the_exception()
+    public async Task An_error_response_includes_the_trailers_of_the_exception_that_the_handler_threw()
     {
         await BeginAsync();
         await CallAsync(1, Fail, new PutRequest());
@@ -187,7 +187,7 @@ public sealed class CallTests : CallTestBase
     {
         await BeginAsync(window: 10);
 
-        // On a busy machine a call may expire before its response begins. The next one then gets more time.
+        // On a busy machine a call may expire before its response begins. If so, retry with twice the timeout.
         uint stream = 1;
         for (; stream < 20; stream += 2)
         {

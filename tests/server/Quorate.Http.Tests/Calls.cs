@@ -9,8 +9,8 @@ using Quorate.Protocol;
 namespace Quorate.Http.Tests;
 
 /// <summary>
-/// A small gRPC service for tests. Put returns the length of its value. Get returns as many bytes as its limit
-/// requests: random ones if its revision is set. Wait returns only after Release, and Hang only when it is cancelled. Echo
+/// A small gRPC service for tests. Put returns the length of its value. Get returns Limit bytes, which are random if the
+/// request sets Revision. Wait returns only after Release, and Hang only when it is cancelled. Echo
 /// returns the value length of each request of a stream, and Deaf reads none. Fail throws an error with trailers.
 /// Write is like Get, but counts as an applied write.
 /// </summary>

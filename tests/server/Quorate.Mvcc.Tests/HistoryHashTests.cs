@@ -7,7 +7,7 @@ public sealed class HistoryHashTests
 {
     /// <summary>The expected hash is that of etcd 3.5.16 and 3.5.30 (spec 03 §4.5).</summary>
     [Fact]
-    public void The_hash_is_that_of_etcd_after_a_transaction_deletes_the_only_key_and_puts_it_again()
+    public void HashKV_matches_etcd_after_a_transaction_deletes_the_only_key_and_puts_it_again()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         store.Put("k", "1");

@@ -115,7 +115,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task A_response_survives_a_compaction_of_its_revision_for_thirty_seconds()
+    public async Task An_unsent_range_response_stays_readable_for_thirty_seconds_after_its_revision_is_compacted()
     {
         using LazyResponse early = await PlanAsync(_store.Keyspace.BeginRange(All));
         using LazyResponse late = await PlanAsync(_store.Keyspace.BeginRange(All));
@@ -132,7 +132,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public void Previous_values_survive_a_compaction_for_thirty_seconds_and_then_fail_with_a_retryable_code()
+    public void The_prev_kvs_of_watch_events_stay_readable_for_thirty_seconds_after_a_compaction_and_then_are_Unavailable()
     {
         Overwrite();
         var change = new WatchEvent(new Change([.. "k0000"u8], null, 0), _store.Keyspace.Revision);

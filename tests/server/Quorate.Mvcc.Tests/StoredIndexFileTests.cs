@@ -115,7 +115,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void The_key_index_file_is_ignored_if_the_database_predates_it_is_a_copy_or_was_changed_by_another_program()
+    public void The_key_index_file_is_ignored_for_an_older_database_a_copied_database_or_one_that_another_program_changed()
     {
         SimulatedDisk disk = NewDisk();
         Fill(disk);

@@ -53,7 +53,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void Catching_up_and_closing_a_stream_with_many_watchers_use_the_scheduler_time_of_its_caller()
+    public void Replaying_history_for_a_stream_with_many_watchers_and_closing_it_both_run_as_scheduled_jobs_of_its_caller()
     {
         _store.Put("a", "1");
         _ = _store.Watches.RunAsync(_ended.Token);
@@ -227,7 +227,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task A_stream_gets_a_callback_if_the_response_that_it_is_sending_is_evicted_from_memory()
+    public async Task A_watch_stream_is_notified_when_its_unfinished_response_is_evicted_to_free_memory()
     {
         var evicted = new TaskCompletionSource();
         using WatchStream stream = Open();
@@ -253,7 +253,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void A_caller_with_too_many_watchers_is_refused_and_leaves_room_for_those_of_others()
+    public void A_caller_with_too_many_watchers_is_refused_so_that_other_callers_can_still_create_watchers()
     {
         var request = new WatchCreateRequest { Key = TestStore.Bytes(new string('k', 10_000)) };
         using WatchStream greedy = Open(), other = Open();

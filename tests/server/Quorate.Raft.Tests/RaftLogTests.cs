@@ -119,7 +119,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void Committed_entries_are_returned_only_while_the_unapplied_bytes_are_below_the_limit()
+    public void Committed_entries_are_handed_out_for_applying_only_while_the_unapplied_bytes_are_below_the_limit()
     {
         RaftLog log = Log("1,1,1,1,1");
         ulong size = (ulong)RaftWire.SizeOf(log[1]);

@@ -38,7 +38,7 @@ public sealed class GoldenFileTests
     }
 
     [Fact]
-    public void A_truncated_last_record_is_repaired_and_the_original_is_saved_as_a_broken_file()
+    public void A_WAL_with_a_truncated_last_record_is_repaired_and_the_original_segment_is_kept_with_the_suffix_broken()
     {
         using var directory = new TemporaryDirectory();
         WriteSegment(directory, FirstSegment[..^12]);
@@ -50,7 +50,7 @@ public sealed class GoldenFileTests
     }
 
     [Fact]
-    public void A_flipped_bit_fails_with_an_error_that_names_the_segment_and_leaves_it_unchanged()
+    public void Opening_a_WAL_with_a_flipped_bit_fails_with_an_error_that_names_the_segment_and_leaves_the_file_unchanged()
     {
         byte[] damaged = [.. FirstSegment];
         damaged[0x70] ^= 1;

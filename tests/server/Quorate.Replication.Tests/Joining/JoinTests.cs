@@ -41,7 +41,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_that_joined_as_a_learner_stays_a_learner_until_it_restarts_without_that_flag()
+    public void A_member_that_joined_with_the_learner_option_stays_a_learner_until_it_restarts_without_the_option()
     {
         VirtualMember added = _cluster.AddMachine("d");
         _joining.Join(added, new JoinSettings([_cluster[0].ClientUrl]) { StaysLearner = true });
@@ -122,7 +122,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_with_a_name_in_use_at_another_url_waits_until_an_operator_adds_it_as_a_learner()
+    public void A_joining_member_whose_name_is_in_use_at_another_url_waits_until_an_operator_adds_it_as_a_learner()
     {
         VirtualMember namesake = _cluster.AddMachine("c");
         _cluster[2].Crash();
@@ -137,7 +137,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_with_another_name_does_not_replace_the_one_at_its_url()
+    public void A_joining_member_does_not_replace_a_member_that_has_the_same_peer_url_but_a_different_name()
     {
         ulong id = _cluster[2].Running.Id;
         _cluster[2].Wipe();

@@ -6,7 +6,7 @@ using Member = Quorate.Server.Replication.Member;
 
 namespace Quorate.Replication.Tests.Joining;
 
-/// <summary>Starts machines of a virtual cluster with --join, and carries their calls to client ports.</summary>
+/// <summary>Starts machines of a virtual cluster with --join, and delivers their requests to other members.</summary>
 internal sealed class JoiningCluster(VirtualCluster cluster)
 {
     private readonly Dictionary<VirtualMember, Joiner> _joiners = [];
@@ -28,7 +28,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
 
     public Joiner this[VirtualMember machine] => _joiners[machine];
 
-    /// <param name="settings">Null to join at the first three machines.</param>
+    /// <param name="settings">Null to use the first three machines as the --join URLs.</param>
     public Task<Member> Start(VirtualMember machine, JoinSettings? settings = null, ulong spentId = 0)
     {
         settings ??= new JoinSettings([.. cluster.Machines.Take(3).Select(each => each.ClientUrl)]);

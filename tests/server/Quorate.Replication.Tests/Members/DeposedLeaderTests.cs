@@ -61,7 +61,7 @@ public sealed class DeposedLeaderTests
     }
 
     [Fact]
-    public void Lease_calls_that_a_leader_has_begun_before_it_is_deposed_get_the_answer_of_the_next_one()
+    public void Lease_calls_pending_on_a_leader_when_it_is_deposed_are_answered_by_the_new_leader()
     {
         Grant(ttl: 600);
         _old.MayRun = _ => false;
@@ -75,7 +75,7 @@ public sealed class DeposedLeaderTests
     }
 
     [Fact]
-    public void A_promotion_that_waits_for_a_silent_leader_goes_to_the_next_one_as_soon_as_that_is_known()
+    public void A_learner_promotion_sent_to_an_unresponsive_leader_is_resent_as_soon_as_a_new_leader_is_known()
     {
         _old.MayRun = _ => false;
         Task[] promotions = [.. _cluster.Machines.Where(machine => machine != _old)

@@ -19,7 +19,7 @@ public sealed class FailoverTests
     [InlineData(5, "0 1 2")]
     [InlineData(5, "3 2 1")]
     [InlineData(5, "1 30 2")]
-    public void Followers_that_notice_that_the_leader_has_stopped_elect_another_in_one_term_without_a_timeout(
+    public void When_followers_notice_a_stopped_leader_they_elect_a_new_one_in_one_term_before_the_election_timeout(
         int size, string order)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(size);
@@ -36,7 +36,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public void A_candidate_that_needs_the_vote_of_a_restarted_leader_waits_for_it_in_the_same_term()
+    public void A_candidate_waits_for_the_vote_of_the_restarted_old_leader_without_starting_another_term()
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(2);
         ulong term = leader.Running.Term;
@@ -52,7 +52,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public void Two_followers_that_split_the_votes_repeat_the_election_without_a_timeout()
+    public void After_a_split_vote_two_candidates_repeat_the_election_without_waiting_for_the_election_timeout()
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(5);
         ulong term = leader.Running.Term;
@@ -60,7 +60,7 @@ public sealed class FailoverTests
         List<Message> late = [];
         leader.IsConnected = false;
 
-        // The last two followers hear of each other too late, and each of them reaches one of the other two first.
+        // Split the vote: delay messages so that followers 2 and 3 both campaign, and get the votes of 0 and 1 respectively.
         cluster.Loses = message =>
         {
             bool isLate = (message.Type, Array.IndexOf(ids, message.From), Array.IndexOf(ids, message.To))
@@ -124,12 +124,14 @@ public sealed class FailoverTests
     }
 
     /// <summary>
-    /// A rival whose election timeout has expired keeps campaigning, so competing with it again could split the votes.
+    /// The follower campaigned because it saw the leader stop. Once the election timeout has passed, it must yield: the rival
+    /// now campaigns on its own timer and will not give up, so competing with the rival could split the votes.
     /// </summary>
     [Theory]
     [InlineData(3)]
     [InlineData(5)]
-    public void After_the_election_timeout_a_follower_that_campaigned_early_grants_a_pre_vote_to_a_rival_with_a_lower_id(int size)
+    public void A_follower_that_campaigned_before_its_election_timeout_later_grants_a_pre_vote_to_a_rival_with_a_lower_id(
+        int size)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(size);
         VirtualMember early = followers[^1];

@@ -196,7 +196,7 @@ public sealed class FairLogTests
 
     private long RevisionOf(Task<object> put) => ((PutResponse)_cluster.Wait(put)).Header.Revision;
 
-    /// <summary>The first write to a cluster has revision 2.</summary>
+    /// <summary>Counts the writes that were applied before this put. The first write to a cluster has revision 2.</summary>
     private long WritesAheadOf(Task<object> put) => RevisionOf(put) - 2;
 
     private sealed class Call : ICall

@@ -69,7 +69,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Each_recovery_writes_a_new_history_id_that_supersedes_that_of_the_lost_cluster()
+    public void Each_recovery_writes_a_new_history_id_that_supersedes_the_history_id_of_the_lost_cluster()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.Machines.ForEach(machine => machine.Crash());

@@ -84,7 +84,7 @@ public sealed class ForeignEntriesTests
     }
 
     [Fact]
-    public void After_a_restart_new_members_receive_a_snapshot_instead_of_applying_the_earlier_entries()
+    public void A_restarted_leader_sends_a_new_member_a_snapshot_instead_of_the_entries_from_before_the_restart()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster.Put(cluster[0], "key", "value");

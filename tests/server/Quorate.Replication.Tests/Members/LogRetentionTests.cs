@@ -38,7 +38,7 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
-    public void A_follower_that_cannot_apply_limits_its_unapplied_entries_and_catches_up_later()
+    public void A_follower_with_a_stalled_apply_loop_buffers_a_limited_amount_of_entries_and_catches_up_later()
     {
         const int Backlog = 500_000, ValueSize = 100_000;
         Start(maxEntryBytes: 512 << 20, Backlog);

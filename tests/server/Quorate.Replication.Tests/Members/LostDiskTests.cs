@@ -49,7 +49,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_wiped_member_is_detected_by_a_peer_that_has_stored_but_not_applied_the_entry_with_its_client_urls()
+    public void A_peer_detects_a_wiped_member_even_if_the_entry_that_published_the_members_client_urls_is_not_applied_yet()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[0].Start();
@@ -116,7 +116,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_cluster_without_a_history_id_derives_one_when_all_its_members_run()
+    public void A_cluster_without_a_history_id_derives_one_from_its_cluster_id_once_all_members_are_running()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Crash(Simulation.Disks.CrashLoss.None));
@@ -134,7 +134,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_leader_without_a_history_id_adopts_that_of_a_follower()
+    public void A_leader_without_a_history_id_adopts_the_history_id_of_a_follower()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         History? kept = cluster[2].Running.History;
@@ -154,7 +154,7 @@ public sealed class LostDiskTests
     }
 
     /// <summary>
-    /// Returns a cluster with all members down. Two of them have acknowledged a write, and one of these has lost its disk.
+    /// Returns a cluster with all members down. Two members have acknowledged a write, and one of the two is wiped.
     /// </summary>
     private static (VirtualCluster, VirtualMember Leader, VirtualMember Wiped, VirtualMember Lagging) LoseOneOfTwoCopies()
     {

@@ -56,7 +56,8 @@ public sealed class ProposalRulesTests
     [InlineData("b", false, true)]
     [InlineData("b", true, true)]
     [InlineData("c", false, false)]
-    public void A_put_that_needs_a_key_which_its_transaction_has_deleted_is_not_proposed(string deletedFrom, bool isNested,
+    public void A_transaction_that_deletes_a_key_and_then_puts_it_with_ignore_value_or_ignore_lease_is_not_proposed(
+        string deletedFrom, bool isNested,
         bool isRefused)
     {
         VirtualCluster cluster = Start(new(3, 5), "one", "two");
@@ -73,14 +74,14 @@ public sealed class ProposalRulesTests
             (answer, cluster[0].Running.CommittedIndex));
     }
 
-    /// <param name="ends">The ends of permissions that begin at the key m, in the order of their grants.</param>
+    /// <param name="ends">One letter per permission, in the order granted: the end of a range that begins at the key m.</param>
     [Theory]
     [InlineData(5, "npo", "done", "done")]
     [InlineData(6, "npo", Denied, "done")]
     [InlineData(7, "npo", Denied, Denied)]
     [InlineData(7, "pnq", Denied, "done")]
     [InlineData(7, "npq", "done", "done")]
-    public void The_cluster_version_decides_the_permission_for_an_empty_range_and_ambiguous_requests_are_not_proposed(
+    public void Permission_for_an_empty_range_follows_the_cluster_version_and_is_denied_before_proposing_if_releases_disagree(
         int minor, string ends,
         string proposed, string applied)
     {
@@ -115,7 +116,7 @@ public sealed class ProposalRulesTests
         Assert.Equal(applied, Apply(cluster, request));
     }
 
-    /// <summary>A member proposes such an entry if it has not yet applied the entry that enables auth.</summary>
+    /// <summary>A member proposes entries without a user if it has not yet applied the entry that enables auth.</summary>
     [Theory]
     [InlineData(5)]
     [InlineData(7)]

@@ -35,7 +35,7 @@ public sealed class ReceivedSnapshotTests
     }
 
     [Fact]
-    public void A_second_snapshot_does_not_delete_the_database_file_of_the_first_before_it_is_installed()
+    public void Receiving_a_second_snapshot_does_not_delete_the_database_file_of_a_first_snapshot_that_is_not_installed_yet()
     {
         _lagging.MayRun = loop => loop != "applier";
         for (int time = 0; time < 2; time++)

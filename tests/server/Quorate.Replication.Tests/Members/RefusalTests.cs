@@ -27,8 +27,8 @@ public sealed class RefusalTests
     }
 
     /// <summary>
-    /// An operator replaces all members, one by one, by those of a new cluster at the same addresses. The first new member
-    /// reaches only old members, and must wait for the other new ones.
+    /// An operator replaces the members of an old cluster, one at a time, with members of a new cluster at the same addresses.
+    /// The first new member reaches only old members, and must wait for the other new members.
     /// </summary>
     [Theory]
     [InlineData(false)]

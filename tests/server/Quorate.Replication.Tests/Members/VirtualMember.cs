@@ -42,7 +42,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// </summary>
     public Predicate<string>? MayRun { get; set; }
 
-    /// <summary>Is called when a snapshot has arrived, before the member handles it.</summary>
+    /// <summary>Called when a snapshot has arrived, before the member handles it.</summary>
     public Action<SnapshotMetadata>? SnapshotReceived { get; set; }
 
     /// <summary>Changes the snapshots that this member receives.</summary>

@@ -20,7 +20,7 @@ public sealed class WalWriterTests
     /// in a disk sector.
     /// </summary>
     [Fact]
-    public void A_crash_never_keeps_the_entries_that_follow_a_snapshot_but_loses_the_commit_index_of_the_snapshot()
+    public void If_the_entries_after_a_snapshot_survive_a_crash_the_commit_index_of_the_snapshot_survives_too()
     {
         for (int size = 0; size < Sector; size += Alignment)
         {

@@ -83,7 +83,8 @@ public sealed class LostSnapshotFileTests
     [InlineData("1 9", "1", "AddLearnerNode 9", true)]
     [InlineData("1 9", "1 9", "", false)]
     [InlineData("1 9", "1", "AddNode 9", false)]
-    public void Stored_members_are_trusted_only_if_the_log_confirms_them(string stored, string? recorded, string change,
+    public void Without_the_snap_file_the_member_list_in_the_database_is_trusted_only_if_the_WAL_confirms_it(
+        string stored, string? recorded, string change,
         bool isTrusted)
     {
         const ulong Learner = 9;

@@ -19,11 +19,11 @@ public sealed class PatchRuleTests
     [InlineData("3.6.0-rc.1", "3.6.14")]
     [InlineData("3.8.0", null)]
     [InlineData("unknown", null)]
-    public void An_outdated_etcd_patch_release_maps_to_the_minimum_safe_release(string version, string? needed) =>
+    public void For_an_outdated_etcd_patch_release_PatchRule_names_the_oldest_safe_release(string version, string? needed) =>
         Assert.Equal(needed, PatchRule.DifferencesOf(version)?.Needed);
 
     [Fact]
-    public void The_ways_in_which_an_outdated_etcd_patch_release_applies_entries_differently_are_listed() =>
+    public void PatchRule_lists_how_an_outdated_etcd_patch_release_applies_entries_differently() =>
         Assert.Equal("space that nested transactions need; learners whose URLs are updated",
             PatchRule.DifferencesOf("3.5.30")!.Value.Differences);
 

@@ -77,7 +77,7 @@ public sealed class UpdatedLearnerTests : IDisposable
         Assert.Equal([1UL, 2UL], cluster.View.ToConfState().Voters);
     }
 
-    /// <param name="storesConfiguration">False for etcd 3.4.</param>
+    /// <param name="storesConfiguration">Whether the database holds the Raft ConfState. etcd 3.4 does not store it.</param>
     [Theory]
     [InlineData(null, false)]
     [InlineData(null, true)]

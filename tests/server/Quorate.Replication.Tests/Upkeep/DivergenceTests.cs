@@ -47,7 +47,7 @@ public sealed class DivergenceTests
     [InlineData(true, true)]
     [InlineData(false, true)]
     [InlineData(true, false)]
-    public void Diverged_data_is_detected_under_continuous_writes_even_if_one_side_has_rejected_a_compaction(bool goIsAhead,
+    public void Diverged_data_is_detected_under_continuous_writes_even_if_some_members_have_rejected_a_compaction(bool goIsAhead,
         bool goAgrees)
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
@@ -100,7 +100,7 @@ public sealed class DivergenceTests
         });
         cluster.RunFor(s_minute);
 
-        // All requests are for the stored hash of the first compaction.
+        // The peers were only asked for the hash that they stored during the first compaction (revision 5).
         Assert.Equal([5], asked.Distinct());
 
         cluster.Plant(machine => machine.ImitatesGo ? "theirs" : null);
@@ -172,7 +172,7 @@ public sealed class DivergenceTests
     [Theory]
     [InlineData("q go1", "go2", false)]
     [InlineData("go1", "q", true)]
-    public void A_learner_does_not_count_towards_the_majority_but_can_be_found_to_differ_from_it(
+    public void A_learner_does_not_count_towards_the_majority_but_stops_if_its_own_data_differs_from_the_majority(
         string voters, string learner, bool stops)
     {
         VirtualCluster cluster = MixedClusters.Start(voters);
@@ -190,7 +190,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_warning_ends_when_a_compaction_has_removed_the_difference()
+    public void A_divergence_warning_is_cleared_when_a_compaction_has_removed_the_differing_revisions()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1");
         cluster.Put(cluster[0], "planted", "first");
@@ -224,7 +224,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_write_survives_even_if_only_a_diverged_member_and_a_lost_leader_have_stored_it()
+    public void A_write_survives_even_if_only_a_diverged_member_and_a_crashed_leader_have_stored_it()
     {
         VirtualCluster cluster = Diverged();
         cluster.MoveLeader(cluster[1]);

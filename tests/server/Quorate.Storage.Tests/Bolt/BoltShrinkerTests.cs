@@ -142,7 +142,7 @@ public sealed class BoltShrinkerTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void The_data_size_excludes_free_pages_after_a_restart_even_before_they_are_located(bool isCounted)
+    public void The_data_size_excludes_free_pages_after_a_restart_even_before_the_search_for_free_pages_ends(bool isCounted)
     {
         using var directory = new TemporaryDirectory();
         long size;
@@ -206,7 +206,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void The_background_search_for_free_pages_finds_exactly_those_despite_concurrent_writes()
+    public void The_background_search_finds_all_free_pages_and_no_used_page_despite_concurrent_writes()
     {
         for (int seed = 1; seed <= 40; seed++)
         {

@@ -63,7 +63,7 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public void A_flipped_bit_in_the_database_is_detected_or_leaves_one_of_the_last_two_commits()
+    public void A_flipped_bit_in_the_database_is_detected_or_the_content_equals_one_of_the_last_two_commits()
     {
         using var directory = new TemporaryDirectory();
         string path = directory["db"];

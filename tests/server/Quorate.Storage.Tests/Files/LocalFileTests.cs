@@ -99,7 +99,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
         Assert.Equal([root, root, "."], [.. ((string[])[root, root + "a", "a"]).Select(DurableDirectories.ParentOf)]);
     }
 
-    /// <summary>.NET's own flush ignores this error, and on Unix also EIO and ENOSPC.</summary>
+    /// <summary>Syncing /dev/null fails with EINVAL. .NET's own flush ignores that error, and also EIO and ENOSPC.</summary>
     [Fact]
     [LinuxOnly]
     public void A_failed_sync_is_reported()
@@ -109,7 +109,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
     }
 
     [Fact]
-    public void A_reader_keeps_its_snapshot_while_the_file_grows_and_is_replaced_and_the_old_file_is_deleted_after_it_ends()
+    public void A_read_transaction_keeps_its_view_when_the_database_file_grows_and_is_replaced_and_leaves_no_file_behind()
     {
         var options = new BoltOptions { GrowthStep = 1 << 16 };
         using (var next = BoltDatabase.Open(_files, _directory["next"], options))

@@ -41,7 +41,7 @@ public sealed class WalSalvageTests
     }
 
     [Fact]
-    public void Damage_in_already_applied_entries_does_not_hide_entries_of_later_terms()
+    public void WAL_salvage_keeps_entries_of_later_terms_despite_damage_in_already_applied_entries()
     {
         Write([.. Entries(2, 1, 25), .. Entries(3, 24, Last)]);
         Erase("<2 3>", 0, 1);
