@@ -9,9 +9,9 @@ const string Usage = """
       --seeds N [--first-seed S]     Run N seeds. The default first seed is random, and is printed.
       --minutes M [--first-seed S]   Run seeds for M minutes.
       --seed S                       Run one seed, and print one line per event.
-      --joining                      Let members join, lose disks and be replaced, instead of running the programs.
+      --joining                      Simulate members that join, lose disks and are replaced, instead of client programs.
       --twice                        Run each seed twice, and check that both runs are identical.
-      --until-found                  Stop at the first finding.
+      --until-found                  Stop at the first seed that fails.
     """;
 
 var words = new Queue<string>(args);

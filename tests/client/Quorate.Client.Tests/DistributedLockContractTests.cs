@@ -53,7 +53,7 @@ public sealed class DistributedLockContractTests : MemberTests
     }
 
     [Fact]
-    public async Task A_timeout_throws_if_the_cluster_never_confirmed_that_someone_else_holds_the_lock()
+    public async Task A_lock_attempt_that_times_out_throws_if_the_cluster_never_confirmed_that_the_lock_is_taken()
     {
         await using IDistributedSynchronizationHandle? held = await TryAcquireAsync(Etcd, "lock", TimeSpan.Zero);
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);

@@ -32,7 +32,7 @@ public sealed class EarlyProgressTests
     [InlineData("3.4.23", true)]
     [InlineData("3.4.25", false)]
     [InlineData("3.7.0-rc.1", false)]
-    public async Task A_cache_verifies_progress_notifications_only_from_old_etcd_versions(string version, bool isChecked)
+    public async Task A_cache_double_checks_progress_notifications_only_on_old_etcd_versions(string version, bool isChecked)
     {
         var keys = new Keys(hasNewerKey: false, count: 1);
         Assert.Equal("old", await ReadAsync(version, keys, change: null));

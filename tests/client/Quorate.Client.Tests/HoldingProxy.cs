@@ -5,8 +5,8 @@ using Quorate.Protocol;
 namespace Quorate.Client.Tests;
 
 /// <summary>
-/// A proxy in front of a member that can delay transactions, like a paused member. The caller gets an error, and the request
-/// reaches the member only when the test releases it.
+/// A proxy in front of a member. The proxy can delay transactions, as if the member were paused: the caller gets an error, and
+/// the request reaches the member only when the test releases it.
 /// </summary>
 internal sealed class HoldingProxy(EtcdClient member) : IAsyncDisposable
 {

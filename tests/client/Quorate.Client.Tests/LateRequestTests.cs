@@ -42,7 +42,7 @@ public sealed class LateRequestTests : MemberTests
     [Theory]
     [InlineData("")]
     [InlineData("team/")]
-    public async Task A_put_that_arrives_after_the_release_does_not_block_the_lock(string prefix)
+    public async Task A_delayed_put_of_a_lock_key_that_arrives_after_the_unlock_does_not_block_the_lock(string prefix)
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();
@@ -106,7 +106,7 @@ public sealed class LateRequestTests : MemberTests
     }
 
     [Fact]
-    public async Task A_semaphore_keeps_the_key_of_a_put_whose_answer_was_lost()
+    public async Task A_semaphore_is_acquired_with_a_single_key_even_if_the_response_to_its_put_is_lost()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();

@@ -5,7 +5,7 @@ namespace Quorate.Client.Tests;
 public sealed class LimitTests : MemberTests
 {
     [Fact]
-    public async Task A_limit_can_be_set_read_and_deleted_and_a_write_over_the_limit_is_not_retried()
+    public async Task A_quota_on_a_key_prefix_can_be_set_read_and_deleted_and_a_write_that_exceeds_it_is_not_retried()
     {
         await Etcd.SetLimitAsync(LimitKind.Keys, "/a/", 1);
         await Etcd.SetLimitAsync(LimitKind.Bytes, "/a/", 1000);
@@ -24,7 +24,7 @@ public sealed class LimitTests : MemberTests
     }
 
     [Fact]
-    public async Task A_watch_over_the_limit_fails_with_the_error_and_is_not_reopened()
+    public async Task A_watch_that_exceeds_the_users_watcher_limit_fails_with_LimitExceeded_and_is_not_reopened()
     {
         await Etcd.AddUserAsync("root", "p");
         await Etcd.GrantRoleAsync("root", "root");

@@ -36,7 +36,8 @@ public sealed class LockLossTests : MemberTests
     }
 
     /// <summary>
-    /// A restore can bring back a released key unnoticed: behind a proxy, it does not interrupt the renewal of the lease.
+    /// A restore can bring back the key of a released lock. A client behind a proxy does not notice the restore, because its
+    /// lease renewals are not interrupted.
     /// </summary>
     [Fact]
     public async Task The_key_of_a_released_lock_is_deleted_again_if_it_reappears()
@@ -201,7 +202,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_registration_is_put_again_when_it_is_deleted()
+    public async Task A_registration_puts_its_key_again_when_the_key_is_deleted()
     {
         await using EtcdRegistration registration = await Etcd.RegisterAsync("service/me", "one", s_ttl);
         await registration.UpdateAsync("two");
@@ -221,8 +222,8 @@ public sealed class LockLossTests : MemberTests
         await Eventually.HoldsAsync(() => !log.Lines.IsEmpty);
         await Etcd.DeleteAsync("me");
 
-        // Let another registration restore its key five times. If the first one did not back off, it would have restored its key
-        // by now.
+        // Pass some time by letting another registration restore its key five times. Without a back-off, the registration of "me"
+        // would restore its key during that time too.
         for (int round = 0; round < 5; round++)
         {
             await using EtcdRegistration other = await Etcd.RegisterAsync("other", "", s_ttl);
@@ -251,13 +252,13 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_registration_does_not_overwrite_a_newer_registration_of_its_key_until_that_one_ends()
+    public async Task An_older_registration_puts_its_key_again_only_after_a_newer_registration_of_the_key_ends()
     {
         await using EtcdRegistration first = await Etcd.RegisterAsync("service/me", "first", s_ttl);
         await (await Etcd.RegisterAsync("service/me", "second", s_ttl)).DisposeAsync();
         await Eventually.HoldsAsync(async () => (await Etcd.GetAsync("service/me"))?.ValueText == "first");
 
-        // An empty store has revision 1. It is followed by two puts, a deletion and a third put.
+        // Revision 5 = 1 (empty store) + put "first" + put "second" + delete + put "first". So there was no other write.
         Assert.Equal(5, (await Etcd.GetAsync("service/me"))!.ModRevision);
     }
 

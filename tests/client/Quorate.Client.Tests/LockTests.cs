@@ -6,7 +6,7 @@ namespace Quorate.Client.Tests;
 public sealed class LockTests : MemberTests
 {
     [Fact]
-    public async Task After_a_lock_of_a_shared_session_is_released_its_Lost_token_fires_only_when_the_session_ends()
+    public async Task The_Lost_token_of_a_released_lock_fires_only_when_the_shared_session_ends()
     {
         EtcdSession session = await Etcd.OpenSessionAsync();
         EtcdLock held = await session.LockAsync("build");
@@ -53,7 +53,7 @@ public sealed class LockTests : MemberTests
     [Theory]
     [InlineData("jobs/data", false)]
     [InlineData("jobs/cleanup/1", true)]
-    public async Task A_lock_in_the_mode_of_etcdctl_waits_for_every_older_key_under_its_prefix(string key, bool hasLease)
+    public async Task An_etcdctl_compatible_lock_waits_for_any_older_key_under_its_prefix(string key, bool hasLease)
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         await Etcd.PutAsync(key, "", hasLease ? session.LeaseId : 0);
@@ -129,7 +129,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task An_election_ignores_the_leader_of_another_election_whose_name_extends_its_own()
+    public async Task An_election_ignores_the_leader_of_another_election_nested_under_its_key_prefix()
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         await using Leadership earlier = await session.CampaignAsync("jobs/earlier", "nested");

@@ -208,7 +208,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void The_settings_for_a_new_member_list_the_old_member_of_the_same_name_by_its_id()
+    public void The_initial_cluster_setting_of_a_replacement_names_the_old_member_by_id_if_both_share_a_name()
     {
         Replace(new ModelCluster(1), "m1", NewHost);
 
@@ -217,7 +217,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_member_is_added_and_promoted_once()
+    public void A_member_is_added_and_promoted_only_once_despite_lost_responses_and_a_repeated_call()
     {
         var cluster = new ModelCluster(3) { LosesAnswers = true };
         using EtcdClient client = cluster.Connect(2);
@@ -268,7 +268,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_member_with_diverged_data_is_reported_as_a_problem_although_it_votes()
+    public void A_member_with_diverged_data_is_reported_as_a_problem_but_still_counts_toward_the_quorum()
     {
         var cluster = new ModelCluster(3) { TellsContacts = true };
         cluster[3].HasDiverged = true;
@@ -299,7 +299,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void Waiting_for_a_new_member_continues_while_the_cluster_has_no_quorum_without_it()
+    public void WaitForMemberAsync_keeps_waiting_while_the_cluster_needs_the_new_member_for_a_quorum()
     {
         var cluster = new ModelCluster(1);
         using EtcdClient client = cluster.Connect(1);

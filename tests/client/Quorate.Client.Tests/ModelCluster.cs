@@ -59,7 +59,7 @@ internal sealed class ModelCluster : ICallTransport
 
     public CallInvoker Connect(EndpointAddress address) => new Invoker(this, int.Parse(address.Uri.Host.Split('.')[^1]));
 
-    /// <summary>Starts the member that was added at a host, if there is one.</summary>
+    /// <summary>Starts the member that was added with the peer URL of the given host, if there is such a member.</summary>
     public void Start(int host, string name)
     {
         if (Members.Find(member => member.Host == host && member.Name.Length == 0) is { } added)

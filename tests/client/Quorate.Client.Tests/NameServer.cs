@@ -4,7 +4,9 @@ using DnsClient;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>A DNS server that answers queries for SRV records (RFC 1035 §4, RFC 2782). Other names do not exist.</summary>
+/// <summary>
+/// A DNS server that answers queries for SRV records (RFC 1035 §4, RFC 2782). It reports a name without records as nonexistent.
+/// </summary>
 internal sealed class NameServer : IDisposable
 {
     private readonly UdpClient _socket = new(new IPEndPoint(IPAddress.Loopback, 0));

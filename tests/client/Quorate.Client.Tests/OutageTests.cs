@@ -93,7 +93,9 @@ public sealed class OutageTests
             line => Assert.StartsWith("Information: The cluster answers again, after ", line));
     }
 
-    /// <summary>Grants leases. It rejects the first revocations with the error "no leader".</summary>
+    /// <summary>
+    /// A fake Lease service that grants leases, but rejects the given number of revocations with the error "no leader".
+    /// </summary>
     private sealed class Leaderless(int refusals) : Lease.LeaseBase
     {
         private int _refusals = refusals;

@@ -11,12 +11,14 @@ public sealed class RestoreTests : MemberTests
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan s_ttl = TimeSpan.FromHours(1);
 
-    /// <summary>The revision of the restored cluster is lower than that of the cache, the same, or higher.</summary>
+    /// <summary>
+    /// The test cases make the restored cluster's revision lower than, equal to, and higher than the cache's revision.
+    /// </summary>
     [Theory]
     [InlineData(1)]
     [InlineData(Writes)]
     [InlineData(Writes + 3)]
-    public async Task A_cache_shows_the_restored_cluster(int laterWrites)
+    public async Task After_a_restore_a_cache_holds_only_the_keys_of_the_restored_cluster(int laterWrites)
     {
         await PutAsync(Etcd, "c/before", Writes);
         await using var relay = new Relay(Server.Endpoint);
@@ -31,7 +33,7 @@ public sealed class RestoreTests : MemberTests
     }
 
     [Fact]
-    public async Task A_watch_ends_as_compacted_when_the_revision_has_gone_back()
+    public async Task A_watch_fails_with_a_compaction_error_when_a_restore_lowers_the_revision()
     {
         await PutAsync(Etcd, "c/k", Writes);
         await using var relay = new Relay(Server.Endpoint);

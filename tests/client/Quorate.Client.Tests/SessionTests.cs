@@ -156,7 +156,7 @@ public sealed class SessionTests : MemberTests
     private Task WaitForKeysAsync(string prefix, long count) =>
         Eventually.HoldsAsync(async () => await Etcd.CountAsync(KeyRange.Prefix(prefix)) == count);
 
-    /// <summary>Accepts transactions, but answers the first one only when the test allows it.</summary>
+    /// <summary>A fake KV service that accepts transactions, but answers none until the test allows it.</summary>
     private sealed class SlowKeys : KV.KVBase
     {
         public TaskCompletionSource HasEntered { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -40,7 +40,7 @@ public sealed class TlsErrorTests
     }
 
     [Fact]
-    public async Task The_error_for_a_wrong_URL_scheme_suggests_the_right_one()
+    public async Task The_error_for_a_wrong_URL_scheme_suggests_the_correct_scheme()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var secure = new EtcdClient(member.Endpoint.Insert(member.Endpoint.IndexOf(':'), "s"));
@@ -75,7 +75,8 @@ public sealed class TlsErrorTests
     }
 
     /// <summary>
-    /// Uses "openssl s_server", which sends a TLS alert as Go servers do. A .NET server closes the connection without one.
+    /// The server is "openssl s_server", which sends a TLS alert as Go servers do. A .NET server closes the connection without an
+    /// alert.
     /// </summary>
     [Fact]
     public async Task The_error_for_a_missing_client_certificate_includes_the_servers_TLS_alert()

@@ -3,8 +3,8 @@ using Quorate.Protocol;
 namespace Quorate.Client.Tests;
 
 /// <summary>
-/// etcd's proxy confirms a shared watch with a revision that is one higher than the current one. The client must not take the
-/// next, lower revision as evidence of a restore.
+/// When etcd's gRPC proxy adds a client to a shared watch, its create response has the current revision plus one. The client must
+/// not take a lower revision in the next response as evidence that the cluster was restored from a backup.
 /// </summary>
 public sealed class WatchHistoryTests : MemberTests
 {

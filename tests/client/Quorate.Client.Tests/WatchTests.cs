@@ -196,7 +196,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task A_range_is_read_and_watched_without_a_gap()
+    public async Task Reading_and_then_watching_a_range_misses_no_concurrent_write()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();

@@ -71,7 +71,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public async Task An_exception_of_a_subscriber_is_logged_and_does_not_end_the_reloading()
+    public async Task An_exception_in_a_change_callback_is_logged_and_later_changes_are_still_loaded()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         var logs = new RecordingLogs();
@@ -89,7 +89,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public async Task A_subscriber_can_dispose_the_configuration()
+    public async Task A_change_callback_can_dispose_the_configuration()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         IConfigurationRoot settings = new ConfigurationBuilder().AddEtcd("app/", etcd.Client.Options).Build();

@@ -54,7 +54,7 @@ public sealed class ElectedWorkerTests
     }
 
     [Fact]
-    public async Task The_writes_of_a_worker_that_does_not_stop_are_rejected_and_its_host_campaigns_again()
+    public async Task If_a_worker_keeps_running_after_losing_leadership_its_writes_are_rejected_and_its_host_campaigns_again()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         using Candidate host = await StartAsync(etcd);
@@ -96,7 +96,7 @@ public sealed class ElectedWorkerTests
     }
 
     [Fact]
-    public async Task A_host_that_the_cluster_refuses_logs_that_and_campaigns_until_it_is_accepted()
+    public async Task A_host_whose_campaign_is_denied_by_auth_logs_a_warning_and_retries_until_it_succeeds()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         await etcd.Client.AddUserAsync("root", "secret");

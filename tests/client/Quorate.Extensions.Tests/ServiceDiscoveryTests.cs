@@ -71,7 +71,7 @@ public sealed class ServiceDiscoveryTests
     }
 
     [Fact]
-    public async Task An_exception_of_a_subscriber_does_not_end_the_discovery()
+    public async Task An_exception_in_a_change_callback_does_not_stop_service_discovery()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         var logs = new RecordingLogs();

@@ -50,7 +50,7 @@ public sealed class TestClusterTests
     }
 
     [Fact]
-    public async Task The_time_can_be_advanced_with_users_and_during_an_outage()
+    public async Task The_clock_of_a_test_cluster_can_be_advanced_with_auth_enabled_and_during_an_outage()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         await etcd.Client.AddUserAsync("root", "secret");
@@ -67,7 +67,7 @@ public sealed class TestClusterTests
     }
 
     [Fact]
-    public async Task Disposing_a_test_cluster_deletes_its_directory_and_can_be_repeated()
+    public async Task Disposing_a_test_cluster_deletes_its_directory_and_is_idempotent()
     {
         string[] Folders() => Directory.GetDirectories(Path.GetTempPath(), "etcd-*");
         string folder = "";

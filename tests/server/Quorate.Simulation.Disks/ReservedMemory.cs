@@ -31,7 +31,7 @@ internal sealed unsafe partial class ReservedMemory
 
     public byte* Start { get; }
 
-    /// <summary>Must be called before the bytes below an offset are accessed.</summary>
+    /// <summary>Makes the memory up to the given offset usable. Must be called before that memory is accessed.</summary>
     public void Use(long end)
     {
         const long Step = 1 << 16;
@@ -44,8 +44,8 @@ internal sealed unsafe partial class ReservedMemory
     }
 
     /// <summary>
-    /// Makes a page inaccessible, so that accessing it kills the process, or accessible again. Does nothing on Windows, or if the
-    /// system has larger pages.
+    /// Sets whether a page is accessible. Accessing an inaccessible page kills the process. Does nothing on Windows, or if the
+    /// system's page size is not the one that this class assumes.
     /// </summary>
     public void Protect(long page, bool isAccessible)
     {

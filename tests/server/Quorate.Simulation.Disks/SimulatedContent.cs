@@ -142,8 +142,8 @@ internal sealed unsafe class SimulatedContent
     }
 
     /// <summary>
-    /// Simulates a sync in which the disk rejects some or all sectors. Linux reports that once and marks their pages clean, so
-    /// reads still return the new data, and later syncs succeed without writing those sectors.
+    /// Simulates a sync in which the disk rejects some or all sectors. Linux reports the error once and marks the rejected pages
+    /// clean, so reads still return the new data, and later syncs succeed without writing those sectors.
     /// </summary>
     public void FailSync(Random random)
     {

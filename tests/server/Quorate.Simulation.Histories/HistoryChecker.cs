@@ -2,8 +2,8 @@ namespace Quorate.Simulation.Histories;
 
 /// <summary>
 /// Checks that the operations of clients are linearizable (Herlihy and Wing 1990), by ordering them by the revisions in their
-/// responses. That order is a linearization if every response agrees with the store's history at its revision, and if no
-/// operation is ordered before another that had already completed when the first one started.
+/// responses. That order is a linearization if every response agrees with the store's history at its revision, and if an
+/// operation A always comes before an operation B when A completed before B started.
 /// </summary>
 public static class HistoryChecker
 {
@@ -76,8 +76,8 @@ public static class HistoryChecker
     }
 
     /// <summary>
-    /// Checks real-time order: an operation that starts after another has completed must not have a lower revision, and must have
-    /// a higher one if it changes the store.
+    /// Checks real-time order: if operation B starts after operation A has completed, B's revision must be at least A's. It must
+    /// be higher than A's if B changes the store.
     /// </summary>
     private static void CheckOrder(IReadOnlyList<Operation> operations, List<string> faults)
     {

@@ -41,7 +41,8 @@ internal sealed record KeyStep(string Key, TimeSpan Begun, TimeSpan Ended, StepK
     }
 
     /// <summary>
-    /// Returns whether the step is possible in a state of the key, and the state after it. Null means that the key is absent.
+    /// Returns whether this step is possible in the given state of the key, and outputs the resulting state. A null state means
+    /// that the key is absent.
     /// </summary>
     public bool TryApply(KeyStep? state, out KeyStep? after)
     {

@@ -32,9 +32,9 @@ internal sealed class LinearizationSearch
             }
         }
 
-        // Fix the order of some steps in advance, or the search would try the writes without a response in every order and
-        // subset. Puts are ordered by revision. Deletions without a response are ordered by start time, which loses no solution,
-        // because an earlier one can take effect whenever a later one can.
+        // Fix the order of some steps in advance, or the search would try every order and subset of the unanswered writes. Puts
+        // are ordered by revision. Unanswered deletions are ordered by start time. This loses no solution, because an earlier
+        // deletion can take effect whenever a later deletion can.
         IEnumerable<int> numbers = Enumerable.Range(0, steps.Count);
         Chain([.. numbers.Where(i => steps[i].Revision > 0).OrderBy(i => steps[i].Revision)]);
         Chain([.. numbers.Where(i => steps[i].Kind == StepKind.DeleteAnything).OrderBy(i => steps[i].Begun)]);

@@ -53,7 +53,7 @@ internal sealed class History
     public KeyValue? Find(string key) => _versions.GetValueOrDefault(key)?[^1].Pair;
 
     /// <summary>
-    /// Returns the last key-value pair of the key that was created at a revision; null if no key was created then.
+    /// Returns the last version of a key that has the given creation revision; null if there is no such version.
     /// </summary>
     public KeyValue? Find(string key, long created) =>
         _versions.GetValueOrDefault(key)?.LastOrDefault(version => version.Pair?.CreateRevision == created).Pair;
@@ -61,13 +61,13 @@ internal sealed class History
     /// <summary>The key that was created at a revision; empty if there is none.</summary>
     public string KeyCreatedAt(long revision) => _versions.Keys.FirstOrDefault(key => Find(key, revision) is not null) ?? "";
 
-    /// <summary>Describes the keys with a prefix at a revision.</summary>
+    /// <summary>Returns, as text, the key-value pairs that were under a prefix at the given revision.</summary>
     public string StateAt(string prefix, long revision) => string.Join(' ', _versions
         .Where(key => key.Key.StartsWith(prefix, StringComparison.Ordinal))
         .Select(key => key.Value.LastOrDefault(version => version.Revision <= revision).Pair).OfType<KeyValue>()
         .Select(pair => Text(pair.Key.ToStringUtf8(), pair.Value.ToStringUtf8(), pair.ModRevision)));
 
-    /// <summary>Describes the changes of the keys with a prefix after one revision and up to another.</summary>
+    /// <summary>Returns, as text, the changes under a prefix whose revision is greater than "after" and at most "last".</summary>
     public string Changes(string prefix, long after, long last) => string.Join(' ', _changes
         .Where(change => change.Revision > after && change.Revision <= last
             && change.Key.StartsWith(prefix, StringComparison.Ordinal))

@@ -1,6 +1,6 @@
 namespace Quorate.Client.Simulation.Core;
 
-/// <summary>One run of the simulation, which a random seed determines.</summary>
+/// <summary>One run of the simulation. A random seed determines everything that happens in it.</summary>
 internal interface IRun : IDisposable
 {
     World World { get; }

@@ -7,7 +7,7 @@ namespace Quorate.Client.Simulation.Core;
 internal sealed record Plan(int Members, TimeSpan Ttl, TimeSpan Duration, TimeSpan FaultInterval, double CallFaultRate,
     IReadOnlyList<Fault> Faults)
 {
-    /// <summary>The number of entries between two snapshots.</summary>
+    /// <summary>The number of log entries between two snapshots.</summary>
     public ulong SnapshotCount { get; init; } = 200;
 
     public static Plan Draw(Random random)

@@ -14,7 +14,7 @@ namespace Quorate.Client.Simulation.Joining;
 /// </summary>
 internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoinNetwork
 {
-    /// <summary>The longest delay of a message. It exceeds every timeout of a call.</summary>
+    /// <summary>The longest delay of a message, in seconds. It is longer than any call timeout.</summary>
     public const double LongestDelay = 12;
 
     private const string Describe = "describe";

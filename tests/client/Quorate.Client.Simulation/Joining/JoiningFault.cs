@@ -11,7 +11,7 @@ internal enum JoiningFault
     /// <summary>The power fails in one of the next disk operations.</summary>
     CrashInWrite,
 
-    /// <summary>A joining member, or the one that it calls, crashes or loses its disk just before or after a call.</summary>
+    /// <summary>A joining member, or the member that it calls, crashes or loses its disk just before or after the call.</summary>
     CrashAtStep,
 
     /// <summary>Some hosts cannot reach the others.</summary>
@@ -25,6 +25,6 @@ internal enum JoiningFault
     /// <summary>A member applies log entries late, so its member list is outdated.</summary>
     SlowApplier,
 
-    /// <summary>The operator interrupts a replacement, and runs it again.</summary>
+    /// <summary>The operator interrupts the command that replaces a member, and runs the command again.</summary>
     Interruption,
 }

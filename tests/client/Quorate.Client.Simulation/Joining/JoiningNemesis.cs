@@ -64,7 +64,7 @@ internal sealed class JoiningNemesis
     public TimeSpan TimeUntilInterruption() => World.HasFaults && _site.Faults.Contains(JoiningFault.Interruption)
         ? _random.Seconds(0, _random.Pick(1, 8)) : Timeout.InfiniteTimeSpan;
 
-    /// <summary>Whether a host may have seemed dead to its peers at some time after the given one.</summary>
+    /// <summary>Whether a host may have seemed dead to its peers at any point since the given time.</summary>
     public bool WasDisturbedSince(Machine machine, TimeSpan time) =>
         _disturbedUntil.TryGetValue(machine, out TimeSpan until) && until >= time;
 
@@ -118,7 +118,7 @@ internal sealed class JoiningNemesis
         switch (fault)
         {
             case JoiningFault.LostDisk when _site.Leaving.Contains(machine):
-                // Turn the host off permanently, as the manual advises. Otherwise its empty member would add itself to the
+                // Turn the host off permanently, as the manual advises. Otherwise it would restart on its empty disk and join the
                 // cluster again.
                 TryDestroy(machine);
                 break;

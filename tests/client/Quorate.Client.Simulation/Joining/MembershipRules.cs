@@ -11,7 +11,8 @@ namespace Quorate.Client.Simulation.Joining;
 internal sealed class MembershipRules
 {
     /// <summary>
-    /// The time that members get to notice a failure. A membership change is not blamed for a failure that is more recent.
+    /// The time that members get to notice a failure. The safety check of a membership change ignores failures that happened less
+    /// than this time before the change.
     /// </summary>
     private static readonly TimeSpan s_timeToNotice = TimeSpan.FromSeconds(1);
 
@@ -48,8 +49,8 @@ internal sealed class MembershipRules
     private World World => _site.World;
 
     /// <summary>
-    /// Like <see cref="IsQuorumLost"/>, but uses the list of voters of the surviving member with the longest log. The two can
-    /// differ if the only member that knew of the last commit has lost its data.
+    /// Like <see cref="IsQuorumLost"/>, but takes the list of voters from the surviving member with the longest log. The two
+    /// properties can differ if the only member that knew of the last commit has lost its data.
     /// </summary>
     public bool IsQuorumLostForSurvivors => _site.Hosts.Select(host => host.Core).OfType<RaftNode>()
         .Where(core => Voters.Contains(core.Id) && !_lost.Contains(core.Id))
@@ -123,8 +124,8 @@ internal sealed class MembershipRules
         World.Write("etcd", $"the voters are {change}");
         _site.Count("changes of voters");
 
-        // A member counts as working if it has run since shortly before the change was proposed. An earlier failure should have
-        // been noticed.
+        // A member counts as working if it was still running shortly before the change was proposed, because the cluster cannot
+        // be expected to notice a failure at once.
         TimeSpan since = (_proposedAt ?? World.Now) - s_timeToNotice;
         bool Works(ulong id) => _lastWorked.TryGetValue(id, out TimeSpan last) && last >= since;
         World.Expect(Voters.Count == 0 || !HasMajority(Voters, Works) || HasMajority(after, Works),

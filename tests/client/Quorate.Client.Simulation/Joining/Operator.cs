@@ -52,8 +52,7 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
 
         for (int tasks = _random.Pick(0, 1, 1, 2); tasks > 0 && !nemesis.HasEnded; tasks--)
         {
-            // Often wait until all initial members are voters, because a member can be removed only from a cluster that has
-            // grown.
+            // Often wait until all initial members are voters. Otherwise there may be only one voter, which cannot be removed.
             for (bool waits = _random.Chance(0.6); waits && !nemesis.HasEnded && rules.Voters.Count < site.Founders.Count;)
             {
                 await World.SleepAsync(s_pause, stop);
@@ -69,8 +68,8 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
 
         Activity = null;
 
-        // A member cannot find the remaining hosts if none of them is in its --join list. It logs that, and the operator gives it
-        // a new list.
+        // A joining member cannot find the cluster if its --join list names none of the remaining hosts. The member logs this
+        // problem, and the operator restarts it with a new list.
         while (true)
         {
             await World.SleepAsync(s_patience, stop);

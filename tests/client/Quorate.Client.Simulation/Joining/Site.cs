@@ -47,7 +47,10 @@ internal sealed class Site
 
     public IReadOnlyList<Machine> Founders { get; }
 
-    /// <summary>Whether --join is <see cref="CommonUrl"/>. Otherwise it lists the hosts that are in use at each start.</summary>
+    /// <summary>
+    /// Whether the value of --join is <see cref="CommonUrl"/>. If false, --join lists the hosts that are in use when the process
+    /// starts.
+    /// </summary>
     public bool UsesCommonUrl { get; }
 
     /// <summary>The hosts that have a command line and are not turned off permanently.</summary>
@@ -91,7 +94,9 @@ internal sealed class Site
         return new Joiner(new JoinSettings(urls), options with { Name = _names[machine] }, network) { SpentId = spentId };
     });
 
-    /// <summary>Whether the --join list of a host's process names no other host that is a member and will remain one.</summary>
+    /// <summary>
+    /// Whether a host was started with a --join list in which all other hosts are non-members or are leaving the cluster.
+    /// </summary>
     public bool HasOutdatedList(Machine machine) => !UsesCommonUrl
         && _lists.TryGetValue(machine, out IReadOnlyList<Machine>? listed)
         && listed.All(other => other == machine || other.Id is null || Leaving.Contains(other));

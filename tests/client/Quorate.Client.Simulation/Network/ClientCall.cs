@@ -11,8 +11,8 @@ namespace Quorate.Client.Simulation.Network;
 internal sealed class ClientCall(World world, string name, Func<TimeSpan> requestArrival, Func<TimeSpan?> answerArrival)
 {
     /// <summary>
-    /// The delay between the last request of a call and its cancellation, as the member sees them. It lets the member propose the
-    /// request first.
+    /// The delay between the last request of a call and the call's cancellation, as seen by the member. The delay lets the member
+    /// propose the request before the cancellation arrives.
     /// </summary>
     private static readonly TimeSpan s_cancellationDelay = TimeSpan.FromMilliseconds(20);
 
@@ -121,7 +121,7 @@ internal sealed class ClientCall(World world, string name, Func<TimeSpan> reques
         }
     }
 
-    /// <summary>Writes a message to the trace only if the trace is printed, because that is slow.</summary>
+    /// <summary>Writes a message to the trace, but only if the trace is printed, because formatting a message is slow.</summary>
     private void Describe(string verb, IMessage message)
     {
         if (world.Trace.IsWritten)

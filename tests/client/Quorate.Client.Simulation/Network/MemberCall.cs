@@ -169,7 +169,8 @@ internal sealed class MemberCall(World world, Etcd etcd, Machine machine, bool w
         world.Scheduler.After(TimeSpan.Zero, () => InMember(SendEvents));
 
     /// <summary>
-    /// Sends the events that result from installing a snapshot, and ends the stream if the member has had no leader for too long.
+    /// Periodically sends pending watch events, such as those caused by installing a snapshot. Ends a watch stream that requires
+    /// a leader if the member has had no leader for too long.
     /// </summary>
     private void CheckWatchLater(TimeSpan hadLeaderAt) => world.Scheduler.After(s_watchCheck, () => InMember(() =>
     {

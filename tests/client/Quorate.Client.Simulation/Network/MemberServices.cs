@@ -9,7 +9,7 @@ namespace Quorate.Client.Simulation.Network;
 /// <summary>Answers the requests about members and their state, as the gRPC services do.</summary>
 internal static class MemberServices
 {
-    /// <summary>Returns null for another kind of request.</summary>
+    /// <summary>Returns null if this class does not handle the type of the request.</summary>
     public static async Task<IMessage?> AnswerAsync(IMember member, IMessage request, ResponseHeader header,
         CancellationToken cancellation)
     {

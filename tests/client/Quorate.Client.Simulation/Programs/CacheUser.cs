@@ -38,7 +38,7 @@ internal sealed class CacheUser(Scene scene, string name) : ClientProgram(scene,
         CacheView view;
         if (!isAfterFaults && Random.Chance(0.3))
         {
-            // After a restore, the cluster may never reach the revision of the write again.
+            // The wait below needs a time limit: after a restore, the cluster may never reach this write's revision again.
             revision = await Client.PutAsync(Writer.AnyKey(Random), $"{Name}-{++_values}", 0, stop);
             history = Scene.Etcd.Histories.Count - 1;
             using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(20), World.Clock);

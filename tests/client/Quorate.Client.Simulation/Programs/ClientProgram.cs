@@ -2,7 +2,7 @@ using Quorate.Client.Simulation.Core;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>A program that uses the client library as an application does, and checks what it gets.</summary>
+/// <summary>A program that uses the client library as an application does, and checks the results of its calls.</summary>
 internal abstract class ClientProgram
 {
     protected ClientProgram(Scene scene, string name)
@@ -27,8 +27,8 @@ internal abstract class ClientProgram
     public abstract Task RunAsync(CancellationToken stop);
 
     /// <summary>
-    /// Returns a description of what is not working yet; null if everything works. It must return null some time after the faults
-    /// have ended.
+    /// Returns a description of what is not working yet; null if everything works. The run fails unless this method returns null
+    /// within a time limit after the faults have ended.
     /// </summary>
     public abstract Finding? Check();
 

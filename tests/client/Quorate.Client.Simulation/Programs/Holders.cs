@@ -4,8 +4,8 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// Checks mutual exclusion. A lock holder must be notified before it loses its key. It may be notified later only if an operator
-/// has removed the key by deleting it, revoking its lease or restoring a backup.
+/// Checks mutual exclusion. A lock holder must be notified before it loses its key. A later notification is allowed only if an
+/// operator has removed the key, by deleting it, revoking its lease or restoring a backup.
 /// </summary>
 internal sealed class Holders
 {

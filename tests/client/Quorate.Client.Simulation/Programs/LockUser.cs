@@ -3,8 +3,8 @@ using Quorate.Client.Simulation.Core;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// Acquires locks and leaderships, either with a new session for each or with one session that two tasks share. After the faults
-/// it may go idle but keep its session, which must not block other programs.
+/// Acquires locks and leaderships, either with a new session for each or with one session that two tasks share. After the faults,
+/// this program may go idle with its session still open. That session must not block other programs.
 /// </summary>
 internal sealed class LockUser(Scene scene, string name) : ClientProgram(scene, name)
 {

@@ -2,7 +2,9 @@ using Quorate.Client.Simulation.Core;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>Reads and watches a key or a prefix. Its events must be those of the history, each once and in order.</summary>
+/// <summary>
+/// Reads and watches a key or a prefix. The watch must deliver exactly the changes in the cluster's history, once and in order.
+/// </summary>
 internal sealed class Watcher(Scene scene, string name) : ClientProgram(scene, name)
 {
     private readonly SortedDictionary<string, EtcdPair> _pairs = new(StringComparer.Ordinal);

@@ -117,7 +117,10 @@ internal sealed class ClientRun : IRun
         await AwaitAsync(() => _running > 0 ? new Finding("a program does not stop", $"{_running} still run") : null);
     }
 
-    /// <summary>Disconnects one of three members from its peers. Once that member has noticed, no client call may fail.</summary>
+    /// <summary>
+    /// Disconnects one of three members from its peers. Once that member has noticed that it has no leader, no client call may
+    /// fail.
+    /// </summary>
     private async Task CheckMinorityAsync()
     {
         _nemesis.Isolate(_random.Pick(_scene.Etcd.Machines));

@@ -1,8 +1,8 @@
 namespace Quorate.Fuzzing.Engine;
 
 /// <summary>
-/// The inputs that are stored in the repository, one per line in Base64: those that once found a bug, and those that produce an
-/// outcome that no other input does.
+/// The fuzzing inputs that are stored in the repository, one per line in Base64. Each input either once found a bug, or produces
+/// an outcome that no other input produces.
 /// </summary>
 internal static class Corpus
 {

@@ -16,8 +16,8 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Fuzzing.Targets;
 
 /// <summary>
-/// Fuzzes the requests in raft log entries: validates each like the API and then applies it. An exception that is not an etcd
-/// error would crash every member of a cluster, and again at each restart.
+/// Fuzzes the requests in raft log entries: validates each request as the API does, and then applies it. An exception that is not
+/// an etcd error would crash every member of a cluster, and would do so again at each restart.
 /// </summary>
 internal sealed class RequestTarget : Target
 {

@@ -4,8 +4,9 @@ using System.Globalization;
 namespace Quorate.Simulation.Bugs;
 
 /// <summary>
-/// Tests the simulation itself: switches on (plants) one deliberate bug after another, and counts how many seeds run until one
-/// fails. The seeds run in a child process, because a bug can crash or hang that process; both count as finding the bug.
+/// Tests the simulation itself: switches on (plants) one deliberate bug after another, and counts how many seeds run until a seed
+/// fails. The seeds run in a child process, because a bug can crash or hang the process. A crash or hang counts as finding the
+/// bug.
 /// </summary>
 internal sealed class BugHunt(int seeds, int first)
 {

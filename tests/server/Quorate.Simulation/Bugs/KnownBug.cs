@@ -1,8 +1,8 @@
 namespace Quorate.Simulation.Bugs;
 
 /// <summary>
-/// A deliberate bug that can be switched on (planted) to prove that the tests find it. planted-bugs.md lists these bugs with the
-/// check or test that finds each.
+/// A deliberate bug that can be switched on (planted) to prove that the tests find it. planted-bugs.md lists each of these bugs
+/// together with the check or test that finds it.
 /// </summary>
 /// <param name="Rows">
 /// The historic bugs of etcd that it reproduces, by their numbers in spec 08 §21; empty if etcd never had it.

@@ -71,7 +71,8 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
     }
 
     /// <summary>
-    /// Grants a short lease as root, and attaches a key that the user with limited permissions may or may not write.
+    /// Grants a short lease as root and attaches a key to it. The user with limited permissions is not always allowed to write
+    /// that key.
     /// </summary>
     private async Task<long> GrantLeaseAsync(IMember member)
     {

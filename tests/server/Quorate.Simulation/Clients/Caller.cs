@@ -14,7 +14,9 @@ internal sealed class Caller(ClusterOfMachines cluster, Random random)
 {
     public static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(8);
 
-    /// <summary>Whether a client must expect this error during faults. The request may or may not have taken effect.</summary>
+    /// <summary>
+    /// Whether this error is normal during faults. After such an error, the request may or may not have taken effect.
+    /// </summary>
     public static bool IsExpected(Exception error) =>
         error is EtcdException or TimeoutException or OperationCanceledException or IOException or ObjectDisposedException
             or SimulatedCrashException;

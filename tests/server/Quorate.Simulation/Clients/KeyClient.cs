@@ -26,7 +26,7 @@ internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random ra
 
     public Task CallAsync(IMember member) => CallAsync(member, (OperationKind)random.Next(7));
 
-    /// <summary>Sends a put instead of a random kind of request.</summary>
+    /// <summary>Sends one put to the given member.</summary>
     public Task WriteAsync(IMember member) => CallAsync(member, OperationKind.Put);
 
     private async Task CallAsync(IMember member, OperationKind kind)

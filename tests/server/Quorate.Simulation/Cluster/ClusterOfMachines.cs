@@ -92,8 +92,8 @@ public sealed class ClusterOfMachines
     }
 
     /// <summary>
-    /// Starts machines that were added to the cluster although the request to add them failed or timed out. Like an operator, it
-    /// finds them in the member list.
+    /// Starts the machines whose "member add" request took effect although it returned an error or timed out. This method finds
+    /// them in the member list, as an operator would.
     /// </summary>
     public async Task StartAddedMachinesAsync()
     {

@@ -1,6 +1,8 @@
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>The faults that the simulator injects, and the operations that it performs during them.</summary>
+/// <summary>
+/// The faults that the simulator injects, and the administrative operations that it performs while faults are active.
+/// </summary>
 public enum FaultKind
 {
     /// <summary>Messages are lost, duplicated, delayed or corrupted. Some connections are reset.</summary>

@@ -38,7 +38,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
         _removed.Contains(id) || cluster.Machines.Any(machine => machine.Member?.Cluster.Removed.Contains(id) == true);
 
     /// <summary>
-    /// A member that has lost its disk has forgotten its votes and acknowledgements, so it must not send new ones.
+    /// Fails the run if a member that has lost its disk sends a vote or an acknowledgement. Such a member has forgotten what it
+    /// promised earlier.
     /// </summary>
     public static void SentWithoutData(Message message) =>
         Require(message.Reject || message.Type is not (MessageType.VoteResp or MessageType.AppResp),
@@ -102,7 +103,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
 
     /// <summary>
     /// Records that a member has lost its disk. A voter's earlier acknowledgements still count for pending commits. A learner's
-    /// are forgotten, because its id may be used again.
+    /// acknowledgements are discarded, because the learner's id may be used again.
     /// </summary>
     public void LostDisk(RaftNode core)
     {

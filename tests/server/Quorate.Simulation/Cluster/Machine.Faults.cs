@@ -236,7 +236,10 @@ public sealed partial class Machine
         return true;
     }
 
-    /// <summary>Delays a write to a slow disk. Writes that arrive during the delay complete together with it.</summary>
+    /// <summary>
+    /// Returns whether the simulated delay of a slow disk is over for the given loop's write. Writes that arrive during the delay
+    /// complete together with the delayed write.
+    /// </summary>
     private bool MaySync(string loop)
     {
         if (!_busyUntil.TryGetValue(loop, out TimeSpan done))
@@ -283,7 +286,8 @@ public sealed partial class Machine
             _disk.Crash(CrashLoss.None);
             if (_random.Next(3) == 0)
             {
-                // Cut the power during or soon after the restart, which may rely on data that the disk error left unsynced.
+                // Cut the power during or soon after the restart, in case the new process relies on data that the disk error left
+                // unsynced.
                 CrashAfter(_random.Next(20), CrashLoss.All);
             }
 
@@ -293,8 +297,8 @@ public sealed partial class Machine
     }
 
     /// <summary>
-    /// Restarts a member that has detected corruption at run time. The restart must detect it again, and either repair it or
-    /// refuse to start.
+    /// Restarts a member that has detected corruption at run time. At startup, the member must detect the corruption again, and
+    /// either repair it or refuse to start.
     /// </summary>
     private void RestartDamaged(Exception error)
     {

@@ -29,7 +29,9 @@ public sealed partial class Machine
     /// <summary>The object that performs the join for the most recently started process.</summary>
     internal Joiner? Joiner { get; private set; }
 
-    /// <summary>The member ids that peers have recently used when calling this machine while it had no id.</summary>
+    /// <summary>
+    /// The member ids under which peers have recently tried to reach this machine while it was still joining and had no id.
+    /// </summary>
     internal IReadOnlyCollection<ulong> CalledIds =>
         [.. _peerCalls.Where(call => Now - call.Value <= s_callLifetime).Select(call => call.Key)];
 
@@ -79,7 +81,8 @@ public sealed partial class Machine
     }
 
     /// <summary>
-    /// Restarts the member if it must join again with a new id. Like a real server, it does so only during startup.
+    /// Restarts a failed member if it must join again with a new id. As in a real server, this happens only if the member failed
+    /// during startup.
     /// </summary>
     private bool RestartIfSpent(Member failed)
     {

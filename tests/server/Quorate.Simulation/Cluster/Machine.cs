@@ -359,8 +359,8 @@ public sealed partial class Machine
             throw new SimulationFailure($"machine {Number} cannot continue: {failure.Message}", failure);
         }
 
-        // Treat even one different hash as a failure: if the writes had paused at its revision, the member would have reported a
-        // divergence.
+        // Fail on even a single hash mismatch between members: if writes had paused at the mismatched revision, the member would
+        // have reported that its data has diverged.
         if (member.Divergence is not { Reason: null, Warnings: [] } || member.Options.Metrics.HashMismatches.Value > 0)
         {
             throw new SimulationFailure($"machine {Number} finds a difference where there is none: "

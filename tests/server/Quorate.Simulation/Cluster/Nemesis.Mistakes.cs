@@ -24,7 +24,7 @@ internal sealed partial class Nemesis
 
     /// <summary>
     /// Starts a machine with its old flags on an empty disk, often while it cannot reach its peers. Later, the operator replaces
-    /// it.
+    /// the machine's member.
     /// </summary>
     public void Wipe(Machine machine, TimeSpan noticedAfter, Random random)
     {

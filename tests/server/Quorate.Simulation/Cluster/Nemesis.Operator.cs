@@ -56,9 +56,9 @@ internal sealed partial class Nemesis
                 return true;
             case FaultKind.ChangesAtOnce when MayChange && cluster.Settings.StrictReconfiguration
                 && Newest!.Members.Values.Count(each => !each.IsLearner) is > 2 and < 7:
-                // This fault needs at least three voters. With one, adding a second is always accepted, as in etcd, and the
-                // quorum is lost if the new voter never starts. With two, a removal that timed out can still commit and leave
-                // one.
+                // This fault needs at least three voters. With one voter, adding a second is always accepted, as in etcd, and the
+                // quorum is lost if the new voter never starts. With two voters, a removal that timed out can still commit and
+                // leave a single voter.
                 Change(cancellation => AddDeadVotersAsync(random, cancellation), TimeSpan.FromMinutes(10));
                 return true;
             case FaultKind.AddDeadLearner when MayChange && member.Cluster.Members.Count < 7:
@@ -260,8 +260,8 @@ internal sealed partial class Nemesis
     }
 
     /// <summary>
-    /// After the faults, removes the members that never start. A request to add one may have succeeded although it returned an
-    /// error.
+    /// After the faults, removes the members that were added but never start. Such a member may exist even if the request to add
+    /// it returned an error.
     /// </summary>
     private async Task SweepAsync()
     {

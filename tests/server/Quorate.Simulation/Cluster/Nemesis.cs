@@ -132,12 +132,17 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         }
     }
 
-    /// <summary>Whether the cluster keeps its quorum without one machine, in the configuration of every member.</summary>
+    /// <summary>
+    /// Whether the cluster would keep its quorum if one machine failed, according to the member list of every member.
+    /// </summary>
     private bool CanSpareOne() => !IsChanging && cluster.Machines.Where(each => !each.IsGone && each.IsKnown).All(each =>
         each.IsServing && !each.Core!.IsChangingConfiguration
         && each.Member!.Cluster.Sorted.Count(member => !member.IsLearner) >= 3);
 
-    /// <summary>Corrupts a file only if the cluster can spare the machine, because it may have to be replaced.</summary>
+    /// <summary>
+    /// Corrupts a file, but only if the cluster keeps its quorum without the machine, because the machine may have to be
+    /// replaced.
+    /// </summary>
     private bool Damage(Machine machine, Random random)
     {
         if (!CanSpareOne())
@@ -205,8 +210,8 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         .ForEach(other => cluster.Network.Cut(other.Number, machine.Number));
 
     /// <summary>
-    /// Suspends a machine and sometimes isolates it for longer, so that a deposed leader resumes without learning of the new
-    /// term.
+    /// Suspends a machine. Sometimes also isolates it for longer than the suspension, so that a deposed leader resumes without
+    /// learning of the new term.
     /// </summary>
     private void Pause(Machine machine, Random random)
     {

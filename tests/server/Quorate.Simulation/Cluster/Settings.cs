@@ -52,8 +52,8 @@ public sealed record Settings
     public Version FirstVersion { get; init; } = s_newest;
 
     /// <summary>
-    /// Whether the machines with an even number pretend to be Go etcd, so that all members compare their keys with them several
-    /// times a second. No member may then report a difference.
+    /// Whether the machines with an even number pretend to be Go etcd, which makes all members compare their own data with the
+    /// data of those machines several times a second. No member may then report a difference.
     /// </summary>
     public bool ComparesKeys { get; init; }
 

@@ -77,7 +77,8 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     }
 
     /// <summary>
-    /// Resets some connections and refuses the next ones, as a firewall does. Running members then appear to have stopped.
+    /// Resets some connections and refuses new ones, as a firewall does. Running members then appear to their peers to have
+    /// stopped.
     /// </summary>
     public void ResetSome(Random choice)
     {

@@ -36,8 +36,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// Connects to all peers once a second, as a real server does. The peers notice unknown callers, and reject a member that was
-    /// removed.
+    /// Connects to all peers once a second, as a real server does. A peer reports this member if it is not in the peer's member
+    /// list, and rejects this member if it was removed.
     /// </summary>
     private void Connect()
     {
@@ -69,8 +69,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// Records when a connection to a peer began or ended, and notifies the peer of the call. Joining and replacing members
-    /// depend on both.
+    /// Records when a peer was last reachable or unreachable; member replacement uses these times to detect a dead peer. Also
+    /// tells the peer's machine which member id was expected there; a machine that is still joining needs to know that.
     /// </summary>
     private void TrackContact(ulong id, int to)
     {
@@ -170,7 +170,10 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     TimeSpan? IPeerTransport.SinceLastContact(ulong id) =>
         _lastContact.TryGetValue(id, out long last) ? machine.Clock.GetElapsedTime(last) : null;
 
-    /// <summary>One machine in four imitates Go etcd, which receives proposals without a term.</summary>
+    /// <summary>
+    /// Returns false for one machine in four. Those machines imitate Go etcd, so proposals are forwarded to them without a Raft
+    /// term.
+    /// </summary>
     bool IPeerTransport.HonoursProposalTerms(ulong id) => _peers.TryGetValue(id, out int to) && to % 4 != 2;
 
     internal void ReportStopped(int peer)

@@ -85,7 +85,8 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
     }
 
     /// <summary>
-    /// Exits the process. An endless loop that does not advance virtual time cannot be stopped in any other way.
+    /// Reports that a seed's run hangs, and exits the process. An endless loop that does not advance virtual time cannot be
+    /// stopped in any other way.
     /// </summary>
     private static void EndWith(int seed)
     {

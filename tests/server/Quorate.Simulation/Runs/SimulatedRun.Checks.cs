@@ -33,8 +33,8 @@ public sealed partial class SimulatedRun
         Truth.Expect(rests, "after the faults the cluster does not come to rest: "
             + string.Join("; ", _cluster.Machines.Select(machine => machine.ToString())));
 
-        // A removed member needs time to learn of its removal and to shut down. It cannot learn of it if it knows none of the
-        // current members, because it was removed before it received any entry or was cut off while all others were replaced.
+        // A removed member needs time to learn of its removal and to shut down. It never learns of the removal if it knows none
+        // of the current members: it was removed before it received any entry, or was cut off while all others were replaced.
         ulong?[] current = [.. Members().Select(machine => machine.Id)];
         Truth.Expect(_cluster.RunUntil(() => !_cluster.Machines.Except(Members()).Any(machine =>
                 machine.IsUp && machine.Id is not null && CanLearnOfRemoval(machine.Member)), s_convergenceTimeout),

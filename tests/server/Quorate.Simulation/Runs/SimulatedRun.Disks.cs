@@ -67,7 +67,7 @@ public sealed partial class SimulatedRun
             "a leader that applies nothing keeps leading");
     }
 
-    /// <summary>A member that has lost its disk and reaches its peers must stop by itself.</summary>
+    /// <summary>Erases a member's disk. Once the restarted member reaches its peers, it must shut itself down.</summary>
     private void WipeMember(Machine machine)
     {
         if (_nemesis.MayWipe(machine))

@@ -6,8 +6,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// Injects one last fault into the converged cluster. After a failure of the leader, the others must continue without it. After a
-/// harmless operation, the leader must not change.
+/// Injects one last fault into the converged cluster. If the fault is a failure of the leader, the other members must continue
+/// without it. If it is a harmless operation, such as restarting a follower, the leader must not change.
 /// </summary>
 public sealed partial class SimulatedRun
 {

@@ -37,7 +37,9 @@ public sealed class Scheduler
         }
     }
 
-    /// <summary>Runs the next event that is due up to a time. If there is none, advances to it and returns false.</summary>
+    /// <summary>
+    /// Runs the next event that is due by the given time. If no event is due, advances the clock to that time and returns false.
+    /// </summary>
     public bool RunNext(TimeSpan time)
     {
         if (!_due.TryPeek(out _, out (long Ticks, long Order) next) || next.Ticks > time.Ticks)
