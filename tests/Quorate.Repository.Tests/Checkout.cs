@@ -11,7 +11,7 @@ internal static class Checkout
 
     public static string Read(string path) => File.ReadAllText(Path.Combine(Root, path));
 
-    /// <summary>Returns the files below a folder, relative to the root, without those that a build has made.</summary>
+    /// <summary>Returns the files below a folder, relative to the root, excluding build output.</summary>
     public static IEnumerable<string> Find(string folder, string pattern) => Directory
         .EnumerateFiles(Path.Combine(Root, folder), pattern, SearchOption.AllDirectories)
         .Select(path => Path.GetRelativePath(Root, path).Replace('\\', '/'))

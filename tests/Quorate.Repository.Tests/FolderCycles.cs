@@ -10,7 +10,9 @@ namespace Quorate.Repository.Tests;
 /// </summary>
 internal static class FolderCycles
 {
-    /// <summary>Returns each use that is part of a cycle, with the types that cause it.</summary>
+    /// <summary>
+    /// Returns each dependency between folders that is part of a cycle, with the types that cause the dependency.
+    /// </summary>
     public static IEnumerable<string> Find(IReadOnlyList<SourceFile> project)
     {
         // The project is compiled without its references, because only uses of its own types matter.

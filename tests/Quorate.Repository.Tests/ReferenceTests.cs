@@ -21,7 +21,7 @@ public sealed partial class ReferenceTests
     }
 
     [Fact]
-    public void Every_class_that_the_architecture_names_exists()
+    public void Every_class_mentioned_in_the_architecture_document_exists()
     {
         string page = File.ReadAllText(Path.Combine(Checkout.Root, "docs/architecture.md"));
         string[] places = [.. Place().Matches(page).Select(place => place.Groups[1].Value).Distinct()];

@@ -21,5 +21,5 @@ internal static class RestoreFlags
         .Add("initial-memory-map-size", FlagSet.Kind.Unsigned, "10737418240", "Accepted for compatibility; it has no effect")
         .Add("bump-revision", FlagSet.Kind.Unsigned, "0", "Number to add to the snapshot's revision; requires --mark-compacted")
         .Add("mark-compacted", FlagSet.Kind.Boolean, "false",
-            "Mark all revisions before the new current one as compacted; requires --bump-revision");
+            "Mark all revisions before the bumped revision as compacted; requires --bump-revision");
 }

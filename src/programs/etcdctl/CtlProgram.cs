@@ -44,7 +44,7 @@ internal static class CtlProgram
             ("check", "Measures the performance or memory use of a cluster under a test load"),
             ("completion", "Generates a completion script for a shell"),
             ("help", "Prints the help for a command"),
-            ("make-mirror", "Copies keys to another cluster, and then all changes to them"),
+            ("make-mirror", "Copies keys to another cluster, and then keeps the copies up to date"),
             ("options", "Prints the global options"),
             ("version", "Prints the version of etcdctl")),
     ];

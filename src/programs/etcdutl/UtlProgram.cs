@@ -15,16 +15,16 @@ internal static class UtlProgram
     [
         new("Commands",
             ("backup", "Backs up a cluster continuously, and restores any revision from the backup"),
-            ("changes", "Lists the changes of the keys with a prefix, to find a mistake"),
+            ("changes", "Lists past changes to the keys under a prefix, to find the revision of an accidental write or delete"),
             ("check", "Checks whether a version of etcd can start on a data directory"),
             ("completion", "Generates a completion script for a shell"),
             ("defrag", "Defragments the database of a stopped member"),
             ("hashkv", "Prints the hash of the key-value history in a database file"),
             ("help", "Prints the help for a command"),
-            ("migrate", "Changes the storage version of a data directory, for another version of etcd"),
+            ("migrate", "Changes the storage version of a data directory, so that another etcd version can use it"),
             ("recover", "Recovers a cluster that has lost its quorum"),
             ("snapshot", "Inspects and restores snapshot files"),
-            ("undo", "Reverts the keys with a prefix to an earlier state in a running cluster"),
+            ("undo", "Reverts the keys under a prefix to an earlier state in a running cluster"),
             ("version", "Prints the version of etcdutl")),
     ];
 
@@ -34,9 +34,9 @@ internal static class UtlProgram
     [
         new("backup accept", "<backup> <history>",
             "Confirms that the cluster was wiped or replaced on purpose, so that the backup's histories (series of snapshots "
-            + "and changes) from before that may expire",
+            + "and changes) from before the wipe or replacement may expire",
             "etcdutl backup accept /backup/etcd history-0002", StoreFlags.Add, BackupAcceptCommand.Run),
-        new("backup extract", "<backup> <name> <output>", "Copies a file out of a backup, decrypted and unpacked",
+        new("backup extract", "<backup> <name> <output>", "Copies a file out of a backup, decrypted and decompressed",
             "etcdutl backup extract /backup/etcd history-0001/base-000000000042.db snapshot.db",
             StoreFlags.Add, BackupExtractCommand.Run),
         new("backup list", "<backup>", "Lists the revisions and times that a backup can restore",
@@ -52,7 +52,7 @@ internal static class UtlProgram
             "Checks that no file of a backup is missing or damaged, and that its keys match the hashes recorded from the "
             + "cluster",
             "etcdutl backup verify /backup/etcd --max-age 10m", BackupVerifyCommand.Flags, BackupVerifyCommand.Run),
-        new("changes", "[prefix]", "Lists the changes of the keys with a prefix, from a running cluster or from a backup",
+        new("changes", "[prefix]", "Lists past changes to the keys under a prefix, from a running cluster or from a backup",
             "etcdutl changes /config/ --since -10m", ChangesCommand.Flags, ChangesCommand.Run),
         new("check", "<data-dir>",
             "Checks whether a given version of etcd can start on a data directory, and would find the same list of members in "
@@ -66,7 +66,7 @@ internal static class UtlProgram
             HashKvCommand.Flags, HashKvCommand.Run),
         new("help", "[command]", "Prints the help for a command", "etcdutl help snapshot restore", HelpText.Flags,
             context => Print(HelpText.For(Table!, context.Flags, context.Arguments))),
-        new("migrate", "", "Changes the storage version of a data directory, for another version of etcd",
+        new("migrate", "", "Changes the storage version of a data directory, so that another etcd version can use it",
             "etcdutl migrate --data-dir m1.etcd --target-version 3.6",
             DataDirectoryCommands.MigrateFlags, DataDirectoryCommands.Migrate),
         new("recover", "<data-dir>...",
@@ -81,7 +81,7 @@ internal static class UtlProgram
             "Checks a snapshot file, and prints its hash, revision, number of keys, size and storage version",
             "etcdutl --write-out=table snapshot status backup.db", _ => { }, SnapshotStatusCommand.Run),
         new("undo", "<prefix>",
-            "Reverts the keys with a prefix to an earlier state in a running cluster; it shows the planned writes first",
+            "Reverts the keys under a prefix to an earlier state in a running cluster, after showing the planned writes",
             "etcdutl undo /config/ --revision 41", UndoCommand.Flags, UndoCommand.Run),
         new("version", "", "Prints the version of etcdutl", "etcdutl version", _ => { },
             _ => Print($"etcdutl version: {Version}\nAPI version: 3.7\n")),

@@ -32,7 +32,7 @@ public sealed class EndpointCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_status_of_a_learner_is_read_with_the_token_from_a_voter()
+    public async Task The_status_of_a_learner_is_read_with_an_auth_token_issued_by_a_voter()
     {
         (int code, string output, _) = await RunAsync("endpoint", "--cluster", "status");
 
@@ -41,7 +41,7 @@ public sealed class EndpointCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_member_that_refuses_calls_does_not_hide_the_others()
+    public async Task Endpoint_status_still_prints_the_healthy_members_if_one_member_refuses_calls()
     {
         await using FakeServer broken = await FakeServer.StartAsync();
         _members.Urls.Insert(0, broken.Endpoint);
@@ -54,7 +54,7 @@ public sealed class EndpointCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Notices_are_shown_without_changing_the_columns_that_scripts_read()
+    public async Task Endpoint_status_prints_server_notices_to_stderr_or_in_JSON_so_that_its_columns_stay_unchanged()
     {
         (_, string output, string error) = await RunAsync("endpoint", "status");
         Assert.DoesNotContain(Notice, output, StringComparison.Ordinal);

@@ -5,7 +5,7 @@ using Quorate.Etcdctl.Terminal;
 
 namespace Quorate.CommandLine.Tests;
 
-/// <summary>Runs etcdctl in the process of the tests. Its callers must be in the collection "console".</summary>
+/// <summary>Runs etcdctl in the process of the tests. Tests that use it must be in the xUnit collection "console".</summary>
 internal static class InProcessEtcdctl
 {
     public static async Task<(int Code, string Output, string Error)> RunAsync(string[] words, string input = "",

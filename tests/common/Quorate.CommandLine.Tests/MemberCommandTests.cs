@@ -100,7 +100,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Member_replace_prints_both_ways_to_start_the_new_member_and_stops_at_its_time_limit()
+    public async Task Member_replace_prints_two_ways_to_start_the_new_member_and_gives_up_after_the_wait_time()
     {
         _members.Add(new Member { ID = 0xb2, IsLearner = true, PeerURLs = { "http://b2:2380" } });
         _members[0].Name = "$m1";

@@ -21,6 +21,6 @@ public sealed class ErrorKindTests
     [InlineData("trying to send message larger than max (9 vs. 8)", EtcdErrorKind.MessageIsTooLarge)]
     [InlineData("header list size larger than max (8 bytes)", EtcdErrorKind.Other)]
     [InlineData("etcdserver: an error of a later version", EtcdErrorKind.Other)]
-    public void A_received_error_gets_its_kind_from_its_text(string text, EtcdErrorKind kind) =>
+    public void The_EtcdErrorKind_of_a_received_error_is_derived_from_its_message(string text, EtcdErrorKind kind) =>
         Assert.Equal(kind, new EtcdException(StatusCode.NotFound, text).Kind);
 }

@@ -40,7 +40,7 @@ internal static class KeyCommands
         .Add("max-create-rev", FlagSet.Kind.Integer, "0", "Get only keys that were created at or before this revision")
         .Add("min-mod-rev", FlagSet.Kind.Integer, "0", "Get only keys that were last modified at or after this revision")
         .Add("max-mod-rev", FlagSet.Kind.Integer, "0", "Get only keys that were last modified at or before this revision")
-        .Add("stream", FlagSet.Kind.Boolean, "false", "Receive the result in several messages, by the RangeStream call");
+        .Add("stream", FlagSet.Kind.Boolean, "false", "Receive the result in several messages, using the RangeStream RPC");
 
     public static void PutFlags(FlagSet flags) => flags
         .Add("lease", FlagSet.Kind.Text, "0", "ID of the lease to attach the key to, in hexadecimal")
@@ -51,7 +51,7 @@ internal static class KeyCommands
     public static void DeleteFlags(FlagSet flags) => flags
         .Add("prefix", FlagSet.Kind.Boolean, "false", "Delete all keys that begin with the given key")
         .Add("from-key", FlagSet.Kind.Boolean, "false", "Delete the given key and all keys after it, in byte order")
-        .Add("range", FlagSet.Kind.Boolean, "false", "Delete [key, range_end) at once, without a warning and a 2-second delay")
+        .Add("range", FlagSet.Kind.Boolean, "false", "Delete [key, range_end) at once; skip the warning and the 2-second delay")
         .Add("prev-kv", FlagSet.Kind.Boolean, "false", "Also print the deleted keys with their values");
 
     public static RangeRequest GetRequest(FlagSet flags, IReadOnlyList<string> arguments)

@@ -30,7 +30,7 @@ internal static class LimitCommands
         new("limit get", Subject, "Prints the limits of a user or a prefix, and the current usage", "etcdctl limit get user app",
             _ => { }, GetAsync),
         new("limit list", "",
-            "Lists all limits that the user may see, and the current usage", "etcdctl limit list -w table", _ => { },
+            "Lists all limits that you have permission to see, and the current usage", "etcdctl limit list -w table", _ => { },
             ListAsync),
         new("limit delete", $"{Subject} [limit...]", "Deletes the named limits of a user or a prefix, or all of its limits",
             "etcdctl limit delete user app watchers", _ => { }, DeleteAsync),

@@ -10,7 +10,7 @@ namespace Quorate.Etcdctl.Commands;
 internal static class MemberChange
 {
     public static FlagSet Flags(FlagSet flags) => flags.Add("wait", FlagSet.Kind.Duration, "0s",
-        "How long to retry while the cluster rejects the change because members have not started, connected or caught up");
+        "How long to retry while the membership change is rejected because members have not started, connected or caught up");
 
     /// <summary>Repeats one request while the cluster is not ready, so that a script can make one change after another.</summary>
     public static async Task<T> RunAsync<T>(CtlContext context, Func<EtcdClient, Task<T>> change)

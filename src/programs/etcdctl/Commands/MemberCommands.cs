@@ -30,7 +30,7 @@ internal static class MemberCommands
         new("member list", "", "Lists all members of the cluster", "etcdctl --write-out=table member list",
             flags => flags.Add("consistency", FlagSet.Kind.Text, "l", KeyCommands.ConsistencyHelp), ListAsync),
         new("member replace", "<memberID|name> [options]",
-            "Replaces a voting member, and prints the command that starts the new one. A dead member is removed first; a "
+            "Replaces a voting member, and prints the command that starts its replacement. A dead member is removed first; a "
             + "running member is removed after the new one has become a voter. If the command is interrupted, run it again",
             "etcdctl member replace etcd03 --peer-urls=http://192.168.10.117:2380",
             flags => flags

@@ -17,8 +17,8 @@ internal static class MemberStatusCommand
 
     public static readonly CtlCommand Command = new("member status", "",
         "Shows the state of each member, how many more member failures the cluster can tolerate, and any problems. The exit "
-        + $"code is 0 if there are none, {HasAdvice} if there are only recommendations, {HasFault} if a member is faulty or an "
-        + $"alarm is active, and {HasNoLeader} if there is no leader", "etcdctl member status", _ => { }, RunAsync);
+        + $"code is 0 if there are no problems, {HasAdvice} if there are only recommendations, {HasFault} if a member is faulty "
+        + $"or an alarm is active, and {HasNoLeader} if there is no leader", "etcdctl member status", _ => { }, RunAsync);
 
     private static async Task<int> RunAsync(CtlContext context)
     {

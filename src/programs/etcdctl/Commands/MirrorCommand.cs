@@ -11,7 +11,7 @@ internal static class MirrorCommand
 {
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("make-mirror", "[options] <destination>", "Copies keys to another cluster, and then all changes to them",
+        new("make-mirror", "[options] <destination>", "Copies keys to another cluster, and then keeps the copies up to date",
             "etcdctl make-mirror other.example.com:2379", Flags, RunAsync),
     ];
 

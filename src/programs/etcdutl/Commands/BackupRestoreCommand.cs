@@ -17,12 +17,13 @@ internal static class BackupRestoreCommand
         .Add("revision", FlagSet.Kind.Unsigned, "0", "Revision to restore; without --revision and --time, the latest one")
         .Add("time", FlagSet.Kind.Text, "", $"Point in time to restore, such as {Moments.Examples}")
         .Add("history", FlagSet.Kind.Text, "",
-            "History to restore from if the backup has several, such as history-0001; \"backup list\" shows them")
+            "History to restore from, such as history-0001. A backup starts a new history when its cluster is wiped or restored; "
+            + "\"backup list\" shows the histories")
         .Add("point", FlagSet.Kind.Text, "",
-            "Token that was printed when the first member was restored; it gives this member exactly the same data")
+            "Token printed by the restore of the first member; pass it for each further member, so that all get identical data")
         .Add("lease-ttl", FlagSet.Kind.Text, "1d", "TTL for restored leases whose original TTL is not in the backup")
         .Add("exact", FlagSet.Kind.Boolean, "false",
-            "Keep the revision number of the backup instead of increasing it; clients of the old cluster must then be "
+            "Keep the restored revision number instead of bumping it; clients of the old cluster must then be "
             + "restarted"));
 
     public static int Run(UtlContext context)

@@ -15,7 +15,7 @@ internal static class RecoverCommand
 {
     public static void Flags(FlagSet flags) => flags
         .Add("wal-dir", FlagSet.Kind.List, "",
-            "Directories of the write-ahead logs, if they are not in the data directories: one for each, in the same order")
+            "WAL directories, if kept outside the data directories. Give one per data directory, in the order of the arguments")
         .Add("apply", FlagSet.Kind.Boolean, "false",
             "Create a new one-member cluster in --data-dir; without this flag, the command only prints what to do")
         .Add("new-peer-urls", FlagSet.Kind.Text, "",
@@ -23,7 +23,7 @@ internal static class RecoverCommand
             + "quorum of the data directories has survived")
         .Add("skip-peer-check", FlagSet.Kind.Boolean, "false", "Do not check whether members still listen at their peer URLs")
         .Add("data-dir", FlagSet.Kind.Text, "",
-            "Data directory that --apply creates; by default, the name of the most complete directory followed by -recovered");
+            "Data directory that --apply creates; by default, the name of the most complete input directory plus -recovered");
 
     public static int Run(UtlContext context)
     {

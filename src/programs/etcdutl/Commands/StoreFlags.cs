@@ -14,7 +14,7 @@ internal static class StoreFlags
         .Add("s3-cacert", FlagSet.Kind.Text, "", "File with the CA certificates that verify the S3 service")
         .Add("s3-virtual-hosted", FlagSet.Kind.Boolean, "false",
             "Put the bucket name in the host name of S3 requests instead of in their path")
-        .Add("s3-retry-time", FlagSet.Kind.Duration, "1m0s", "How long a failing request to S3 is repeated during an outage");
+        .Add("s3-retry-time", FlagSet.Kind.Duration, "1m0s", "How long a failing request to S3 is retried during an outage");
 
     /// <summary>Adds the flags of a command that writes a backup.</summary>
     public static void AddForWriting(FlagSet flags) =>

@@ -18,7 +18,8 @@ internal static class PrefixArguments
     {
         flags.Add("from", FlagSet.Kind.Text, "",
                 "Folder or s3://BUCKET/PREFIX of a backup to read, instead of the cluster's history")
-            .Add("history", FlagSet.Kind.Text, "", "History of the backup to read, if it has several, such as history-0001");
+            .Add("history", FlagSet.Kind.Text, "",
+                "History to read, such as history-0001; a backup starts a new history when its cluster is wiped or restored");
         StoreFlags.Add(flags);
         SourceFlags.Add(flags);
     }

@@ -37,16 +37,16 @@ internal sealed class UndoCommand
 
     public static void Flags(FlagSet flags)
     {
-        flags.Add("revision", FlagSet.Kind.Unsigned, "0", "Revision to go back to: the last one before the mistake")
+        flags.Add("revision", FlagSet.Kind.Unsigned, "0", "Revision to go back to: the last revision before the unwanted changes")
             .Add("time", FlagSet.Kind.Text, "", "Point in time to go back to, such as -10m or 2026-12-23T10:00Z")
             .Add("until-revision", FlagSet.Kind.Unsigned, "0",
-                "Last revision to undo; keys that were changed later are skipped. By default, the current one")
-            .Add("all-keys", FlagSet.Kind.Boolean, "false", "Revert all keys, instead of those with a prefix")
+                "Last revision to undo, by default the current revision; keys that were changed later are skipped")
+            .Add("all-keys", FlagSet.Kind.Boolean, "false", "Revert all keys in the cluster; give no prefix with this flag")
             .Add("ended-leases", FlagSet.Kind.Text, "skip",
                 "What to do with keys whose lease has ended: skip, permanent (restore them without a lease), or the TTL of a "
                 + "new lease, such as 10m")
             .Add("dry-run", FlagSet.Kind.Boolean, "false",
-                "Only print the planned writes, and a command that performs exactly those")
+                "Change nothing; print the planned writes and the command line that would apply exactly these writes")
             .Add("yes", FlagSet.Kind.Boolean, "false",
                 "Perform the planned writes without asking for confirmation; required if there is no terminal", 'y')
             .Add("other-cluster", FlagSet.Kind.Boolean, "false",

@@ -21,7 +21,7 @@ internal static class DiscoveryFlags
         new("insecure-discovery", FlagSet.Kind.Boolean, "false",
             "use all discovered members, including those without TLS or a trusted certificate", '\0'),
         new("trusted-ca-file", FlagSet.Kind.Text, "",
-            "CA file for verifying discovered members; grpc-proxy also requires client certificates signed by it", '\0'),
+            "CA file for verifying discovered members; grpc-proxy also requires client certificates signed by this CA", '\0'),
     ];
 
     /// <summary>Returns the members that the SRV records name; none if the flag is not set.</summary>

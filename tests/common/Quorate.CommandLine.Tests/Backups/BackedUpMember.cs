@@ -148,7 +148,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
         return (string.Join('\n', findings), string.Join('\n', faults));
     }
 
-    /// <summary>Fills the store with a backup that the first release has written.</summary>
+    /// <summary>Fills the store with a backup written by Quorate's first release.</summary>
     public void LoadOldFormat()
     {
         string root = Path.Join(AppContext.BaseDirectory, "Backups", "OldFormat");

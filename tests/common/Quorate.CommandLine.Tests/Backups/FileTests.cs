@@ -104,7 +104,7 @@ public sealed class FileTests
         Damage(history.Bases[2].Name);
         Assert.Contains("the one before it", member.Restore(new()).Notes, StringComparison.Ordinal);
 
-        // This file of changes ends at the revision of the second base snapshot.
+        // This change file ends at the revision of the second base snapshot.
         Damage(history.Segments.First(segment => segment.Through == 3).Name);
         Assert.Equal(3, member.Restore(new() { Revision = 3 }).Revision);
         Assert.Equal("day=3", member.KeysAt(new()));
@@ -173,7 +173,8 @@ public sealed class FileTests
         new(store, "history-0001", new FileHead(), new Position { Revision = 1, Sample = new Sample() }, 0, s_start);
 
     /// <summary>
-    /// Takes one base snapshot per day. In each, the key "day" holds the number of the day. The first has revision 2.
+    /// Takes one base snapshot per day. In each snapshot, the key "day" holds the number of the day. The first snapshot has
+    /// revision 2.
     /// </summary>
     private static async Task<BackedUpMember> StartWithBasesAsync(int days, TimeSpan? keep)
     {

@@ -3,13 +3,16 @@ using Quorate.Backup.Restore;
 
 namespace Quorate.CommandLine.Tests.Backups;
 
-/// <summary>Tests a backup whose cluster is wiped, restored or compacted.</summary>
+/// <summary>
+/// Tests a backup whose cluster is wiped, restored or compacted. A backup history is one series of snapshots and changes; the
+/// backup starts a new history when its cluster is replaced.
+/// </summary>
 public sealed class HistoryTests
 {
     private static readonly TimeSpan s_week = TimeSpan.FromDays(7);
 
     [Fact]
-    public async Task The_backup_of_a_wiped_cluster_does_not_replace_the_older_one_until_the_operator_accepts_it()
+    public async Task Backup_data_from_before_a_cluster_wipe_is_kept_until_the_operator_runs_backup_accept()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync(s_week);
@@ -39,7 +42,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task A_restore_warns_if_the_only_history_with_a_snapshot_is_unaccepted_or_is_not_the_newest()
+    public async Task A_restore_warns_if_the_only_restorable_backup_history_is_not_the_newest_or_awaits_backup_accept()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.PutAsync("precious", "1");

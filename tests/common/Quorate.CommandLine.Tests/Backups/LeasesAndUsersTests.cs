@@ -107,7 +107,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_restore_reports_a_change_of_users_whose_time_is_unknown()
+    public async Task A_restore_reports_user_changes_that_happened_at_an_unknown_time_while_the_backup_was_stopped()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.AddUserAsync("app", "first");

@@ -3,7 +3,7 @@ using Quorate.Backup.Restore;
 
 namespace Quorate.CommandLine.Tests.Backups;
 
-/// <summary>Who owns the files after root has restored into the directory of another user.</summary>
+/// <summary>Tests file ownership after root restores into a directory that belongs to another user.</summary>
 [LinuxOnly]
 public sealed class OwnerTests : IDisposable
 {
@@ -17,7 +17,8 @@ public sealed class OwnerTests : IDisposable
     [InlineData("home/data", "home/empty", "")]
     [InlineData("home/data", "home/data/member/log", "")]
     [InlineData("home/data", "wal", " wal wal/log")]
-    public void New_files_go_to_the_owner_of_the_directory_in_which_they_are_made(string data, string? wal, string ofRoot)
+    public void Restored_files_get_the_same_owner_as_the_directory_in_which_they_are_created(
+        string data, string? wal, string ofRoot)
     {
         using RestoreTarget target = Restore(data, wal);
         target.Complete();

@@ -10,7 +10,7 @@ public sealed class TimeTests
     private static readonly TimeSpan s_day = TimeSpan.FromDays(1);
 
     [Fact]
-    public async Task While_the_backup_storage_hangs_the_metric_does_not_advance_and_a_restore_to_that_time_warns()
+    public async Task While_backup_storage_hangs_the_progress_metric_stalls_and_a_restore_to_a_time_during_the_hang_warns()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -58,7 +58,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task The_first_and_last_listed_times_can_be_restored_but_no_time_outside_them()
+    public async Task A_restore_accepts_the_first_and_last_times_that_the_backup_lists_but_no_time_outside_that_range()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -75,7 +75,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_time_before_the_oldest_kept_snapshot_is_rejected_even_if_the_clock_was_set_back_earlier()
+    public async Task A_restore_to_a_time_before_the_oldest_kept_snapshot_is_rejected_even_after_the_clock_was_set_back()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -96,7 +96,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_time_while_the_backup_was_stopped_can_be_restored_even_if_the_clock_was_later_set_back()
+    public async Task A_restore_to_a_time_when_the_backup_was_stopped_works_even_if_the_clock_was_later_set_back()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.PutAsync("a", "1");
@@ -113,7 +113,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_time_that_the_clock_repeated_or_skipped_is_rejected()
+    public async Task A_restore_to_a_time_that_the_clock_repeated_or_skipped_is_rejected()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();

@@ -85,7 +85,8 @@ public sealed class EncryptionTests
     [InlineData("right", "none", "memory is encrypted: name its key with --encryption-key-file")]
     [InlineData("right", "other", "memory is encrypted with another key than the one in key")]
     [InlineData("none", "right", "memory is not encrypted: leave out --encryption-key-file")]
-    public void A_wrong_or_missing_key_is_refused_before_anything_is_listed_read_or_claimed(string was, string now, string error)
+    public void A_wrong_or_missing_encryption_key_is_refused_before_the_store_is_listed_read_or_locked_for_writing(
+        string was, string now, string error)
     {
         EncryptedStore Open(string key) => new(_files, key switch { "right" => s_key, "other" => s_otherKey, _ => null });
         Open(was).Write("history-1/a", "value"u8);
@@ -96,7 +97,7 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void A_reader_that_first_saw_an_empty_store_still_checks_the_key()
+    public void A_wrong_encryption_key_is_detected_even_if_the_store_was_empty_when_it_was_first_listed()
     {
         var reader = new EncryptedStore(_files, s_otherKey);
         Assert.Empty(reader.List(""));
@@ -112,7 +113,7 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void A_text_key_is_the_same_regardless_of_how_an_editor_saved_its_file()
+    public void A_text_key_file_gives_the_same_encryption_key_regardless_of_how_an_editor_saved_it()
     {
         string[] texts = [Hex, $"{Hex}\n", $"{Hex}\r\n", $" {Hex} \n\n", $"{Hex[..40]}\r\n{Hex[40..]}\r\n"];
         Encoding[] encodings = [Encoding.ASCII, Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode];

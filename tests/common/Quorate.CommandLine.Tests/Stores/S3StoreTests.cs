@@ -104,7 +104,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void An_outage_is_an_error_after_the_retry_time_and_the_abandoned_parts_are_removed_later()
+    public void An_upload_fails_if_an_outage_outlasts_the_retry_time_and_its_uploaded_parts_are_removed_later()
     {
         using S3Store store = OpenClaimed();
         DateTimeOffset start = Time.GetUtcNow();

@@ -14,7 +14,7 @@ public sealed partial class ChangesTests
     [InlineData("--until-revision=4", "2 3")]
     [InlineData("--since=2001-01-01T00:00Z", "2 3 5")]
     [InlineData("--since-revision=7", "")]
-    public async Task The_changes_of_the_prefix_in_the_chosen_revisions_are_listed(string flag, string expected)
+    public async Task Changes_to_keys_under_the_prefix_are_listed_for_the_chosen_revision_range(string flag, string expected)
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         await etcd.PutAsync("/p/a=1", "/p/a=2", "/q=3", "/p/b=4", "/q=5");
@@ -52,7 +52,8 @@ public sealed partial class ChangesTests
     [InlineData(194, 20, 20)]
     [InlineData(195, 20, 30)]
     [InlineData(201, 30, 30)]
-    public void A_time_never_maps_to_a_revision_that_was_written_after_it(long seconds, long before, long around)
+    public void Looking_up_a_revision_by_time_never_returns_a_revision_written_after_that_time(
+        long seconds, long before, long around)
     {
         var times = new RevisionTimes([(100, 10), (105, 20), (200, 30)]);
         var time = DateTimeOffset.FromUnixTimeSeconds(seconds);

@@ -10,7 +10,7 @@ namespace Quorate.CommandLine.Tests.Undo;
 /// <summary>
 /// Runs a member inside the test process, and runs the commands "etcdutl changes" and "etcdutl undo" against it.
 /// </summary>
-/// <param name="owned">What to dispose with this object.</param>
+/// <param name="owned">Resources that are disposed together with this object.</param>
 internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = null) : IAsyncDisposable
 {
     public EtcdClient Client => client;
@@ -20,7 +20,7 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
     /// </summary>
     public Func<Task<string>>? Operator { get; set; }
 
-    /// <summary>Runs for each line of standard output.</summary>
+    /// <summary>Called for each line that a command writes to standard output.</summary>
     public Func<string, Task>? OnLine { get; set; }
 
     public static async Task<UndoCluster> StartAsync(params (string Name, string Value)[] flags)
@@ -63,7 +63,7 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
     }
 
     /// <summary>
-    /// Returns the arguments of the commands that an output suggests. Arguments that need quotes are not supported.
+    /// Returns the arguments of each follow-up command suggested in the output. Arguments that need quotes are not supported.
     /// </summary>
     public static string[][] CommandsIn(string output) => [.. output.Split('\n')
         .Where(line => line.StartsWith("  etcdutl ", StringComparison.Ordinal)).Select(line => line.Trim().Split(' ')[1..])];

@@ -72,7 +72,8 @@ public sealed class UndoFromBackupTests : IDisposable
     [InlineData("/x=1", false, "it has revision 5, and this cluster is only at 2")]
     [InlineData("/x=1 /x=2 /x=3 /x=4 /x=5", false, "the key \"/q\" at revision 5 is not the same in both")]
     [InlineData("/p/x=1 /x=2 /x=3 /x=4 /x=5", true, "the key \"/p/x\" at revision 4 is not the same in both")]
-    public async Task A_new_cluster_with_the_same_ID_is_recognized_by_its_keys(string puts, bool compacts, string expected)
+    public async Task Undo_detects_from_the_keys_that_a_backup_is_of_another_cluster_even_if_the_cluster_IDs_match(
+        string puts, bool compacts, string expected)
     {
         await using var member = await BackedUpMember.StartAsync();
         await BackUpMistakeAsync(member);

@@ -25,7 +25,7 @@ public sealed class UndoLeaseTests
     [Theory]
     [InlineData("permanent", "(no lease in place of lease 0000000000000002)", 0)]
     [InlineData("2h", "(a new lease in place of lease 0000000000000002)", 2)]
-    public async Task With_the_ended_leases_flag_a_key_whose_lease_has_ended_is_written_once(
+    public async Task The_ended_leases_flag_restores_a_key_whose_lease_has_ended_and_a_second_undo_changes_nothing(
         string choice, string shown, int hours)
     {
         await using UndoCluster etcd = await StartAsync();
@@ -37,7 +37,7 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
-    public async Task A_key_whose_lease_ends_after_the_plan_is_skipped_and_the_others_are_written()
+    public async Task Undo_skips_a_key_whose_lease_ends_after_planning_and_still_writes_the_other_keys()
     {
         await using UndoCluster etcd = await StartAsync();
         etcd.Operator = async () =>
@@ -52,7 +52,7 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
-    public async Task The_plan_says_which_keys_lose_their_lease_or_are_deleted_with_one()
+    public async Task The_undo_plan_shows_which_leased_keys_will_become_permanent_or_be_deleted()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         await etcd.Client.GrantLeaseAsync(s_hour, 1);
@@ -70,7 +70,7 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
-    public async Task A_key_whose_lease_also_has_keys_that_the_user_may_not_write_does_not_block_the_other_keys()
+    public async Task Undo_still_writes_the_other_keys_if_one_key_shares_its_lease_with_keys_that_the_user_may_not_write()
     {
         await using UndoCluster etcd = await StartAsync();
         await etcd.Client.PutAsync("/q", "theirs", lease: 1);
@@ -92,7 +92,9 @@ public sealed class UndoLeaseTests
             """, output);
     }
 
-    /// <summary>At revision 3, each of two keys had a lease. Both are deleted, and the second lease has ended.</summary>
+    /// <summary>
+    /// At revision 3, each of two keys had a lease. Both keys have since been deleted, and the second key's lease has ended.
+    /// </summary>
     private static async Task<UndoCluster> StartAsync()
     {
         UndoCluster etcd = await UndoCluster.StartAsync();

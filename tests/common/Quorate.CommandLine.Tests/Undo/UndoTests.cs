@@ -46,7 +46,7 @@ public sealed class UndoTests
     [InlineData("/p/a=theirs", "/p/a=theirs /p/b=2 /p/c=3")]
     [InlineData("/p/b=bad", "/p/a=1 /p/b=bad /p/c=3")]
     [InlineData("/p/d=theirs", "/p/a=1 /p/b=2 /p/c=3 /p/d=theirs")]
-    public async Task A_change_between_the_plan_and_the_confirmation_is_kept(string change, string expected)
+    public async Task Undo_does_not_overwrite_a_change_made_between_planning_and_confirmation(string change, string expected)
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         etcd.Operator = async () =>
@@ -72,7 +72,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task Steps_that_are_already_written_count_as_written()
+    public async Task Keys_that_a_concurrent_undo_has_already_restored_are_reported_as_written()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         etcd.Operator = async () =>
@@ -106,7 +106,7 @@ public sealed class UndoTests
     [Theory]
     [InlineData("max-txn-ops", "3")]
     [InlineData("max-request-bytes", "2000")]
-    public async Task Transactions_adapt_to_the_limits_of_the_cluster(string flag, string limit)
+    public async Task Undo_splits_its_writes_to_fit_the_transaction_limits_of_the_cluster(string flag, string limit)
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync((flag, limit));
         long good = await etcd.PutManyAsync(40, new string('v', 500));
@@ -189,7 +189,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task JSON_has_a_line_for_each_step_and_for_the_plan_and_the_result()
+    public async Task JSON_output_has_one_line_per_planned_write_then_a_plan_summary_and_the_result()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         JsonElement[] lines = [.. (await etcd.OutputAsync("undo", "/p/", "--revision=5", "--yes", "-w", "json"))
@@ -228,7 +228,7 @@ public sealed class UndoTests
         Assert.Equal("/p/b=bad /p/c=3 /p/d=new /q=later", await etcd.StateAsync());
     }
 
-    /// <summary>Revision 5 is the last one before the mistake.</summary>
+    /// <summary>Revision 5 is the last revision before the unwanted changes that the tests undo.</summary>
     private static async Task<UndoCluster> StartWithMistakeAsync()
     {
         UndoCluster etcd = await UndoCluster.StartAsync();

@@ -9,8 +9,8 @@ using Quorate.Protocol.Locks;
 namespace Quorate.EndToEnd.Tests.Api;
 
 /// <summary>
-/// The lock and election services use the same keys as the Go client's recipes, which etcdctl uses, so the two exclude each
-/// other (spec 03 §7).
+/// The lock and election services use the same keys as the Go client's recipes, which etcdctl uses, so a service client and
+/// etcdctl exclude each other (spec 03 §7).
 /// </summary>
 public sealed class RecipeInteropTests
 {

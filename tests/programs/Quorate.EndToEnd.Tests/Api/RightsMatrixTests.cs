@@ -16,7 +16,9 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     private const string Invalid = "etcdserver: invalid auth token";
     private const string Old = "etcdserver: revision of auth store is old";
 
-    /// <summary>Users with write permission come last, because their writes would change the responses to the others.</summary>
+    /// <summary>
+    /// Users with write permission come last, because their writes would change the responses that the other users get.
+    /// </summary>
     private static readonly string[] s_callers = ["nobody", "none", "deleted", "old", "keys", "root"];
 
     [Theory]

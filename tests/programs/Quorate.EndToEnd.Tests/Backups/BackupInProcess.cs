@@ -31,7 +31,7 @@ internal sealed class BackupInProcess : RunReport, IAsyncDisposable
     public long Rounds => Volatile.Read(ref _rounds);
 
     /// <summary>
-    /// Whether the backup has done work since the given value of Rounds, has received the given revision, and is not taking a
+    /// Whether the backup has done work since Rounds had the given value, has received the given revision, and is not taking a
     /// snapshot.
     /// </summary>
     public bool IsDone(long round, long revision) =>
@@ -64,7 +64,7 @@ internal sealed class BackupInProcess : RunReport, IAsyncDisposable
         }
         catch (IOException) when (Store.HasFailed)
         {
-            // The last changes are not saved.
+            // The store has failed, so the backup's last changes are lost, as after a kill.
         }
         finally
         {

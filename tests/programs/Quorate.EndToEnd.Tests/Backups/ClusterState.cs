@@ -15,7 +15,9 @@ internal sealed record ClusterState(long Revision, ImmutableSortedDictionary<str
 
     public static IReadOnlyList<string> Passwords { get; } = ["p0", "p1", "p2"];
 
-    /// <summary>The leases that have keys. A backup knows only these, because watches do not report lease grants.</summary>
+    /// <summary>
+    /// The leases that have keys. A backup knows only these leases, because watches do not report lease grants.
+    /// </summary>
     public IEnumerable<long> LeasesWithKeys => Keys.Values.Select(pair => pair.Lease).Where(lease => lease != 0).Distinct();
 
     public bool HasKeysOf(ClusterState other) => Revision == other.Revision && Keys.SequenceEqual(other.Keys);

@@ -23,7 +23,7 @@ internal sealed class HostClock : TimeProvider
         set => Volatile.Write(ref _offset, value);
     }
 
-    /// <summary>Whether the newest timer has yet to fire.</summary>
+    /// <summary>Whether the most recently created timer is still pending.</summary>
     public bool HasTimer => Volatile.Read(ref _lastDue) > Now;
 
     public override long TimestampFrequency => _true.TimestampFrequency;

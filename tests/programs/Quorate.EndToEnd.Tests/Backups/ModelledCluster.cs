@@ -83,7 +83,7 @@ internal sealed class ModelledCluster(Random random, Timeline timeline, Action<s
         await Client.DeleteAsync(KeyRange.Prefix(prefix));
     }
 
-    /// <summary>Leases never expire during the test. Revoking one has the same effect.</summary>
+    /// <summary>Grants or revokes a random lease. Revoking stands in for expiry, which never happens during the test.</summary>
     public async Task ChangeLeasesAsync()
     {
         if (State.Leases.Count > random.Next(1, 4))

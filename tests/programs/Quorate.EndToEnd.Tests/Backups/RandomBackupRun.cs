@@ -62,7 +62,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
             (2, () => Do(Stall)), (2, () => Do(FailStore)), (2, StopBackupAsync), (3, KillBackupAsync), (1, AcceptAsync),
         ];
 
-        // Each run omits some kinds of faults, because they could hide the effects of the others.
+        // Each run omits some kinds of faults, because one kind could hide the effects of another.
         Func<Task>[] steps = [.. usual.Concat(faults.Where(_ => _random.Next(4) > 0))
             .SelectMany(step => Enumerable.Repeat(step.Run, step.Weight))];
         await WipeAsync();
@@ -99,7 +99,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
     private void Note(string line) => _log.Enqueue($"{HostClock.Text(_clock.Now)}: {line}");
 
     /// <summary>
-    /// Advances the clock. Before and after that, it gives the backup a chance to catch up, but no check relies on this.
+    /// Advances the clock. The backup gets a chance to catch up before and after, but no check requires it to.
     /// </summary>
     private async Task PassAsync(long milliseconds)
     {
@@ -123,7 +123,9 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends all faults, waits until the backup reports the present state as saved, and checks that it is.</summary>
+    /// <summary>
+    /// Ends all faults, waits until the backup reports the current state as saved, and checks that this state can be restored.
+    /// </summary>
     private async Task CatchUpAsync()
     {
         Heal();
@@ -184,7 +186,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         return _cluster.ReplaceAsync(NextDirectory, ClusterState.Empty);
     }
 
-    /// <summary>Sets the host's clock off by seconds or days, or corrects it.</summary>
+    /// <summary>Makes the host's clock wrong by seconds or days, or corrects it.</summary>
     private void SetClock()
     {
         long error = _random.Next(2) == 0 ? _random.Next(5, 30) * Tick : _random.Next(1, 20) * Day;

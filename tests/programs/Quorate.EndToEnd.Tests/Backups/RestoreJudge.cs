@@ -29,14 +29,14 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     public int Refused { get; private set; }
 
     /// <summary>
-    /// Whether the backup must be able to restore a moment: it was following the cluster at that time, and --keep has not expired
-    /// it.
+    /// Whether the backup must be able to restore a moment: the backup was following the cluster at that time, and the moment is
+    /// within the --keep period.
     /// </summary>
     public bool IsCovered(Moment moment) => timeline.HistoryOf(moment) is not null && moment.Start >= clock.Now - keep;
 
     /// <summary>
-    /// Restores by a time, on the host's clock, that lies within the given moment. Returns null if that is rejected for a valid
-    /// reason.
+    /// Restores to a time that the host's clock showed during the given moment (a period with one cluster state). Returns null if
+    /// the restore is rejected for a valid reason.
     /// </summary>
     public Restored? CheckTime(Moment moment, double fraction, bool keepsRevision = true)
     {
@@ -56,7 +56,10 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
         return restored;
     }
 
-    /// <summary>Restores by the revision of the given moment, and names its backup history if that is known.</summary>
+    /// <summary>
+    /// Restores to the revision of the given moment and checks the result. The restore request specifies the backup history that
+    /// contains the moment, if the timeline knows it.
+    /// </summary>
     public Restored? CheckRevision(Moment moment, bool keepsRevision = true)
     {
         var request = new RestoreRequest { Revision = moment.State.Revision, History = timeline.HistoryOf(moment) };
@@ -73,7 +76,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Checks that a backup history ends with the cluster's current state. Returns false while its users and roles are uncertain.
+    /// Checks that a backup history ends with the cluster's current state. Returns false while the backup is uncertain about the
+    /// users and roles.
     /// </summary>
     public bool HasPresent(string history)
     {

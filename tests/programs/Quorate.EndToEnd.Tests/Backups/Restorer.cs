@@ -50,7 +50,7 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
     /// <param name="Identity">Identifies the restored data. Members with different identities refuse to form a cluster.</param>
     public sealed record Restored(ClusterState State, RestorePlan Plan, BackupRestore.Result Result, string Identity)
     {
-        /// <summary>The selected restore point; null if the restore used the token of an earlier one.</summary>
+        /// <summary>The selected restore point; null if the restore used the --point token of an earlier restore.</summary>
         public RestorePoint? Point { get; init; }
 
         public override string ToString() => $"{Plan}\n{State}\n{string.Join('\n', [.. Point?.Notes ?? [], .. Result.Notes])}";

@@ -30,8 +30,8 @@ internal sealed class Timeline(HostClock clock)
     public long EndOf(Moment moment) => moment == Last ? clock.Now : _moments[moment.Index + 1].Start;
 
     /// <summary>
-    /// Returns the moments during which the host's clock showed the given time, and those that ended within the tolerance before
-    /// it.
+    /// Returns the moments during which the host's clock showed the given time, and the moments that ended at most the tolerance
+    /// before that time.
     /// </summary>
     public IEnumerable<Moment> At(long shown, long tolerance) =>
         _moments.Where(moment => moment.Start <= shown - moment.Offset).SelectMany(moment =>
@@ -40,8 +40,8 @@ internal sealed class Timeline(HostClock clock)
                 : []).Distinct();
 
     /// <summary>
-    /// Returns the backup history that must contain a moment, because it saved the same cluster before and after it; null if
-    /// there is none.
+    /// Returns the backup history that must contain a moment, because that history has saved states of the same cluster from
+    /// before and after the moment; null if there is no such history.
     /// </summary>
     public string? HistoryOf(Moment moment) => _promises.Where(promise => promise.Moment.Cluster == moment.Cluster)
         .GroupBy(promise => promise.History)
@@ -62,7 +62,7 @@ internal sealed class Timeline(HostClock clock)
 
     /// <summary>A period in which the cluster's state did not change and the host's clock was not adjusted.</summary>
     /// <param name="Cluster">Increases with each restore and each loss of all data.</param>
-    /// <param name="Start">The true time.</param>
+    /// <param name="Start">When the period began, in true time rather than by the host's clock.</param>
     /// <param name="Offset">By how much the host's clock was ahead.</param>
     public sealed record Moment(int Index, int Cluster, ClusterState State, long Start, long Offset)
     {

@@ -35,9 +35,9 @@ public sealed class SystemAuthoritiesTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task With_cacert_the_list_is_not_opened_and_a_child_process_still_gets_its_path()
+    public async Task With_cacert_the_system_CA_file_is_not_opened_but_a_child_process_still_inherits_its_path()
     {
-        // The list is a named pipe without a writer, so a program that opens it hangs.
+        // The system CA file is a named pipe without a writer, so a program that opens it hangs.
         string pipe = $"{_directory}/pipe";
         await Command.OutputAsync("mkfifo", [pipe]);
 
@@ -48,7 +48,7 @@ public sealed class SystemAuthoritiesTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_list_verifies_the_destination_of_a_mirror_although_the_source_has_cacert()
+    public async Task Make_mirror_verifies_the_destination_with_the_system_CAs_even_if_cacert_is_given_for_the_source()
     {
         await Command.OutputAsync(Programs.Etcdctl, [.. Flags, "put", "from/key", "value"]);
 

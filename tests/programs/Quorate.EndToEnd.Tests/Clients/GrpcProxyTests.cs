@@ -176,7 +176,8 @@ public sealed partial class GrpcProxyTests
     }
 
     /// <summary>
-    /// With an open stream, a client may ping as often as --grpc-keepalive-min-time allows. Without one, every two hours.
+    /// With an open stream, a client may ping as often as --grpc-keepalive-min-time allows. Without a stream, it may ping only
+    /// every two hours.
     /// </summary>
     [Fact]
     [Long]

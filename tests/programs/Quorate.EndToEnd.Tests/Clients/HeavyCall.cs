@@ -9,7 +9,7 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// <param name="Request">Returns the request of the call with this number.</param>
 internal sealed record HeavyCall(string Method, string Path, int Count, Func<int, IMessage> Request)
 {
-    /// <summary>Whether the client stops before the last byte of the request.</summary>
+    /// <summary>Whether the client withholds the last byte of the request.</summary>
     public bool Stalls { get; init; }
 
     /// <summary>Writes the keys that the calls will delete; null if they delete none.</summary>

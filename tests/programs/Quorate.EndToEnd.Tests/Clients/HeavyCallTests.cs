@@ -48,7 +48,8 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
 
     [Theory]
     [MemberData(nameof(Table))]
-    public async Task A_server_with_256_MiB_survives_many_unread_calls_and_answers_small_ones(string name, string route)
+    public async Task A_server_with_256_MiB_survives_many_large_calls_with_unread_responses_and_still_answers_small_calls(
+        string name, string route)
     {
         await servers.EnsureRunningAsync();
         HeavyCall call = CallOf(name);
@@ -80,7 +81,8 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
     [Theory]
     [InlineData("gRPC")]
     [InlineData("proxy")]
-    public async Task Clients_that_read_get_all_their_lists_and_events_although_these_exceed_the_budget(string route)
+    public async Task Clients_that_keep_reading_get_all_range_results_and_watch_events_even_beyond_the_memory_budget(
+        string route)
     {
         await servers.EnsureRunningAsync();
         using var channel = GrpcChannel.ForAddress(RouteOf(route).Url);

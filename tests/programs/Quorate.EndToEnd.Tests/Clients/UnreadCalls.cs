@@ -50,8 +50,7 @@ internal sealed class UnreadCalls : IAsyncDisposable
     }
 
     /// <summary>
-    /// The outcome of each call that has one: "begun", "refused" for lack of memory, "broken off", or the text of another
-    /// response.
+    /// The outcomes of the calls so far: "begun", "refused" for lack of memory, "broken off", or the text of another response.
     /// </summary>
     public ConcurrentQueue<string> Outcomes { get; } = [];
 

@@ -78,7 +78,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task A_signal_releases_the_lock_and_the_next_waiter_runs_its_command()
+    public async Task Etcdctl_lock_releases_the_lock_on_a_signal_and_the_next_waiter_runs_its_command()
     {
         await using RunningProgram first = member.Start("lock", "door");
         await Eventually.HoldsAsync(() => Task.FromResult(OneMember.PrintedBy(first).StartsWith("door/",

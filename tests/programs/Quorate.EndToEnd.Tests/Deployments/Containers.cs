@@ -64,7 +64,7 @@ internal sealed class Containers(NamespaceNetwork network, string folder) : IAsy
         _running.Add(spec.Name, (spec, host, RunningProgram.Start("ip", Inside(spec, host, spec.Command), null, spec.Variables)));
     }
 
-    /// <summary>Kills a container. Its names keep the old address until the next <see cref="PublishNames"/>.</summary>
+    /// <summary>Kills a container. Its DNS names resolve to its old address until the next <see cref="PublishNames"/>.</summary>
     public async Task DeleteAsync(string name)
     {
         _running.Remove(name, out (ContainerSpec Spec, Host Host, RunningProgram Program) gone);

@@ -52,7 +52,7 @@ public sealed class KubernetesManifestTests : IDisposable
         await using Containers pods = await Containers.CreateAsync(_folder);
         string[] status = DeployFolder.Etcdctl("kubectl", "member status");
 
-        // The pods wait while their names do not resolve, and Kubernetes must not restart them for that.
+        // The pods wait while their names do not resolve, and Kubernetes must not restart the pods while they wait.
         await StartAsync(0, 1, 2);
         Assert.Equal(3, set.Replicas);
         Assert.False(await pods.ProbeAsync("etcd-0", set.Probe("readiness")));

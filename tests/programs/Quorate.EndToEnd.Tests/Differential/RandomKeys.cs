@@ -153,7 +153,7 @@ internal sealed class RandomKeys(Random random, State state)
         return compare;
     }
 
-    /// <summary>One of the values of an enum, or rarely one that it does not have.</summary>
+    /// <summary>A random value of an enum, or rarely an undefined value.</summary>
     public int Choice(int values) => random.Next(30) == 0 ? (random.Next(2) * (values + 1)) - 1 : random.Next(values);
 
     private long Bound() => random.Next(8) == 0 ? random.NextInt64(state.Revision + 2) : 0;

@@ -4,7 +4,7 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// Generates an endless sequence of random requests from a seed. Each round runs normally, with auth enabled, or with an
+/// Generates an endless sequence of random requests from a seed. Each round runs in one of three modes: normal, auth enabled, or
 /// alarm active. Requests that the Go etcd release handles differently from 3.7 are omitted, or marked as for Quorate only.
 /// </summary>
 internal sealed class RandomSteps

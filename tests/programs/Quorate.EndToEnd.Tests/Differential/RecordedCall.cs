@@ -18,7 +18,9 @@ internal sealed record RecordedCall(string Method, string? User, IMessage Reques
 
     private static readonly JsonSerializerOptions s_options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>Whether to record a method. Responses that depend on time or database size cannot be compared.</summary>
+    /// <summary>
+    /// Whether calls of a gRPC method are recorded. Responses that depend on time or database size cannot be compared.
+    /// </summary>
     public static bool IsComparable(string method) => s_methods.ContainsKey(method)
         && method.Split('/')[^1] is not ("Status" or "Defragment" or "LeaseTimeToLive");
 

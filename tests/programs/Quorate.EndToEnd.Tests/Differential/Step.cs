@@ -7,8 +7,8 @@ namespace Quorate.EndToEnd.Tests.Differential;
 internal sealed record Step(string Request, Func<Side, Task<string>> AskAsync)
 {
     /// <summary>
-    /// Whether only the Quorate member of a mixed cluster may receive this request. Go etcd and Quorate would apply it by
-    /// different rules, and only Quorate avoids proposing entries on which they disagree.
+    /// Whether only the Quorate member of a mixed cluster may receive this request. Go etcd and Quorate would apply the request
+    /// by different rules, and only Quorate avoids proposing such a request to Raft.
     /// </summary>
     public bool IsForOurs { get; init; }
 

@@ -3,7 +3,9 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>Reads what a Quorate member has found by comparing its keys with those of Go members.</summary>
+/// <summary>
+/// Reads the results of a Quorate member's divergence check, which compares its keys with those of Go etcd members.
+/// </summary>
 internal static class DivergenceReports
 {
     /// <summary>
@@ -15,8 +17,8 @@ internal static class DivergenceReports
     private const string Mismatches = "quorate_divergence_hash_mismatches_total ";
 
     /// <summary>
-    /// Waits for one more comparison of hashes, and asserts that the member has never reported a difference. No single hash may
-    /// have differed either: if the writes had paused at that revision, the member would have reported it.
+    /// Waits for one more comparison of hashes, and asserts that the member has never reported a difference. Even one unreported
+    /// hash mismatch fails the test, because the member would have reported it if the writes had paused at that revision.
     /// </summary>
     /// <returns>The number of comparisons so far.</returns>
     public static async Task<long> AssertNoneAsync(ClusterMember member)

@@ -2,7 +2,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>A Quorate member detects that two Go members have a different value in their database files than it has.</summary>
+/// <summary>A Quorate member detects that a value in its database differs from the value stored by two Go etcd members.</summary>
 [Interop]
 public sealed class DivergenceTests
 {
@@ -37,7 +37,7 @@ public sealed class DivergenceTests
         Command refused = await Ctl.To(ours).TryAsync("get", "p");
         Assert.Contains("etcdctl member replace m3", refused.Error, StringComparison.Ordinal);
 
-        // The member still votes and stores entries, so the cluster survives the loss of another one.
+        // The member still votes and stores entries, so the cluster survives the loss of another member.
         await cluster.Members[0].KillAsync();
         await Ctl.To(ours, cluster.Members[1]).UntilAsync(_ => true, "put", "after", "wards");
     }

@@ -9,7 +9,8 @@ public sealed class MixedLimitTests
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task Go_members_replicate_limits_without_enforcing_them_and_their_writes_count_towards_the_limits(string version)
+    public async Task Go_members_replicate_Quorate_key_limits_without_enforcing_them_but_keys_put_through_Go_members_still_count(
+        string version)
     {
         await using TestCluster cluster = await MixedClusters.StartAsync(version, Host.Loopbacks(2),
             [Programs.Go(version, "etcd"), Programs.Etcd]);

@@ -26,7 +26,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task A_joining_member_that_reaches_no_peer_logs_their_addresses_and_errors()
+    public async Task A_joining_member_that_reaches_no_peer_logs_the_address_and_error_of_each_peer()
     {
         await using ClusterMember joiner = Machine("m2");
         string nobody = Host.Loopback().PeerUrl;
@@ -125,7 +125,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task A_member_with_a_new_peer_URL_logs_the_command_that_updates_it()
+    public async Task A_member_restarted_with_a_new_peer_URL_logs_the_member_update_command_to_run()
     {
         await using TestCluster cluster = await StartThreeAsync();
         ClusterMember moved = Machine("m3");

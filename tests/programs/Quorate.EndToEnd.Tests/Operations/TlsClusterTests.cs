@@ -90,7 +90,8 @@ public sealed class TlsClusterTests : IDisposable
             await ctl.UntilAsync(output => output.Contains("OK", StringComparison.Ordinal), "--insecure-transport=false",
                 "--insecure-skip-tls-verify", "put", "a", "b");
 
-            // Quorate's generated certificate is a CA, so a client can trust it with --cacert. That of etcd 3.5 is not.
+            // Quorate's generated certificate is a CA, so a client can trust it with --cacert. The certificate that etcd 3.5
+            // generates is not a CA.
             if (member.Executable != go)
             {
                 await ctl.RunAsync($"--cacert={member.DataDirectory}/fixtures/client/cert.pem", "get", "a");

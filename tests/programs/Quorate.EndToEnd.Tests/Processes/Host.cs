@@ -21,7 +21,7 @@ public sealed record Host(string Address, string? NetworkNamespace)
 
     public string ClientUrl => $"{Scheme}://{Address}:2379";
 
-    /// <summary>A loopback address that no other test has, so that the standard ports are free there.</summary>
+    /// <summary>A loopback address that no other test uses, so that etcd's standard ports are free on it.</summary>
     public static Host Loopback()
     {
         while (true)

@@ -7,7 +7,8 @@ namespace Quorate.EndToEnd.Tests.Processes;
 public sealed class LiveLeases : IAsyncDisposable
 {
     /// <summary>
-    /// The lease TTL in seconds: long enough that only a bug lets a lease expire, short enough for that to happen within a test.
+    /// The lease TTL in seconds: so long that only a bug lets a lease expire, but short enough that such an expiry happens during
+    /// the test.
     /// </summary>
     private const long TimeToLive = 20;
 

@@ -4,7 +4,8 @@ namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
 /// Marks tests that start many processes, put them under load or wait for real timeouts. They run only if QUORATE_BIN names a
-/// folder with native executables, as in .ci/run, because each start of another build takes a second or more to compile its code.
+/// folder with native executables, as in .ci/run, because a non-native build spends a second or more on JIT compilation at each
+/// start.
 /// </summary>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Method)]
 public sealed class LongAttribute : Attribute, ITraitAttribute

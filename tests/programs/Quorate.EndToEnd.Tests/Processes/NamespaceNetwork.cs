@@ -1,8 +1,8 @@
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// A private network: one network namespace acts as the switch, and each host has another one. It needs root, and is deleted when
-/// the test ends.
+/// A private network: one network namespace acts as the switch, and each host has its own namespace. The network needs root, and
+/// is deleted when the test ends.
 /// </summary>
 public sealed class NamespaceNetwork : IAsyncDisposable
 {

@@ -15,7 +15,7 @@ public static class ProcessEnvironment
         // etcdctl 3.4 defaults to the v2 API on some systems.
         start.Environment["ETCDCTL_API"] = "3";
 
-        // The programs that are not native end before profile-guided optimization could pay off.
+        // JIT-compiled programs exit before profile-guided optimization could pay off.
         start.Environment["DOTNET_TieredPGO"] = "0";
         foreach ((string name, string value) in additions ?? new Dictionary<string, string>())
         {

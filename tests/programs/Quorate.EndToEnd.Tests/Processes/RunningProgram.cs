@@ -4,10 +4,12 @@ using System.Text;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>A program that a test started: its output is kept, and it is killed at the latest when the test ends.</summary>
+/// <summary>
+/// A program started by a test. Its output is recorded, and the program is killed if it still runs when the test ends.
+/// </summary>
 public sealed partial class RunningProgram : IAsyncDisposable
 {
-    /// <summary>The exit code of a program that SIGTERM ended: 128 and the signal's number.</summary>
+    /// <summary>The exit code of a program that SIGTERM ended: 128 plus the signal number.</summary>
     public const int EndedByTerminate = 143;
 
     private readonly Process _process;
@@ -81,7 +83,7 @@ public sealed partial class RunningProgram : IAsyncDisposable
     {
         if (HasExited)
         {
-            // This waits for the rest of the output too.
+            // ExitAsync also waits until all remaining output has been read.
             await ExitAsync();
             Assert.True(Output.Contains(text, StringComparison.Ordinal), $"the program ended without \"{text}\":\n{Output}");
         }

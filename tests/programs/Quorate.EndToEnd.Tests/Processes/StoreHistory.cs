@@ -72,7 +72,7 @@ public sealed class StoreHistory
             new BoltOptions { ReadOnly = true });
         using BoltReadTransaction transaction = database.BeginRead();
         var keys = new Dictionary<ByteString, KeyValue>();
-        long revision = 1; // that of a store without changes
+        long revision = 1; // A store without changes is at revision 1.
         BoltCursor cursor = transaction.Bucket(Buckets.Key)!.Cursor();
         for (bool more = cursor.First(); more; more = cursor.Next())
         {

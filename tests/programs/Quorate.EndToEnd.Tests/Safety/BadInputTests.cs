@@ -24,7 +24,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_corrupt_WAL_file_fails_the_start_is_named_in_the_error_and_stays_unmodified()
+    public async Task Startup_fails_on_a_corrupt_WAL_file_with_an_error_that_names_the_file_and_leaves_it_unmodified()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember member = cluster.Members[0];
@@ -50,7 +50,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_corrupt_database_fails_the_start_and_is_named_in_the_error()
+    public async Task Startup_fails_on_a_corrupt_database_with_an_error_that_names_the_file()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember member = cluster.Members[0];

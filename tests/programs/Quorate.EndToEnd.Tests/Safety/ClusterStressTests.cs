@@ -9,8 +9,8 @@ namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
 /// Writers, readers, watchers and lock sessions use three members that are killed, paused, caught up by snapshots,
-/// compacted and defragmented. After each round of faults, the history is read revision by revision. It must equal every
-/// watcher's events and be consistent with every response. The test runs one round, or repeats for QUORATE_STRESS_SECONDS.
+/// compacted and defragmented. After each round of faults, the history is read revision by revision. This history must equal
+/// every watcher's events and be consistent with every response. The test runs one round, or repeats for QUORATE_STRESS_SECONDS.
 /// A round's number is its random seed.
 /// </summary>
 [Long]

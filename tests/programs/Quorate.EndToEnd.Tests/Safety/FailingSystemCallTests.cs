@@ -83,7 +83,7 @@ public sealed class FailingSystemCallTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task The_gateway_and_the_metrics_of_a_backup_accept_connections_after_epoll_has_refused_a_socket()
+    public async Task The_gateway_and_the_backup_metrics_server_still_accept_connections_after_epoll_has_refused_a_socket()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string address = $"{Host.Loopback().Address}:23790", endpoints = $"--endpoints={Ctl.EndpointsOf(cluster.Members)}";

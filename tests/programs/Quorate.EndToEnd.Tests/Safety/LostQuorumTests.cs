@@ -101,7 +101,7 @@ public sealed class LostQuorumTests
         Assert.Equal(1, later.ExitCode);
         Assert.Contains("one minor version at a time", later.Output, StringComparison.Ordinal);
 
-        // In a cluster of two members the quorum is both, so one data directory has every acknowledged write.
+        // A two-member cluster needs both members for a quorum, so each data directory has every acknowledged write.
         Command applied = await RecoverAsync(path, "--apply", "--data-dir", path + ".new");
         Assert.Contains("No acknowledged write is lost", applied.Output, StringComparison.Ordinal);
         await CheckAsync(go, members[0], path + ".new");

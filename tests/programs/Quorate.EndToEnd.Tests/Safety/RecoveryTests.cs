@@ -23,7 +23,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Given_a_quorum_of_data_directories_recover_prints_commands_that_restart_them_and_replace_the_lost_member()
+    public async Task With_a_quorum_of_directories_recover_prints_commands_to_restart_the_survivors_and_replace_the_lost_member()
     {
         ClusterMember[] members = await StartAsync(3);
         await KillAllAsync();
@@ -101,7 +101,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recover_keeps_the_database_and_the_WAL_entries_after_a_corrupt_record()
+    public async Task Recover_keeps_the_database_contents_and_the_WAL_entries_that_follow_a_corrupt_WAL_record()
     {
         ClusterMember member = (await StartAsync(1))[0];
         await member.Program!.StopAsync();

@@ -27,7 +27,7 @@ public sealed class StrangerTests
         await ctl.RunAsync("put", "key", "value");
     }
 
-    /// <summary>Responds to every request with the given status, until closing the listener makes it throw.</summary>
+    /// <summary>Responds to every request with the given status. Ends with an exception when the listener is closed.</summary>
     private static async Task AnswerAsync(HttpListener listener, HttpStatusCode status)
     {
         while (true)

@@ -42,7 +42,7 @@ public sealed class TwoHistoriesTests
     }
 
     [Fact]
-    public async Task A_leftover_member_does_not_stop_a_recreated_cluster_that_already_has_writes()
+    public async Task A_returning_member_of_the_old_cluster_does_not_shut_down_a_recreated_cluster_that_already_has_writes()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember founder = cluster.Members[0];

@@ -23,7 +23,7 @@ public sealed partial class JoinStory : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Waiting_members_become_a_cluster_only_when_all_have_answered_cluster_init()
+    public async Task Cluster_init_creates_the_cluster_only_after_every_member_has_confirmed_that_it_is_empty()
     {
         Host[] hosts = Host.Loopbacks(3);
         string page = await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operating.md"));

@@ -55,7 +55,7 @@ internal sealed class ControlPlane : IAsyncDisposable
 
     /// <summary>Starts the API server alone.</summary>
     /// <param name="folder">Contains <c>pki/sa.key</c> and <c>pki/sa.pub</c>, the keys for service accounts.</param>
-    /// <param name="storeFlags">How it reaches etcd.</param>
+    /// <param name="storeFlags">The flags that connect the API server to etcd.</param>
     public static async Task<ControlPlane> StartApiServerAsync(string folder, params string[] storeFlags)
     {
         string address = Host.Loopback().Address, keys = $"{folder}/pki", tokens = $"{folder}/tokens";
@@ -137,7 +137,9 @@ internal sealed class ControlPlane : IAsyncDisposable
     }, seconds: 180);
 
     /// <summary>Returns the names of the pods in order, and whether each is bound to a node.</summary>
-    /// <param name="query">With resourceVersion=0 the API server answers from its watch cache, however old that is.</param>
+    /// <param name="query">
+    /// With resourceVersion=0 the API server answers from its watch cache, even if the cache is stale.
+    /// </param>
     public async Task<(string Name, bool IsBound)[]> PodsAsync(string query)
     {
         using JsonDocument list = JsonDocument.Parse(

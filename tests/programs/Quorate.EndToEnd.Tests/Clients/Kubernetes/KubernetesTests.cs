@@ -114,7 +114,8 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
 
     private static async Task StartLearnerAsync(ManifestMember member, Ctl ctl, string id)
     {
-        // StartAsync waits for the manifest's health probes, which succeed only after the promotion, so await it afterwards.
+        // StartAsync waits for the manifest's health probes, which succeed only after the promotion, so await StartAsync after
+        // promoting.
         Task ready = member.StartAsync();
         await ctl.UntilAsync(_ => true, "member", "promote", id);
         await ready;
