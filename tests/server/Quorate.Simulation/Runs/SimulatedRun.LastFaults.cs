@@ -148,6 +148,8 @@ public sealed partial class SimulatedRun
             machine.Crash((CrashLoss)_random.Next(4));
         }
 
+        // Request ids begin with the time of the start in milliseconds. No real process starts twice within one.
+        _cluster.Run(TimeSpan.FromMilliseconds(2));
         foreach (Machine machine in members)
         {
             machine.StartIfDown();
