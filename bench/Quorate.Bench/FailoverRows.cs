@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace Quorate.Bench;
 
-/// <summary>How long the writers at two followers wait when the leader's process ends.</summary>
+/// <summary>How long the writers at two followers wait when the leader's process ends, and when it does not.</summary>
 internal static class FailoverRows
 {
     private const int Rounds = 5;
@@ -10,11 +10,15 @@ internal static class FailoverRows
     /// <summary>How long a writer runs before the signal, and after the end of the leader's process.</summary>
     private static readonly TimeSpan s_margin = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>Two seconds after its start, a member compacts its heap once. That pause is not the leader's.</summary>
+    private static readonly TimeSpan s_settling = TimeSpan.FromSeconds(3);
+
     private static readonly TimeSpan s_limit = TimeSpan.FromMinutes(1);
 
-    public static IReadOnlyList<Row> All { get; } = [RowOf("leader-kill", "KILL"), RowOf("leader-stop", "TERM")];
+    public static IReadOnlyList<Row> All { get; } =
+        [RowOf("leader-stays", Signal.None), RowOf("leader-kill", Signal.Kill), RowOf("leader-stop", Signal.Terminate)];
 
-    private static Row RowOf(string name, string signal) => new(name, Group.Own, (server, _) =>
+    private static Row RowOf(string name, Signal signal) => new(name, Group.Own, (server, _) =>
     {
         (TimeSpan Pause, int Failures)[] rounds = [.. Enumerable.Range(0, Rounds).Select(_ => MeasureOnce(server, signal))];
         double[] pauses = [.. rounds.Select(round => round.Pause.TotalMilliseconds).Order()];
@@ -28,15 +32,19 @@ internal static class FailoverRows
         Members = 3,
     };
 
-    private static (TimeSpan Pause, int Failures) MeasureOnce(ServerUnderTest server, string signal)
+    private static (TimeSpan Pause, int Failures) MeasureOnce(ServerUnderTest server, Signal signal)
     {
         server.Reset();
-        Thread.Sleep(s_margin);
+        Thread.Sleep(s_settling);
         using var stop = new CancellationTokenSource();
         Task<(TimeSpan Pause, int Failures)>[] writers = [.. server.Addresses.Skip(1)
             .Select(address => Task.Factory.StartNew(() => Write(address, stop.Token), TaskCreationOptions.LongRunning))];
         Thread.Sleep(s_margin);
-        server.End(0, signal);
+        if (signal != Signal.None)
+        {
+            server.End(0, signal);
+        }
+
         stop.CancelAfter(s_margin);
         return (writers.Max(writer => writer.Result.Pause), writers.Sum(writer => writer.Result.Failures));
     }

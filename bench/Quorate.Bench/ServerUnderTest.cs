@@ -1,13 +1,14 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Net.Sockets;
+using System.Runtime.InteropServices;
 using Google.Protobuf;
 using Quorate.Protocol;
 
 namespace Quorate.Bench;
 
 /// <summary>A cluster of one program on loopback addresses, and what its processes cost (from /proc).</summary>
-public sealed class ServerUnderTest : IDisposable
+public sealed partial class ServerUnderTest : IDisposable
 {
     private static int s_count;
 
@@ -132,7 +133,7 @@ public sealed class ServerUnderTest : IDisposable
     {
         for (int member = 0; member < _processes.Count; member++)
         {
-            End(member, "TERM");
+            End(member, Signal.Terminate);
             _processes[member].Dispose();
         }
 
@@ -140,10 +141,10 @@ public sealed class ServerUnderTest : IDisposable
     }
 
     /// <summary>Sends a signal to one member, and waits until its process has ended.</summary>
-    public void End(int member, string signal)
+    public void End(int member, Signal signal)
     {
-        using Process kill = Process.Start("kill", [$"-{signal}", _processes[member].Id.ToString(CultureInfo.InvariantCulture)]);
-        kill.WaitForExit();
+        // This fails only if the process has ended already.
+        _ = kill(_processes[member].Id, signal);
         _processes[member].WaitForExit();
     }
 
@@ -200,6 +201,9 @@ public sealed class ServerUnderTest : IDisposable
             Directory.Delete(_directory, recursive: true);
         }
     }
+
+    [LibraryImport("libc")]
+    private static partial int kill(int process, Signal signal);
 
     private static double MiBOf(Process process, string field) => double.Parse(
         File.ReadLines($"/proc/{process.Id}/status").First(line => line.StartsWith($"{field}:", StringComparison.Ordinal))

@@ -1,0 +1,9 @@
+namespace Quorate.Bench;
+
+/// <summary>Signals that end a member, with their numbers on Linux.</summary>
+public enum Signal
+{
+    None = 0,
+    Kill = 9,
+    Terminate = 15,
+}
