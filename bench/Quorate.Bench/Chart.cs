@@ -8,7 +8,7 @@ internal static class Chart
 {
     public const string Rate = "calls/s";
 
-    private const int Width = 720;
+    private const int Width = 760;
     private const int Left = 110;
     private const int LongestBar = 470;
     private const int Top = 44;
