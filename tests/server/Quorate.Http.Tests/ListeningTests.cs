@@ -25,9 +25,9 @@ public sealed class ListeningTests
     [InlineData("http://[::]:0")]
     public async Task A_wildcard_address_accepts_both_IPv4_and_IPv6_connections(string url)
     {
-        using var sockets = new ListenerSockets(reusesPort: false);
+        using var sockets = new BoundSockets(reusesPort: false);
         sockets.Bind([EtcdUrl.Parse(url)]);
-        using Socket listener = sockets.Detach(ListenerSockets.PlaceOf(EtcdUrl.Parse(sockets.DequeueChosenPorts().Single().Bound)));
+        using Socket listener = sockets.Detach(BoundSockets.PlaceOf(EtcdUrl.Parse(sockets.DequeueChosenPorts().Single().Bound)));
         int port = ((IPEndPoint)listener.LocalEndPoint!).Port;
         foreach (IPAddress address in Socket.OSSupportsIPv6 ? (IPAddress[])[IPAddress.Loopback, IPAddress.IPv6Loopback]
             : [IPAddress.Loopback])
@@ -35,7 +35,7 @@ public sealed class ListeningTests
             using var client = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
             await client.ConnectAsync(address, port, TestContext.Current.CancellationToken);
             using Socket accepted = await listener.AcceptAsync(TestContext.Current.CancellationToken);
-            Assert.Equal(address, ((IPEndPoint)ListenerSockets.Plain(accepted.RemoteEndPoint)!).Address);
+            Assert.Equal(address, ((IPEndPoint)BoundSockets.Plain(accepted.RemoteEndPoint)!).Address);
         }
     }
 

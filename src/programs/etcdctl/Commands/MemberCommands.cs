@@ -13,19 +13,19 @@ internal static class MemberCommands
     [
         new("member add", "<memberName> [options]", "Adds a member to the cluster, and prints the settings to start it with",
             "etcdctl member add etcd04 --peer-urls=http://192.168.10.117:2380",
-            flags => MemberChange.Flags(PeerUrls(flags))
+            flags => MemberChangeRunner.Flags(PeerUrls(flags))
                 .Add("learner", FlagSet.Kind.Boolean, "false", "Add a learner, which does not vote until it is promoted")
                 .Add("promote", FlagSet.Kind.Boolean, "false",
                     "Add the member as a learner, wait until it has started and caught up, and then promote it. With this "
                     + "flag, --wait limits the whole command, and 0s means no limit"),
             AddAsync),
         new("member remove", "<memberID|name>", "Removes a member from the cluster", "etcdctl member remove etcd04",
-            flags => MemberChange.Flags(flags), RemoveAsync),
+            flags => MemberChangeRunner.Flags(flags), RemoveAsync),
         new("member update", "<memberID|name> [options]", "Changes the peer URLs of a member",
             "etcdctl member update 2be1eb8f84b7f63e --peer-urls=http://192.168.10.118:2380",
             flags => PeerUrls(flags), UpdateAsync),
         new("member promote", "<memberID|name>", "Promotes a learner to a voting member", "etcdctl member promote etcd04",
-            flags => MemberChange.Flags(flags).Add("name", FlagSet.Kind.Text, "", "Name of the learner, instead of its ID"),
+            flags => MemberChangeRunner.Flags(flags).Add("name", FlagSet.Kind.Text, "", "Name of the learner, instead of its ID"),
             PromoteAsync),
         new("member list", "", "Lists all members of the cluster", "etcdctl --write-out=table member list",
             flags => flags.Add("consistency", FlagSet.Kind.Text, "l", KeyCommands.ConsistencyHelp), ListAsync),
@@ -71,11 +71,11 @@ internal static class MemberCommands
         var request = new MemberAddRequest { IsLearner = context.Flags.Boolean("learner"), PeerURLs = { Checked(urls) } };
         if (context.Flags.Boolean("promote"))
         {
-            return await MemberChange.RunStepsAsync(context, (client, progress, limit) =>
+            return await MemberChangeRunner.RunStepsAsync(context, (client, progress, limit) =>
                 client.AddAndPromoteMemberAsync(name, request.PeerURLs, progress, limit)).ConfigureAwait(false);
         }
 
-        MemberAddResponse response = await MemberChange.RunAsync(context, client => client.CallAsync((calls, options) =>
+        MemberAddResponse response = await MemberChangeRunner.RunAsync(context, client => client.CallAsync((calls, options) =>
             new Cluster.ClusterClient(calls).MemberAddAsync(request, options), isRead: false)).ConfigureAwait(false);
         var addition = new MemberAddition(MemberInfo.Of(response.Member), [.. response.Members.Select(MemberInfo.Of)]);
         Printer printer = context.Printer;
@@ -117,7 +117,7 @@ internal static class MemberCommands
             NewName = context.Flags.Text("name"),
             NewPeerUrls = context.Flags.Text("peer-urls") is { Length: > 0 } urls ? Checked(urls) : [],
         };
-        return MemberChange.RunStepsAsync(context,
+        return MemberChangeRunner.RunStepsAsync(context,
             (client, progress, limit) => client.ReplaceMemberAsync(replacement, progress, limit));
     }
 
@@ -125,7 +125,7 @@ internal static class MemberCommands
     {
         var member = MemberArgument.Of(context);
         ulong id = 0;
-        MemberRemoveResponse response = await MemberChange.RunAsync(context, async client =>
+        MemberRemoveResponse response = await MemberChangeRunner.RunAsync(context, async client =>
         {
             id = await member.FindAsync(client).ConfigureAwait(false);
             return await client.CallAsync((calls, options) => new Cluster.ClusterClient(calls)
@@ -165,7 +165,7 @@ internal static class MemberCommands
 
         MemberArgument? member = name.Length > 0 ? null : MemberArgument.Of(context);
         ulong id = 0;
-        MemberPromoteResponse response = await MemberChange.RunAsync(context, async client =>
+        MemberPromoteResponse response = await MemberChangeRunner.RunAsync(context, async client =>
         {
             id = await (member?.FindLearnerAsync(client, waits: context.Flags.Duration("wait") > TimeSpan.Zero)
                 ?? MemberArgument.FindNamedLearnerAsync(client, name)).ConfigureAwait(false);

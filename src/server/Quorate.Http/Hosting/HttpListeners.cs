@@ -16,7 +16,7 @@ using Quorate.Server.Hosting;
 namespace Quorate.Http.Hosting;
 
 /// <summary>Creates the HTTP servers for a program's sockets, one for each kind of listener.</summary>
-internal sealed class HttpListeners(ListenerSockets sockets)
+internal sealed class HttpListeners(BoundSockets sockets)
 {
     /// <summary>
     /// The bytes that a client connection receives before anybody asks for them. The budget does not count them.
@@ -83,7 +83,7 @@ internal sealed class HttpListeners(ListenerSockets sockets)
                 kestrel.Limits.KeepAliveTimeout = kestrel.Limits.RequestHeadersTimeout = s_peerTime;
             }
 
-            foreach (IGrouping<string, EtcdUrl> place in urls.GroupBy(url => ListenerSockets.PlaceOf(url).ToString()!))
+            foreach (IGrouping<string, EtcdUrl> place in urls.GroupBy(url => BoundSockets.PlaceOf(url).ToString()!))
             {
                 Listen(kestrel, [.. place], kind, gate, takeHttp2);
             }
@@ -119,7 +119,7 @@ internal sealed class HttpListeners(ListenerSockets sockets)
     private static void Listen(KestrelServerOptions kestrel, EtcdUrl[] urls, ListenerKind kind, TlsGate gate,
         Action<ListenOptions>? takeHttp2)
     {
-        EndPoint place = ListenerSockets.PlaceOf(urls[0]);
+        EndPoint place = BoundSockets.PlaceOf(urls[0]);
         bool isPlain = urls.Any(url => !url.IsTls), isTls = urls.Any(url => url.IsTls);
         List<SplitSide> sides = [];
         if (isPlain && kind != ListenerKind.ClientGrpc)
@@ -149,7 +149,7 @@ internal sealed class HttpListeners(ListenerSockets sockets)
                 };
                 endpoint.Use(next => connection =>
                 {
-                    connection.RemoteEndPoint = ListenerSockets.Plain(connection.RemoteEndPoint);
+                    connection.RemoteEndPoint = BoundSockets.Plain(connection.RemoteEndPoint);
                     if (kind == ListenerKind.Peer)
                     {
                         DirectOutput.Install(connection);

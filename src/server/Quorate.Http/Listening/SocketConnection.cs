@@ -17,7 +17,7 @@ internal sealed class SocketConnection : ConnectionContext
     {
         Socket = socket;
         LocalEndPoint = socket.LocalEndPoint;
-        RemoteEndPoint = ListenerSockets.Plain(socket.RemoteEndPoint);
+        RemoteEndPoint = BoundSockets.Plain(socket.RemoteEndPoint);
         ConnectionClosed = _closed.Token;
     }
 

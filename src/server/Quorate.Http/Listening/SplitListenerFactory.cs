@@ -15,7 +15,7 @@ namespace Quorate.Http.Listening;
 /// <param name="limit">The limit of concurrent connections, shared by all ports.</param>
 /// <param name="givesSockets">True if the HTTP/2 server uses the sockets directly instead of Kestrel's transport.</param>
 /// <param name="borrows">True if the listening sockets stay open for a later server.</param>
-internal sealed class SplitListenerFactory(ListenerSockets sockets, SocketConnectionContextFactory connections,
+internal sealed class SplitListenerFactory(BoundSockets sockets, SocketConnectionContextFactory connections,
     ConnectionLimit limit, bool givesSockets, bool borrows = false)
     : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {

@@ -45,7 +45,7 @@ internal static class GatewayCommand
             return ExitCodes.Error;
         }
 
-        place.Address = ListenerSockets.OrEverywhere(place.Address);
+        place.Address = BoundSockets.OrEverywhere(place.Address);
         using var listener = new Socket(place.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         if (place.Address.Equals(IPAddress.IPv6Any))
         {
@@ -59,7 +59,7 @@ internal static class GatewayCommand
         }
         catch (SocketException error)
         {
-            throw new CommandException(ExitCodes.Error, $"listen tcp {place}: bind: {ListenerSockets.DescribeBindError(error)}");
+            throw new CommandException(ExitCodes.Error, $"listen tcp {place}: bind: {BoundSockets.DescribeBindError(error)}");
         }
 
         TimeSpan retry = flags.Duration("retry-delay");
@@ -105,7 +105,7 @@ internal static class GatewayCommand
         }
 
         Check(port, listen);
-        IPAddress[] own = host.Length == 0 ? [ListenerSockets.Everywhere]
+        IPAddress[] own = host.Length == 0 ? [BoundSockets.Everywhere]
             : await ResolveAsync(host, "listen").ConfigureAwait(false);
         foreach (ServiceTarget target in targets)
         {

@@ -60,7 +60,7 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<ServiceTarget> s
 
                     // Detect a member whose host has disappeared, by data that it does not acknowledge. Clients have no such
                     // limit, because they may legitimately stop reading for longer.
-                    ListenerSockets.LimitSilence(member, s_memberSilence);
+                    BoundSockets.LimitSilence(member, s_memberSilence);
                     using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
                     Task there = CopyAsync(client, member, ended.Token), back = CopyAsync(member, client, ended.Token);
                     await Task.WhenAny(there, back).ConfigureAwait(false);

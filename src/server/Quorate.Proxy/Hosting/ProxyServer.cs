@@ -68,7 +68,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     public static async Task<ProxyServer> StartAsync(FlagSet flags, EtcdLog log, CancellationToken cancellation)
     {
         ListenSide clients = ListenSide.From(flags, log);
-        using var sockets = new ListenerSockets(reusesPort: false);
+        using var sockets = new BoundSockets(reusesPort: false);
         try
         {
             sockets.Bind(clients.Urls);

@@ -109,7 +109,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
         var tls = new TlsSettings(options, log);
         TlsFiles peerTls = tls.ForPeers();
         TlsFiles clientTls = tls.ForClients();
-        using var sockets = new ListenerSockets(options.Member.SocketReusePort.Value);
+        using var sockets = new BoundSockets(options.Member.SocketReusePort.Value);
         var binder = new PortBinder(sockets, log);
         options = binder.BindPeers(options, peerTls);
         options = binder.BindClients(options, clientTls);

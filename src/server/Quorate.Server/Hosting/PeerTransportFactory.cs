@@ -54,7 +54,7 @@ internal static class PeerTransportFactory
         socket.NoDelay = true;
         try
         {
-            ListenerSockets.LimitSilence(socket, writeTimeout);
+            BoundSockets.LimitSilence(socket, writeTimeout);
             if (local is not null)
             {
                 socket.Bind(new IPEndPoint(local, 0));

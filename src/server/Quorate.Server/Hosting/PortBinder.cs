@@ -7,7 +7,7 @@ using Quorate.Server.Security;
 namespace Quorate.Server.Hosting;
 
 /// <summary>Checks the TLS settings of the listening URLs, and binds their ports (spec 06 §9).</summary>
-internal sealed class PortBinder(ListenerSockets sockets, EtcdLog log)
+internal sealed class PortBinder(BoundSockets sockets, EtcdLog log)
 {
     /// <summary>Binds the peer URLs. Returns the options with the ports that the system has chosen instead of port 0.</summary>
     public EtcdOptions BindPeers(EtcdOptions options, TlsFiles tls)

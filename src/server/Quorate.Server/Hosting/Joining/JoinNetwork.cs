@@ -191,7 +191,7 @@ internal sealed class JoinNetwork : IJoinNetwork
         var url = EtcdUrl.Parse(endpoint.Url);
         var uri = new Uri($"{(url.IsTls ? "https" : "http")}://{(url.IsUnix ? "localhost" : url.Address)}");
         return (uri, url.IsUnix
-            ? _connector.CreateHandler(ListenerSockets.PlaceOf(url), Path.GetFileName(url.Host).Split(':')[0])
+            ? _connector.CreateHandler(BoundSockets.PlaceOf(url), Path.GetFileName(url.Host).Split(':')[0])
             : _connector.CreateHandler(new IPEndPoint(IPAddress.Parse(endpoint.Address ?? url.Host), url.Port), url.Host));
     }
 

@@ -15,7 +15,7 @@ namespace Quorate.Server.Hosting.Joining;
 /// Answers on the ports for clients and metrics until a member that has --join and no data can serve them: it is alive, it is not
 /// ready, and it can be asked to found a cluster. It speaks no HTTP/2, so gRPC clients choose another member.
 /// </summary>
-internal sealed class WaitingPorts(ListenerSockets sockets, TlsGate gate) : IAsyncDisposable
+internal sealed class WaitingPorts(BoundSockets sockets, TlsGate gate) : IAsyncDisposable
 {
     private static readonly TimeSpan s_lastResponses = TimeSpan.FromMilliseconds(200);
 

@@ -7,7 +7,7 @@ using Quorate.Protocol;
 namespace Quorate.Etcdctl.Commands;
 
 /// <summary>Runs a change of the membership for as long as --wait allows.</summary>
-internal static class MemberChange
+internal static class MemberChangeRunner
 {
     public static FlagSet Flags(FlagSet flags) => flags.Add("wait", FlagSet.Kind.Duration, "0s",
         "How long to retry while the membership change is rejected because members have not started, connected or caught up");

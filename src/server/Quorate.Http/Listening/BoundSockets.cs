@@ -9,7 +9,7 @@ namespace Quorate.Http.Listening;
 /// The listening sockets. They are bound first at a start, so if a port is in use, the start fails before any file is changed.
 /// Clients that connect early wait until the member is ready (spec 06 §9.3).
 /// </summary>
-internal sealed class ListenerSockets(bool reusesPort) : IDisposable
+internal sealed class BoundSockets(bool reusesPort) : IDisposable
 {
     private readonly ConcurrentDictionary<string, Socket> _sockets = new();
     private readonly List<(string Url, string Bound)> _chosen = [];

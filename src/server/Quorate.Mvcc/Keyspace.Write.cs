@@ -5,9 +5,9 @@ using Quorate.Protocol;
 namespace Quorate.Mvcc;
 
 /// <summary>
-/// The key-value pairs in the response to a write. The applier only notes what is to be read, and at which moment: reading has
-/// no effect on the store, and may take any time and memory. So members without the caller skip it, and the member with the
-/// caller reads afterwards, as for a range.
+/// Where every write begins. For the key-value pairs in its response, the applier only notes what is to be read, and at which
+/// moment: reading has no effect on the store, and may take any time and memory. So members without the caller skip it, and the
+/// member with the caller reads afterwards, as for a range.
 /// </summary>
 public sealed partial class Keyspace
 {
