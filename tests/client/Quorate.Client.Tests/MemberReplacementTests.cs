@@ -232,7 +232,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void Adding_a_member_does_not_report_success_for_an_existing_voter_that_is_dead()
+    public void Adding_a_member_that_is_already_a_voter_but_is_down_fails()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsRunning = false;

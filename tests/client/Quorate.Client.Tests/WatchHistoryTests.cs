@@ -9,7 +9,7 @@ namespace Quorate.Client.Tests;
 public sealed class WatchHistoryTests : MemberTests
 {
     [Fact]
-    public async Task A_watch_response_that_is_one_revision_ahead_is_not_later_mistaken_for_a_restore()
+    public async Task A_watch_assumes_no_restore_if_the_revision_drops_by_one_after_its_create_response()
     {
         long now = await Etcd.PutAsync("k", "v");
         WatchHistory history = await ConfirmAsync(KeyRange.Prefix("k"), now + 1);

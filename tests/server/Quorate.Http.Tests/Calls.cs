@@ -8,21 +8,31 @@ using Quorate.Protocol;
 
 namespace Quorate.Http.Tests;
 
-/// <summary>
-/// A small gRPC service for tests. Put returns the length of its value. Get returns Limit bytes, which are random if the
-/// request sets Revision. Wait returns only after Release, and Hang only when it is cancelled. Echo
-/// returns the value length of each request of a stream, and Deaf reads none. Fail throws an error with trailers.
-/// Write is like Get, but counts as an applied write.
-/// </summary>
+/// <summary>A small gRPC service for tests. The constants are the paths of its methods.</summary>
 internal sealed class Calls : CallObserver
 {
+    /// <summary>Returns the length of the request's value.</summary>
     public const string Put = "/t/Put";
+
+    /// <summary>Returns as many bytes as the request's Limit; they are random if its Revision is set.</summary>
     public const string Get = "/t/Get";
+
+    /// <summary>Like Get, but marks the call as one whose write was applied.</summary>
     public const string Write = "/t/Write";
+
+    /// <summary>Returns only after the test has called Release.</summary>
     public const string Wait = "/t/Wait";
+
+    /// <summary>Returns only when the call is cancelled.</summary>
     public const string Hang = "/t/Hang";
+
+    /// <summary>A streaming method that never reads its requests.</summary>
     public const string Deaf = "/t/Deaf";
+
+    /// <summary>A streaming method that answers each request with the length of its value.</summary>
     public const string Echo = "/t/Echo";
+
+    /// <summary>Throws an error with trailers.</summary>
     public const string Fail = "/t/Fail";
 
     private static readonly byte[] s_contentType = [0x0f, 0x10, 16, .. "application/grpc"u8];

@@ -149,7 +149,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task A_cancelled_range_read_stops_when_it_is_next_scheduled()
+    public async Task A_range_read_that_is_cancelled_before_it_runs_reads_no_rows()
     {
         using LazyResponse response = _store.Keyspace.BeginRange(All);
         response.Account = _accounts.Of("a");

@@ -71,7 +71,7 @@ public sealed class SlowReadTests : IDisposable
         using IDisposable sending = result.SendSlowly(reads, () => ended++);
         for (int second = 0; second < 15; second++)
         {
-            // The client reads 120 kB per second, just above the rate at which its response is aborted (1 MiB in ten seconds).
+            // A response is aborted if its client reads less than 1 MiB in ten seconds. This client is just fast enough.
             result.Sent += 120_000;
             _time.Advance(TimeSpan.FromSeconds(1));
         }

@@ -75,7 +75,7 @@ internal sealed class Site
     public string NameOf(Machine machine) => _names[machine];
 
     /// <summary>Adds the next host to the run, without starting it.</summary>
-    /// <param name="name">The value of --name; null for a new one.</param>
+    /// <param name="name">The member's --name. If null, a name is generated.</param>
     public Machine AddHost(string? name = null)
     {
         Machine machine = Etcd.Machines[_names.Count];
