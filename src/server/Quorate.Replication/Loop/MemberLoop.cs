@@ -103,6 +103,10 @@ internal sealed partial class MemberLoop : Worker
             ProposeConfiguration();
             _reads.Start();
             HandleReady();
+
+            // Reads that arrived during a round that was just answered must not wait for whatever wakes the loop next.
+            _reads.Start();
+            HandleReady();
             _inbox.AwaitsApplied = _waiting.HasWaiting
                 || _node.LogEntries.Applying < Math.Min(_node.LogEntries.Committed, _node.LogEntries.Durable);
         }
@@ -278,9 +282,6 @@ internal sealed partial class MemberLoop : Worker
             {
                 _reads.Answer(read);
             }
-
-            // Reads that arrived during the answered round must not wait for whatever wakes the loop next.
-            _reads.Start();
         }
     }
 
