@@ -39,7 +39,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task An_upload_over_the_budget_is_refused_and_a_small_caller_evicts_the_caller_with_the_most_memory()
+    public async Task An_upload_over_the_memory_budget_is_refused_unless_a_caller_that_holds_more_memory_can_be_evicted()
     {
         await BeginAsync();
         for (uint stream = 1; stream <= 5; stream += 2)
@@ -71,7 +71,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task Cancelled_calls_count_against_the_memory_budget_until_their_handlers_end_but_cannot_use_all_of_it()
+    public async Task Cancelled_calls_hold_memory_until_their_handlers_end_but_cannot_exhaust_the_memory_budget()
     {
         const uint End = 4000;
         await BeginAsync();
@@ -110,7 +110,7 @@ public sealed class CallMemoryTests : CallTestBase
             Assert.Contains(Refused, await TrailersAsync(399));
         }
 
-        // The streams are not evicted until they have held their memory for a while, because they might be about to end.
+        // An idle stream might be about to end, so it is evicted only after it has held its memory for MemoryBudget.StallTime.
         Assert.False(Accounts.Create().Reserve(evict: null).TryAdd(300_000));
         time.Advance(MemoryBudget.StallTime);
         await BeginAsync();
@@ -122,7 +122,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task Requests_queued_on_a_stream_are_charged_to_the_budget_until_the_stream_ends()
+    public async Task Requests_queued_on_a_stream_are_charged_to_the_memory_budget_until_the_stream_ends()
     {
         await BeginAsync();
         await OpenAsync(1, Deaf);
@@ -134,7 +134,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task An_unsent_response_is_charged_to_the_budget_and_is_refused_if_it_does_not_fit()
+    public async Task An_unsent_response_is_charged_to_the_memory_budget_and_is_refused_if_it_does_not_fit()
     {
         await BeginAsync(window: 10);
         await CallAsync(1, Get, new RangeRequest { Limit = 1_500_000 });
@@ -156,7 +156,8 @@ public sealed class CallMemoryTests : CallTestBase
     [InlineData(500_000, 0, true)]
     [InlineData(500_000, 1, false)]
     [InlineData(1_500_000, 0, false)]
-    public async Task A_response_is_compressed_unless_that_takes_too_much_memory(int size, int seed, bool isCompressed)
+    public async Task A_response_is_sent_uncompressed_if_compressing_it_would_take_too_much_memory(
+        int size, int seed, bool isCompressed)
     {
         await BeginAsync(window: 1 << 24);
         await OpenAsync(1, Get, s_gzip);
@@ -186,7 +187,8 @@ public sealed class CallMemoryTests : CallTestBase
     [InlineData(Echo, 500_000, StatusOk)]
     [InlineData(Put, 2_000_000, MemoryBudget.ShortageText)]
     [InlineData(Echo, 2_000_000, MemoryBudget.ShortageText)]
-    public async Task A_compressed_request_is_charged_for_its_decompressed_size(string path, int size, string outcome)
+    public async Task A_compressed_request_counts_against_the_memory_budget_with_its_decompressed_size(
+        string path, int size, string outcome)
     {
         await BeginAsync();
         await OpenAsync(1, path, s_gzip);
@@ -206,7 +208,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_full_budget_does_not_close_a_connection_with_an_ordinary_amount_of_output()
+    public async Task A_connection_with_a_moderate_amount_of_unsent_data_stays_open_when_the_memory_budget_is_exhausted()
     {
         Assert.True(Accounts.Create().Reserve(evict: null).TryAdd(Limit));
         await BeginAsync(unreadLimit: 1000);
@@ -220,7 +222,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task Streaming_calls_leave_memory_for_the_other_calls_of_the_same_caller()
+    public async Task A_caller_whose_new_streaming_calls_are_refused_for_lack_of_memory_can_still_make_a_unary_call()
     {
         await BeginAsync();
         for (uint stream = 1; stream < 400; stream += 2)
@@ -235,7 +237,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_write_whose_response_is_refused_or_evicted_reports_that_it_was_applied()
+    public async Task If_the_response_to_a_write_is_dropped_for_lack_of_memory_the_error_says_that_the_write_was_applied()
     {
         const string Applied = $"grpc-status=8 grpc-message={MemoryBudget.LostResponseText}";
         await BeginAsync(window: 0);

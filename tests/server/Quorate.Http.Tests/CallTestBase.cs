@@ -32,7 +32,9 @@ public abstract class CallTestBase : IAsyncDisposable
         await closing;
     }
 
-    /// <summary>Sends a request in as many frames as it needs. It must fit into the window of a stream.</summary>
+    /// <summary>
+    /// Sends a request body in as many DATA frames as needed. The body must fit into the stream's flow control window.
+    /// </summary>
     private protected async Task SendBodyAsync(uint stream, byte[] body, bool isLast = true)
     {
         for (int sent = 0; sent < body.Length; sent += Http2Frame.MaxPayload)
@@ -47,7 +49,7 @@ public abstract class CallTestBase : IAsyncDisposable
 
     private protected Task CancelAsync(uint stream) => SendAsync(FrameType.Reset, 0, stream, 0, 0, 0, 8);
 
-    /// <summary>Makes a small call and expects success. The server has then processed all earlier frames.</summary>
+    /// <summary>Makes a small call and expects success. When this returns, the server has processed all earlier frames.</summary>
     private protected async Task PutAsync(uint stream)
     {
         await CallAsync(stream, Put, new PutRequest());
@@ -116,7 +118,7 @@ public abstract class CallTestBase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Keeps completing the test service's Wait calls, including those that start later, until the task is done.
+    /// Keeps completing calls to the test service's Wait method, including calls that start later, until the given task is done.
     /// </summary>
     private protected async Task ReleaseUntilAsync(Task done)
     {

@@ -88,7 +88,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_client_can_cancel_thousands_of_pending_calls_and_each_handler_is_notified()
+    public async Task When_a_client_cancels_thousands_of_pending_calls_every_handler_is_cancelled()
     {
         const uint End = 5000;
         await BeginAsync();
@@ -108,7 +108,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task Large_requests_wait_to_be_scheduled_and_never_start_if_they_are_cancelled_first()
+    public async Task Large_requests_are_queued_in_the_scheduler_and_never_run_if_they_are_cancelled_while_queued()
     {
         var scheduler = new FairScheduler(maxThreads: 0, TimeProvider.System);
         Accounts = new Accounts(scheduler, Accounts.Budget);
@@ -134,7 +134,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task Streams_whose_requests_nobody_reads_do_not_use_up_the_window_of_the_connection()
+    public async Task Streams_whose_handlers_read_no_requests_do_not_use_up_the_flow_control_window_of_the_connection()
     {
         const int Piece = 16_384;
         byte[] message = Message(new PutRequest { Value = ByteString.CopyFrom(new byte[Piece - 8]) });
@@ -153,7 +153,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_cancellation_is_noticed_while_the_client_reads_none_of_its_responses()
+    public async Task The_server_notices_a_cancellation_even_if_the_client_reads_no_responses()
     {
         const uint End = 4000;
         await BeginAsync(unreadLimit: 1000);

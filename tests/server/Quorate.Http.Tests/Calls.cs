@@ -14,10 +14,12 @@ internal sealed class Calls : CallObserver
     /// <summary>Returns the length of the request's value.</summary>
     public const string Put = "/t/Put";
 
-    /// <summary>Returns as many bytes as the request's Limit; they are random if its Revision is set.</summary>
+    /// <summary>
+    /// A method that returns as many bytes as the request's Limit field says. The bytes are random if Revision is set.
+    /// </summary>
     public const string Get = "/t/Get";
 
-    /// <summary>Like Get, but marks the call as one whose write was applied.</summary>
+    /// <summary>A method that responds like Get, but tells the server that the call has applied a write.</summary>
     public const string Write = "/t/Write";
 
     /// <summary>Returns only after the test has called Release.</summary>

@@ -9,7 +9,9 @@ using Quorate.Http.Http2;
 
 namespace Quorate.Http.Tests;
 
-/// <summary>Tests which account, that is, whose share of memory and processor time, a call is charged to.</summary>
+/// <summary>
+/// Tests which account a call is charged to. An account is a caller's share of the server's memory and processor time.
+/// </summary>
 public sealed class EntranceTests
 {
     private readonly Entrance _entrance = new(new Accounts()) { UserOfToken = token => token == "valid" ? "ann" : null };
@@ -18,7 +20,7 @@ public sealed class EntranceTests
     [InlineData("token")]
     [InlineData("authorization")]
     [InlineData("grpc-metadata-token")]
-    public void A_user_has_one_account_on_all_connections_and_protocols(string header)
+    public void All_calls_of_a_user_share_one_resource_account_across_connections_and_protocols(string header)
     {
         var head = new RequestHead([new(header, "valid")]);
         Assert.Same(_entrance.Accounts.Of("ann"), _entrance.Connect(null, null).ChargesOf(head.Token).Account);
@@ -26,7 +28,7 @@ public sealed class EntranceTests
     }
 
     [Fact]
-    public void Calls_without_a_valid_token_share_the_account_of_their_connection()
+    public void Calls_without_a_valid_token_share_the_resource_account_of_their_connection()
     {
         DefaultConnectionContext first = new(), second = new();
         Account own = AccountOf(first, "other", "");
@@ -36,7 +38,7 @@ public sealed class EntranceTests
     }
 
     [Fact]
-    public void While_auth_is_enabled_all_unauthenticated_connections_share_one_account()
+    public void While_auth_is_enabled_all_unauthenticated_connections_share_one_resource_account()
     {
         bool isOn = false;
         var entrance = new Entrance(new Accounts()) { RequiresLogin = () => isOn };
@@ -55,7 +57,7 @@ public sealed class EntranceTests
 
     [Fact]
     [NotUnderWine]
-    public void Connections_with_the_same_certificate_share_an_account()
+    public void Connections_with_the_same_certificate_share_a_resource_account()
     {
         using X509Certificate2 first = Certificate(), second = Certificate();
         Assert.Same(_entrance.Connect(first, null).Own, _entrance.Connect(first, null).Own);

@@ -51,7 +51,7 @@ public sealed class ListeningTests
     }
 
     [Fact]
-    public void Zero_and_extreme_values_of_the_stream_and_keepalive_flags_are_treated_as_in_etcd()
+    public void Zero_and_extreme_values_of_the_max_streams_and_keepalive_flags_are_treated_as_in_etcd()
     {
         TimeSpan half = TimeSpan.FromSeconds(0.5), second = TimeSpan.FromSeconds(1);
         Assert.Equal((int.MaxValue, second, half), Of(Http2Limits.Of(0, default, half, half)));

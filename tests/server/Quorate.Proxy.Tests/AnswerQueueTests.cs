@@ -17,7 +17,7 @@ public sealed class AnswerQueueTests
     [InlineData(100, 15, 20)]
     [InlineData(4_000, 2, 2)]
     [InlineData(50_000, 1, 1)]
-    public void The_queue_is_limited_by_bytes_but_always_accepts_one_response(int size, int least, int most)
+    public void The_response_queue_has_a_byte_limit_but_accepts_a_response_of_any_size_when_empty(int size, int least, int most)
     {
         using var queue = new AnswerQueue(Capacity, _accounts.Create(), () => { });
         int count = 0;
@@ -60,7 +60,7 @@ public sealed class AnswerQueueTests
     }
 
     [Fact]
-    public void Unread_queues_together_stay_within_the_memory_budget_and_release_their_memory_when_disposed()
+    public void Unread_response_queues_together_stay_within_the_memory_budget_and_release_their_memory_when_disposed()
     {
         Account account = _accounts.Create();
         AnswerQueue[] queues = [.. Enumerable.Range(0, 100).Select(_ => new AnswerQueue(1_000_000, account, () => { }))];

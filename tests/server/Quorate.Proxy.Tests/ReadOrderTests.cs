@@ -42,7 +42,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_cached_answer_is_used_only_until_the_proxy_has_returned_a_newer_revision()
+    public async Task A_cached_response_is_no_longer_used_once_the_proxy_has_returned_a_newer_revision_for_any_key()
     {
         KvProxy proxy = Start(isOrdered: true, 5, 9, 9);
         var revisions = new List<long>();
@@ -70,7 +70,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_read_fails_if_the_members_keep_returning_an_older_revision()
+    public async Task With_serializable_ordering_a_read_fails_if_every_retry_returns_an_older_revision_than_already_seen()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5);
         await proxy.Range(Read("a"), new PlainCall());

@@ -46,7 +46,7 @@ public sealed class ResponseMemoryTests
     }
 
     [Fact]
-    public async Task A_response_larger_than_the_whole_memory_budget_is_refused_before_it_is_received()
+    public async Task A_response_larger_than_the_whole_memory_budget_is_refused_before_its_body_is_read()
     {
         using var memory = new ResponseMemory(_accounts.Create(), Cancellation);
         RpcException error = await Assert.ThrowsAsync<RpcException>(() => ReadPrefixAsync(memory, Budget));
@@ -54,7 +54,7 @@ public sealed class ResponseMemoryTests
     }
 
     [Fact]
-    public async Task The_call_that_holds_the_most_memory_is_cancelled_when_a_smaller_one_needs_memory()
+    public async Task The_call_that_holds_the_most_memory_is_cancelled_when_a_smaller_call_needs_memory()
     {
         using ResponseMemory large = new(_accounts.Create(), Cancellation), small = new(_accounts.Create(), Cancellation);
         await ReadPrefixAsync(large, 20 << 20);

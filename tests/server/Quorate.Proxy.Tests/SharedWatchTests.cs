@@ -51,7 +51,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_shared_watch_ends_when_its_only_watcher_falls_behind_and_that_watcher_catches_up_separately()
+    public async Task When_the_only_watcher_of_a_shared_watch_falls_behind_the_proxy_replaces_the_watch_with_a_dedicated_one()
     {
         MemberStream shared = await JoinAsync(id: 1);
         await shared.Responses.WriteAsync(Change(3, LargeValue));
@@ -92,7 +92,8 @@ public sealed class SharedWatchTests : IAsyncLifetime
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task A_watch_that_the_member_refuses_frees_its_id_and_does_not_block_progress_responses(long nextId)
+    public async Task When_the_member_refuses_a_watch_the_proxy_frees_the_watch_id_and_still_answers_progress_requests(
+        long nextId)
     {
         Create(id: 1, startRevision: 0);
         MemberStream refusing = await _member.Streams.Reader.ReadAsync(_ending.Token);

@@ -23,7 +23,7 @@ public sealed class SlowWatcherTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_watcher_is_evicted_from_memory_only_if_its_client_has_stopped_reading(bool isReading)
+    public async Task A_watcher_is_cancelled_to_free_memory_only_if_its_client_has_stopped_reading(bool isReading)
     {
         var time = new FakeTimeProvider();
         var accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(Limit, time));
@@ -41,7 +41,8 @@ public sealed class SlowWatcherTests
             call.NoteProgress();
         }
 
-        // This new reservation would be the largest in the budget, so it may evict the watcher only if the watcher has stalled.
+        // This new reservation would be the largest in the memory budget. Such a reservation may evict a watcher only if the
+        // watcher's client has stopped reading.
         Assert.Equal(!isReading, accounts.Create().Reserve(evict: null).TryAdd(Limit - (ValueSize / 2)));
         await ending.CancelAsync();
         await Assert.ThrowsAsync<RpcException>(() => running);

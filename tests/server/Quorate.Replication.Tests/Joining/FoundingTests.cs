@@ -5,7 +5,9 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Joining;
 
-/// <summary>A cluster is created only by "cluster init", and only if all members report that they have no data.</summary>
+/// <summary>
+/// Members started with --join form a new cluster only on the command "cluster init", and only if none of them has data.
+/// </summary>
 public sealed class FoundingTests
 {
     private const string Name = "http://etcd:2379";
@@ -82,7 +84,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void A_cluster_init_request_from_before_the_restart_of_a_member_has_no_effect()
+    public void A_member_rejects_a_cluster_init_request_that_was_prepared_before_the_member_restarted()
     {
         StartAll();
         string run = _joining[_cluster[0]].Describe().Run;
@@ -92,7 +94,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void A_host_name_must_resolve_to_the_number_of_members_that_cluster_init_expects()
+    public void Cluster_init_fails_unless_the_join_host_name_resolves_to_the_expected_number_of_members()
     {
         _joining.Names[Name] = [_cluster[0], _cluster[1]];
         Task<Member>[] starts = StartAll(new JoinSettings([Name]));
@@ -107,7 +109,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Cluster_init_fails_if_members_have_different_join_lists()
+    public void Cluster_init_fails_if_members_have_different_join_URLs()
     {
         _ = _joining.Start(_cluster[0], new JoinSettings([_cluster[0].ClientUrl, _cluster[2].ClientUrl]));
         _ = _joining.Start(_cluster[2], new JoinSettings([_cluster[1].ClientUrl, _cluster[2].ClientUrl]));
@@ -125,7 +127,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void A_member_that_crashes_during_cluster_init_before_its_first_log_entry_continues_after_a_restart()
+    public void Cluster_init_completes_after_a_restart_if_a_member_crashed_before_writing_its_first_log_entry()
     {
         Task<Member>[] starts = StartAll();
         _cluster.Wait(_joining.Found(_cluster[0]));

@@ -25,7 +25,7 @@ public sealed class JoinTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Members_that_start_at_once_all_become_voters(bool losesAnswers)
+    public void Members_that_join_at_the_same_time_all_become_voters(bool losesAnswers)
     {
         _joining.LosesAnswers = losesAnswers;
         VirtualMember[] added = [_cluster.AddMachine("d"), _cluster.AddMachine("e"), _cluster.AddMachine("f")];
@@ -57,7 +57,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_waiting_member_still_joins_after_the_member_at_its_join_URL_was_removed()
+    public void A_member_that_is_waiting_to_join_succeeds_even_if_the_member_at_its_join_URL_is_removed_meanwhile()
     {
         ClusterMember learner = Add(_cluster.AddMachine("absent"), isLearner: true);
         VirtualMember added = _cluster.AddMachine("d");
@@ -85,7 +85,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_wiped_member_gets_a_new_id()
+    public void A_member_that_lost_its_data_rejoins_with_a_new_id()
     {
         ulong former = _cluster[2].Running.Id;
         _cluster[2].Wipe();
@@ -97,7 +97,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_wiped_member_waits_if_the_cluster_has_no_quorum_and_logs_how_to_recover()
+    public void A_member_that_lost_its_data_logs_recovery_advice_and_waits_if_the_cluster_has_no_quorum()
     {
         _cluster[1].Crash();
         _cluster[2].Wipe();
@@ -110,7 +110,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_voter_that_is_listed_as_not_started_is_replaced_by_a_new_member_instead_of_reusing_its_id()
+    public void A_joining_member_that_was_already_added_as_an_unstarted_voter_replaces_that_voter_and_gets_a_new_id()
     {
         VirtualMember added = _cluster.AddMachine("d");
         ClusterMember listed = Add(added, isLearner: false);
@@ -210,7 +210,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_that_has_moved_updates_its_url()
+    public void A_member_restarted_with_a_new_peer_url_updates_its_url_in_the_member_list()
     {
         ulong id = _cluster[2].Running.Id;
         _cluster[2].Crash();
@@ -256,7 +256,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_learner_that_lost_its_disk_before_it_was_listed_as_started_gets_a_new_id()
+    public void A_learner_that_lost_its_disk_before_it_published_its_client_urls_rejoins_with_a_new_id()
     {
         VirtualMember added = _cluster.AddMachine("d");
         _cluster.Loses = message => message.Type == MessageType.Prop;
@@ -277,7 +277,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_database_whose_WAL_is_missing_is_not_treated_as_a_lost_disk()
+    public void A_member_with_a_database_but_no_WAL_fails_to_start_instead_of_rejoining_as_a_new_member()
     {
         _cluster[2].Stop();
         _cluster[2].Adjust = options => options with { WalDirectory = "/not-mounted" };
@@ -314,7 +314,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_that_has_lost_everything_but_its_WAL_keeps_the_version_of_its_cluster()
+    public void A_member_that_has_lost_everything_but_its_WAL_still_emulates_the_etcd_version_of_its_cluster()
     {
         var old = new VirtualCluster("a");
         old[0].CompatVersion = new Version(3, 5);
@@ -332,7 +332,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_whose_version_is_older_than_that_of_the_cluster_does_not_add_itself()
+    public void A_member_that_emulates_an_older_etcd_version_than_the_cluster_fails_without_adding_itself()
     {
         VirtualMember added = _cluster.AddMachine("d");
         added.CompatVersion = new Version(3, 5);

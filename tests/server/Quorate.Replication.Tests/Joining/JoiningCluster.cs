@@ -14,7 +14,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
 
     public VirtualCluster Virtual => cluster;
 
-    /// <summary>The changes that were requested, such as "add" or "remove", whether or not they were made.</summary>
+    /// <summary>The membership changes that were requested, such as "add" or "remove", whether or not they were made.</summary>
     public List<string> Requests { get; } = [];
 
     /// <summary>Maps a URL with a host name to the machines that this name resolves to.</summary>
@@ -23,7 +23,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     /// <summary>Whether membership changes take effect but their responses are lost.</summary>
     public bool LosesAnswers { get; set; }
 
-    /// <summary>Responses from members that wait to join are delayed until this task completes.</summary>
+    /// <summary>Members that are still waiting to join delay their responses until this task completes.</summary>
     public Task Delivery { get; set; } = Task.CompletedTask;
 
     public Joiner this[VirtualMember machine] => _joiners[machine];
@@ -37,7 +37,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
         return _joiners[machine].StartAsync(machine, CancellationToken.None, machine.Attach);
     }
 
-    /// <summary>Starts a machine, and waits until it has nothing left to do.</summary>
+    /// <summary>Starts a machine with --join, and waits until joining has finished.</summary>
     public void Join(VirtualMember machine, JoinSettings? settings = null, ulong spentId = 0) =>
         Finish(machine, Start(machine, settings, spentId));
 

@@ -3,14 +3,14 @@ using Quorate.Replication.Loop;
 namespace Quorate.Replication.Tests.Loop;
 
 /// <summary>
-/// Tests the proposal window, which limits the bytes that a member has proposed but not yet applied. Members at full load write
-/// to a model of the log. In it, a write takes a fixed latency, or longer if the pending writes exceed the log's throughput.
+/// Tests LogWindow, the adaptive limit on the bytes that a member has proposed but not yet applied. The Raft log is simulated: a
+/// write has a fixed latency, or takes longer if the pending writes exceed the log's throughput.
 /// </summary>
 public sealed class LogWindowTests
 {
     private const long MaxSize = 128 << 20;
 
-    /// <summary>The throughput in bytes per millisecond.</summary>
+    /// <summary>The throughput of the simulated log, in bytes per millisecond.</summary>
     private const double Rate = 100_000;
 
     [Theory]
@@ -27,7 +27,7 @@ public sealed class LogWindowTests
     [InlineData(5, 5)]
     [InlineData(100, 100)]
     [InlineData(1, 50)]
-    public void The_proposal_window_is_large_enough_for_a_slow_disk_or_distant_peers_even_if_they_slow_down_under_load(
+    public void The_limit_on_pending_proposals_grows_to_keep_full_throughput_when_the_disk_or_the_peers_are_slow(
         double before, double after)
     {
         LogWindow[] windows = Windows(3, before);
@@ -46,7 +46,7 @@ public sealed class LogWindowTests
     }
 
     [Fact]
-    public void Occasional_disk_stalls_do_not_enlarge_the_proposal_window()
+    public void Occasional_disk_stalls_do_not_raise_the_limit_on_pending_proposals()
     {
         LogWindow[] windows = Windows(1, idleLatency: 1);
         for (int stall = 0; stall < 20; stall++)
@@ -58,7 +58,7 @@ public sealed class LogWindowTests
     }
 
     [Fact]
-    public void A_proposal_window_that_is_not_full_does_not_grow() =>
+    public void The_limit_on_pending_proposals_does_not_grow_unless_it_is_reached() =>
         Assert.Equal(LogWindow.MinSize, Windows(1, idleLatency: 100)[0].Size);
 
     private static LogWindow[] Windows(int members, double idleLatency)
@@ -76,7 +76,9 @@ public sealed class LogWindowTests
         }
     }
 
-    /// <summary>Simulates members that always fill their proposal windows. Times are in milliseconds.</summary>
+    /// <summary>
+    /// Simulates members that always propose as many bytes as their LogWindow allows. Times are in milliseconds.
+    /// </summary>
     private static List<(double Latency, long Cost)> Flood(LogWindow[] windows, double fixedTime, int rounds)
     {
         var results = new List<(double, long)>();

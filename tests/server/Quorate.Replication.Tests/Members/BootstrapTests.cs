@@ -52,7 +52,7 @@ public sealed class BootstrapTests
         options => options with { JoinsExisting = true });
 
     [Fact]
-    public void Joining_fails_if_the_member_count_differs_from_the_running_cluster()
+    public void Joining_fails_if_the_initial_cluster_lists_a_different_number_of_members_than_the_running_cluster_has()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember joiner = cluster.AddMachine("b");
@@ -94,7 +94,7 @@ public sealed class BootstrapTests
     }
 
     [Fact]
-    public void Joining_fails_if_the_cluster_version_is_newer_than_the_member()
+    public void Joining_fails_if_the_cluster_version_is_newer_than_the_version_of_the_joining_member()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember joiner = cluster.AddMachine("b");

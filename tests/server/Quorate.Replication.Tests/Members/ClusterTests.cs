@@ -7,7 +7,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class ClusterTests
 {
     [Fact]
-    public void A_put_through_any_member_is_read_through_any_member()
+    public void A_put_sent_to_any_member_is_visible_on_every_member()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         foreach (VirtualMember writer in cluster.Machines)

@@ -4,8 +4,8 @@ using Quorate.Protocol;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// A leader that was paused while another one was elected must not renew or revoke leases. etcd has had both bugs (spec 08 §21,
-/// B-36 and B-37).
+/// A leader that was paused while a new leader was elected must not renew or revoke leases. etcd has had a bug for each of these
+/// two cases (spec 08 §21, B-36 and B-37).
 /// </summary>
 public sealed class DeposedLeaderTests
 {

@@ -8,8 +8,8 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class FailoverTests
 {
     /// <param name="order">
-    /// The indexes of the followers in the order in which they notice that the leader has stopped. A space lets the members react
-    /// in between.
+    /// The indexes of the followers, in the order in which they notice that the leader has stopped. At each space, the cluster
+    /// runs until it is idle.
     /// </param>
     [Theory]
     [InlineData(3, "01")]
@@ -106,7 +106,7 @@ public sealed class FailoverTests
     [InlineData(3, 1, true)]
     [InlineData(5, 2, true)]
     [InlineData(3, 2, false)]
-    public void False_reports_that_the_leader_has_stopped_do_not_depose_it_without_a_majority_or_without_pre_vote(
+    public void False_reports_of_a_stopped_leader_cause_no_election_if_they_come_from_a_minority_or_pre_vote_is_off(
         int size, int reporters,
         bool hasPreVote)
     {
@@ -124,8 +124,8 @@ public sealed class FailoverTests
     }
 
     /// <summary>
-    /// The follower campaigned because it saw the leader stop. Once the election timeout has passed, it must yield: the rival
-    /// now campaigns on its own timer and will not give up, so competing with the rival could split the votes.
+    /// A follower campaigns early when it sees the leader stop. After the election timeout, that follower must yield to any
+    /// rival: the rival now campaigns on its own timer and will not give up, so competing could split the votes.
     /// </summary>
     [Theory]
     [InlineData(3)]
@@ -193,7 +193,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public void A_write_is_not_retried_if_a_received_snapshot_may_already_contain_it()
+    public void A_follower_does_not_retry_a_forwarded_write_after_receiving_a_snapshot_that_may_contain_the_write()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Adjust = options =>

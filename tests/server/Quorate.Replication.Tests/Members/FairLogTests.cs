@@ -97,7 +97,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void Cancelled_writes_that_were_already_proposed_count_towards_the_proposal_window_until_they_are_applied()
+    public void Cancelled_writes_that_were_already_proposed_count_towards_the_limit_on_pending_proposals_until_applied()
     {
         VirtualMember leader = _cluster.Leader;
         leader.MayRun = loop => loop != "applier";
@@ -113,7 +113,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void A_write_that_is_lost_on_the_way_to_the_leader_does_not_block_later_writes_until_its_timeout()
+    public void A_write_that_is_lost_on_the_way_to_the_leader_stops_blocking_later_writes_before_it_times_out()
     {
         int forwarded = 0;
         _cluster.Loses = message => message.Type == MessageType.Prop && forwarded++ == 0;
@@ -123,9 +123,9 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void With_slow_disks_each_sync_covers_many_more_writes_than_the_minimum_proposal_window()
+    public void With_slow_disks_the_limit_on_pending_proposals_grows_so_that_each_sync_covers_many_writes()
     {
-        // The minimum proposal window holds 16 of these puts, so they would need 100 syncs if the window did not grow.
+        // The initial limit on pending proposals allows 16 of these puts, so all 1600 would need 100 syncs at that limit.
         _cluster.Machines.ForEach(machine => machine.MayRun = loop => loop != "log-writer");
         Task<object>[] flood = Flood(_cluster.Leader, _greedy, 1600, () => Put(15_000));
         for (int sync = 0; sync < 15; sync++)
@@ -163,7 +163,8 @@ public sealed class FairLogTests
         _cluster.Wait(Task.WhenAll(Flood(leader, _other, Leases,
             () => new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { ID = ++id, TTL = 2 } })));
 
-        // Start the load when the first lease expirations are proposed. Virtual time does not advance after that.
+        // Start the flood of puts when the first expired leases are proposed for revocation. Virtual time stands still after
+        // that.
         var leasesAtPut = new List<int>();
         leader.Running.Keyspace.Changed += (_, _) => leasesAtPut.Add(leader.Running.Leases.Count);
         leader.MayRun = loop => loop != "applier";
@@ -186,7 +187,7 @@ public sealed class FairLogTests
         CancellationToken cancellation = default) =>
         ((IMember)machine.Running).ProposeAsync(request, call, cancellation).AsTask();
 
-    /// <summary>Sends many requests, and runs the member until it proposes no more of them.</summary>
+    /// <summary>Sends many requests, and runs the member until it has proposed as many of them as it can.</summary>
     private static Task<object>[] Flood(VirtualMember machine, Call call, int count, Func<InternalRaftRequest> request)
     {
         Task<object>[] calls = [.. Enumerable.Range(0, count).Select(_ => Propose(machine, call, request()))];

@@ -69,7 +69,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Each_recovery_writes_a_new_history_id_that_supersedes_the_history_id_of_the_lost_cluster()
+    public void Each_force_new_cluster_creates_a_new_history_id_that_marks_the_member_as_the_successor_of_the_lost_cluster()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.Machines.ForEach(machine => machine.Crash());
@@ -88,11 +88,11 @@ public sealed class ForcedRecoveryTests
 
     /// <summary>
     /// --force-new-cluster runs on the data directory of a removed member, at an address that a new member has taken over. The
-    /// other members cannot tell whether that is a mistake, so they stop: a stopped member can be restarted, but two clusters
-    /// that both accept writes cannot be merged.
+    /// other members cannot tell whether the operator intended this, so they stop: a stopped member can be restarted, but two
+    /// clusters that both accept writes cannot be merged.
     /// </summary>
     [Fact]
-    public void Old_members_stop_even_if_force_new_cluster_ran_on_the_data_directory_of_a_removed_member()
+    public void Members_of_the_old_cluster_stop_even_if_force_new_cluster_ran_on_the_data_directory_of_a_removed_member()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(1));

@@ -15,7 +15,8 @@ public sealed class ForeignEntriesTests
     [Theory]
     [InlineData(MaxKeySize, true)]
     [InlineData(MaxKeySize + 1, false)]
-    public void User_and_role_names_are_stored_only_up_to_the_maximum_key_size(int length, bool isStored)
+    public void A_user_or_role_name_longer_than_the_maximum_database_key_is_rejected_when_its_entry_is_applied(
+        int length, bool isStored)
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         string name = new('n', length);
@@ -113,7 +114,9 @@ public sealed class ForeignEntriesTests
         return applied.Exception?.InnerException?.Message;
     }
 
-    /// <summary>Crashes and restarts the member twice: before the entries are committed to the database, and after.</summary>
+    /// <summary>
+    /// Crashes and restarts the member twice: once before and once after its applied entries are committed to the database.
+    /// </summary>
     private static void Restart(VirtualCluster cluster)
     {
         for (int start = 0; start < 2; start++)

@@ -72,7 +72,7 @@ public sealed class HandoverTests
     }
 
     [Fact]
-    public void A_write_forwarded_to_a_failed_Go_leader_times_out_soon_after_the_next_election()
+    public void A_write_forwarded_to_a_failed_Go_etcd_leader_times_out_soon_after_the_next_election()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

@@ -5,7 +5,8 @@ public sealed class HeartbeatTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_read_that_arrives_while_another_is_being_confirmed_does_not_wait_for_the_next_heartbeat(bool isAtLeader)
+    public void A_read_that_arrives_during_the_ReadIndex_round_of_another_read_does_not_wait_for_the_next_heartbeat(
+        bool isAtLeader)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(1));

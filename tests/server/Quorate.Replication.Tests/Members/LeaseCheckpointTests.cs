@@ -37,7 +37,7 @@ public sealed class LeaseCheckpointTests
     }
 
     [Fact]
-    public void A_checkpoint_that_was_lost_with_its_leader_does_not_shorten_a_lease_that_was_renewed_since()
+    public void A_lease_checkpoint_that_a_deposed_leader_failed_to_commit_does_not_shorten_the_lease_after_a_renewal()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Adjust = options => options with { LeaseCheckpoint = true });

@@ -13,7 +13,8 @@ public sealed class LostDiskTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_wiped_member_that_started_while_its_peers_were_down_stops_without_voting(bool restartsWhilePeersAreDown)
+    public void A_member_that_lost_its_data_and_started_while_its_peers_were_down_stops_without_voting_when_a_peer_returns(
+        bool restartsWhilePeersAreDown)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember wiped, VirtualMember lagging) = LoseOneOfTwoCopies();
         wiped.Start();
@@ -37,7 +38,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_wiped_member_cannot_join_under_its_old_id()
+    public void A_member_that_lost_its_data_cannot_join_under_its_old_id()
     {
         (_, _, VirtualMember wiped, VirtualMember lagging) = LoseOneOfTwoCopies();
         lagging.Start();
@@ -49,7 +50,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_peer_detects_a_wiped_member_even_if_the_entry_that_published_the_members_client_urls_is_not_applied_yet()
+    public void A_peer_detects_that_a_member_lost_its_data_even_before_applying_the_entry_with_that_members_client_urls()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[0].Start();
@@ -85,7 +86,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void Members_share_one_history_id_and_a_recreated_cluster_gets_a_different_one()
+    public void All_members_share_a_history_id_that_distinguishes_their_cluster_from_a_recreated_one()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         History first = Assert.Single(cluster.Machines.Select(machine => machine.Running.History).Distinct())!;
@@ -154,7 +155,7 @@ public sealed class LostDiskTests
     }
 
     /// <summary>
-    /// Returns a cluster with all members down. Two members have acknowledged a write, and one of the two is wiped.
+    /// Returns a cluster with all members down. Two members have acknowledged a write, and one of the two has lost its data.
     /// </summary>
     private static (VirtualCluster, VirtualMember Leader, VirtualMember Wiped, VirtualMember Lagging) LoseOneOfTwoCopies()
     {

@@ -26,7 +26,7 @@ public static class MixedClusters
         return cluster;
     }
 
-    /// <summary>Puts keys through the log, one revision for each.</summary>
+    /// <summary>Puts keys through the Raft log. Each put creates one revision.</summary>
     public static void Write(this VirtualCluster cluster, int count)
     {
         for (int number = 0; number < count; number++)
@@ -37,8 +37,8 @@ public static class MixedClusters
         cluster.Settle();
     }
 
-    /// <summary>Changes the keys of each member directly, bypassing the Raft log.</summary>
-    /// <param name="valueOf">Returns a member's value of the key "planted"; null to leave the member as it is.</param>
+    /// <summary>Puts the key "planted" directly into the store of each member, bypassing the Raft log.</summary>
+    /// <param name="valueOf">Returns the value to put on a given member, or null to skip that member.</param>
     public static void Plant(this VirtualCluster cluster, Func<VirtualMember, string?> valueOf)
     {
         foreach (VirtualMember machine in cluster.RunningMachines)

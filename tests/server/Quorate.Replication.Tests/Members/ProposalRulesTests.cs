@@ -74,14 +74,14 @@ public sealed class ProposalRulesTests
             (answer, cluster[0].Running.CommittedIndex));
     }
 
-    /// <param name="ends">One letter per permission, in the order granted: the end of a range that begins at the key m.</param>
+    /// <param name="ends">Each letter grants a permission for the range from the key "m" to that letter, in this order.</param>
     [Theory]
     [InlineData(5, "npo", "done", "done")]
     [InlineData(6, "npo", Denied, "done")]
     [InlineData(7, "npo", Denied, Denied)]
     [InlineData(7, "pnq", Denied, "done")]
     [InlineData(7, "npq", "done", "done")]
-    public void Permission_for_an_empty_range_follows_the_cluster_version_and_is_denied_before_proposing_if_releases_disagree(
+    public void Permission_for_an_empty_range_is_checked_as_in_the_cluster_version_and_denied_early_if_etcd_releases_disagree(
         int minor, string ends,
         string proposed, string applied)
     {
@@ -120,7 +120,7 @@ public sealed class ProposalRulesTests
     [Theory]
     [InlineData(5)]
     [InlineData(7)]
-    public void An_entry_without_a_user_does_not_revoke_a_lease_with_keys(int minor)
+    public void With_auth_enabled_a_LeaseRevoke_entry_without_a_user_name_is_rejected_if_the_lease_has_keys(int minor)
     {
         VirtualCluster cluster = Start(new(3, minor));
 

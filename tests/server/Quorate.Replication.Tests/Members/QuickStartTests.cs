@@ -4,8 +4,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// A member saves its in-memory key index to a file, so that a restart need not rebuild the index. After a crash, that file must
-/// be recent, even if the usual interval between saves had not passed.
+/// A member saves its in-memory key index to a file, so that a restart need not rebuild the index. These tests check that the
+/// file is recent enough to be used after a crash, even if no periodic save was due.
 /// </summary>
 public sealed class QuickStartTests
 {

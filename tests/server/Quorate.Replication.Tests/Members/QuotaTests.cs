@@ -7,7 +7,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class QuotaTests
 {
     [Fact]
-    public void Pages_pinned_by_an_open_snapshot_raise_NOSPACE_only_at_twice_the_quota()
+    public void Old_pages_kept_for_an_open_read_transaction_raise_NOSPACE_only_when_the_file_reaches_twice_the_quota()
     {
         const int Quota = 1_000_000;
         var cluster = new VirtualCluster("a");

@@ -51,8 +51,8 @@ public sealed class ReceivedSnapshotTests
     }
 
     /// <summary>
-    /// A crash may lose the entries that follow a snapshot, because the leader sends them again. It must not keep those entries
-    /// and lose the snapshot, which would leave a gap in the Raft log.
+    /// A crash may lose the entries that follow a snapshot, because the leader sends them again. But keeping those entries and
+    /// losing the snapshot would leave a gap in the Raft log.
     /// </summary>
     [Theory]
     [InlineData(CrashLoss.Tail)]
@@ -61,7 +61,7 @@ public sealed class ReceivedSnapshotTests
     {
         for (int time = 0; time < 10; time++)
         {
-            // Deliver the next entries before the member handles the snapshot, so that one WAL write contains both.
+            // Deliver the next entries before the member handles the snapshot, so that snapshot and entries share one WAL write.
             _stopsAtSnapshot = true;
             FallBehind();
             _stopsAtSnapshot = false;
@@ -128,8 +128,8 @@ public sealed class ReceivedSnapshotTests
         ulong before = _received;
         _lagging.IsConnected = false;
 
-        // After sending a snapshot, the leader keeps the following entries for 30 s. Wait longer, so that it compacts them and
-        // the follower needs a new snapshot.
+        // After sending a snapshot, the leader keeps the entries that follow it for 30 s. Wait longer, so that the leader
+        // compacts those entries and the follower needs a new snapshot.
         _cluster.RunFor(TimeSpan.FromSeconds(35));
         for (int number = 0; number < 300; number++)
         {

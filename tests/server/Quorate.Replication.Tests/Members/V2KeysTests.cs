@@ -29,7 +29,8 @@ public sealed class V2KeysTests
     [InlineData("PUT", "/2/users/root", true)]
     [InlineData("QGET", "", false)]
     [InlineData("DELETE", "/1/key", false)]
-    public void A_running_member_reports_a_v2_write_and_can_still_restart(string method, string path, bool isWrite)
+    public void A_running_member_logs_that_it_ignored_a_v2_API_write_and_can_still_restart(
+        string method, string path, bool isWrite)
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember machine = cluster[0];
@@ -43,7 +44,7 @@ public sealed class V2KeysTests
 
         if (isWrite)
         {
-            // Without this file, the data directory looks like one that Go etcd has written.
+            // This marker file records that Quorate ignored a v2 write. Without it, the directory looks as if Go etcd wrote it.
             machine.Disk.Mount().Delete("/data/member/v2-ignored");
             string error = Assert.Throws<BootstrapException>(() => machine.Start()).Message;
             Assert.StartsWith(Refusal, error, StringComparison.Ordinal);
@@ -87,7 +88,7 @@ public sealed class V2KeysTests
     }
 
     [Fact]
-    public void A_lagging_member_reports_a_snapshot_with_v2_keys_and_can_still_restart()
+    public void A_lagging_member_logs_that_it_ignored_the_v2_keys_in_a_snapshot_and_can_still_restart()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         foreach (VirtualMember machine in cluster.Machines)
@@ -122,7 +123,7 @@ public sealed class V2KeysTests
         return new Snapshot(snapshot.Metadata, Encoding.UTF8.GetBytes(document.ToJsonString()));
     }
 
-    /// <summary>The value is not UTF-8, which the v2 API allows.</summary>
+    /// <summary>Proposes a v2 API request with a value that is not valid UTF-8, which the v2 API allows.</summary>
     private static void Propose(VirtualCluster cluster, string method, string path)
     {
         ulong id = cluster[0].Running.NextRequestId();

@@ -70,7 +70,7 @@ public sealed class VirtualCluster
             {
                 if (Find(message.To) is { IsConnected: true } to && !to.Running.IsRemoved(message.From))
                 {
-                    // As in the real transport, the receiver learns the sender's address from its request.
+                    // As in the real transport, an incoming message makes its sender known to the receiver.
                     to.AddRemote(message.From, []);
                     to.Running.Receive(message);
                 }

@@ -45,7 +45,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// <summary>Called when a snapshot has arrived, before the member handles it.</summary>
     public Action<SnapshotMetadata>? SnapshotReceived { get; set; }
 
-    /// <summary>Changes the snapshots that this member receives.</summary>
+    /// <summary>Transforms each Raft snapshot that this member receives.</summary>
     public Func<Snapshot, Snapshot> AdjustSnapshot { get; set; } = snapshot => snapshot;
 
     public List<string> Lines { get; } = [];
@@ -60,7 +60,9 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// <summary>If set, transforms each entry of the member list that this member reports to its peers.</summary>
     public Func<ClusterMember, ClusterMember>? ReportedMember { get; set; }
 
-    /// <summary>Whether this member pretends to be Go etcd. If so, it does not run the divergence check itself.</summary>
+    /// <summary>
+    /// Whether this member pretends to be Go etcd. Such a member does not compare its data with that of its peers.
+    /// </summary>
     public bool ImitatesGo { get; set; }
 
     /// <summary>Whether the member ignores requests for its member list, although it is connected.</summary>
@@ -100,7 +102,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     }
 
     /// <summary>
-    /// Attaches a member that was started elsewhere. Call this before the member uses this machine as its transport.
+    /// Makes this machine the host of a member that the caller has created. Call this before that member sends any message.
     /// </summary>
     public void Attach(Member member)
     {

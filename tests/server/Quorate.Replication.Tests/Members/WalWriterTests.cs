@@ -14,8 +14,8 @@ public sealed class WalWriterTests
     private const int Alignment = 8;
 
     /// <summary>
-    /// A follower writes a received snapshot to the WAL together with its commit index and the following entries. If a crash lost
-    /// the commit index but kept the entries, a restart would use the previous snapshot and find a gap before the entries
+    /// A follower writes a received snapshot to the WAL together with the new commit index and the following entries. If a crash
+    /// lost the commit index but kept the entries, a restart would use the previous snapshot and find a gap before the entries
     /// (compare the etcd bug in spec 08 §21, B-39). The test varies the entry size, so that the write ends at different offsets
     /// in a disk sector.
     /// </summary>

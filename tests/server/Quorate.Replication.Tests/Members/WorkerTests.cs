@@ -141,7 +141,7 @@ public sealed class WorkerTests
         }
 
         /// <summary>
-        /// Queues empty work until it runs on the calling thread, which happens only when the worker is asleep.
+        /// Queues no-op work items until one runs on the calling thread, which happens only when the worker is asleep.
         /// </summary>
         public void WaitUntilAsleep()
         {

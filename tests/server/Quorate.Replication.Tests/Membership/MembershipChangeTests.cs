@@ -47,7 +47,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void A_learner_is_added_as_soon_as_enough_voters_are_connected()
+    public void A_learner_can_be_added_right_after_startup_but_not_while_a_voter_is_down()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         ulong id = cluster.Wait(cluster[0].Running.AddMemberAsync(["http://10.0.0.9:2380"], true, CancellationToken.None)).Id;
@@ -60,7 +60,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void While_a_voter_is_suspended_but_still_connected_no_other_voter_can_be_removed()
+    public void While_one_of_three_voters_is_connected_but_unresponsive_no_other_voter_can_be_removed()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);
@@ -75,7 +75,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void A_leader_that_has_just_lost_both_followers_refuses_to_remove_either()
+    public void A_leader_whose_two_followers_have_just_crashed_refuses_to_remove_a_follower()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);

@@ -28,7 +28,7 @@ public sealed class PatchRuleTests
             PatchRule.DifferencesOf("3.5.30")!.Value.Differences);
 
     [Fact]
-    public void The_versions_that_Quorate_advertises_do_not_count_as_outdated() =>
+    public void The_etcd_versions_that_Quorate_advertises_do_not_count_as_outdated_patch_releases() =>
         Assert.All(Enumerable.Range(4, 4), minor =>
             Assert.Null(PatchRule.DifferencesOf(EtcdVersion.FullFor(new Version(3, minor)))));
 

@@ -4,7 +4,8 @@ using Quorate.Replication.Tests.Members;
 namespace Quorate.Replication.Tests.Upkeep;
 
 /// <summary>
-/// A member detects that its keys differ from those of Go members, and stops serving only if it differs from a majority.
+/// A Quorate member detects that its keys differ from those of Go etcd members. It stops serving only if its keys differ from
+/// those of a majority.
 /// </summary>
 public sealed class DivergenceTests
 {
@@ -17,7 +18,7 @@ public sealed class DivergenceTests
     [InlineData("ours", null, 9)]
     [InlineData(null, "theirs", 0)]
     [InlineData(null, "theirs", 9)]
-    public void A_member_whose_data_differs_from_the_majority_stops_within_a_minute_and_names_the_revision(
+    public void A_member_whose_data_differs_from_the_majority_stops_serving_within_a_minute_and_names_the_first_bad_revision(
         string? ours, string? theirs,
         int laterWrites)
     {
@@ -65,7 +66,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void An_extra_revision_is_detected_in_a_cluster_with_etcd_3_4_after_the_next_write()
+    public void In_an_etcd_3_4_cluster_a_member_with_one_revision_too_many_detects_its_divergence_after_the_next_write()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2", machine => machine.CompatVersion = new Version(3, 4));
         cluster.Plant(machine => machine.ImitatesGo ? null : "ours");
@@ -75,7 +76,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_divergence_in_compacted_history_is_reported_with_an_upper_bound_for_its_revision()
+    public void If_a_divergence_began_in_compacted_history_the_report_gives_the_latest_revision_at_which_it_can_have_begun()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.PlantOtherValue();
@@ -86,7 +87,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_large_database_is_not_hashed_but_a_different_revision_is_detected_within_a_minute()
+    public void A_large_database_is_not_hashed_but_a_revision_mismatch_between_members_is_detected_within_a_minute()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2",
             machine => machine.Adjust = options => options with { DivergenceHashBytes = 1 });
@@ -155,7 +156,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_voter_that_is_down_is_left_out_of_the_comparison_until_it_returns()
+    public void A_voter_that_is_down_is_left_out_of_the_divergence_check_until_it_returns()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.MoveLeader(cluster[1]);
@@ -172,7 +173,7 @@ public sealed class DivergenceTests
     [Theory]
     [InlineData("q go1", "go2", false)]
     [InlineData("go1", "q", true)]
-    public void A_learner_does_not_count_towards_the_majority_but_stops_if_its_own_data_differs_from_the_majority(
+    public void A_learner_does_not_count_towards_the_majority_but_stops_serving_if_its_own_data_differs_from_the_majority(
         string voters, string learner, bool stops)
     {
         VirtualCluster cluster = MixedClusters.Start(voters);
@@ -258,7 +259,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_diverged_member_stays_stopped_after_a_power_failure()
+    public void A_diverged_member_still_refuses_to_serve_after_a_power_failure()
     {
         VirtualCluster cluster = Diverged();
         string? reason = ReasonOf(cluster[0]);
@@ -282,7 +283,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_diverged_member_serves_again_after_it_is_recovered_as_a_new_cluster()
+    public void A_diverged_member_serves_again_after_a_start_with_force_new_cluster()
     {
         VirtualCluster cluster = Diverged();
         cluster.Machines.ForEach(machine => machine.Stop());

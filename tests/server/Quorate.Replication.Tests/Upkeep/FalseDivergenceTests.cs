@@ -5,8 +5,8 @@ using Quorate.Replication.Tests.Members;
 namespace Quorate.Replication.Tests.Upkeep;
 
 /// <summary>
-/// Tests cases in which a majority reports different hashes although the keys are the same. None may raise an alarm. The
-/// simulator covers this with random faults too.
+/// Tests cases in which a majority reports other hashes than this member, although all members have the same keys. None of these
+/// cases may raise an alarm. The simulator also tests this with random faults.
 /// </summary>
 public sealed class FalseDivergenceTests
 {
@@ -38,7 +38,7 @@ public sealed class FalseDivergenceTests
         AssertNoAlarm(cluster);
     }
 
-    /// <summary>A peer that restarts between two requests, or installs a snapshot, can report an old revision.</summary>
+    /// <summary>A peer can report an old revision if it installs a snapshot, or restarts between two hash requests.</summary>
     [Fact]
     public void Intermittent_wrong_hashes_raise_no_alarm_however_often_they_recur()
     {
@@ -68,7 +68,7 @@ public sealed class FalseDivergenceTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Hashes_of_a_store_whose_keys_were_all_deleted_after_a_compaction_are_not_compared(bool putsAgain)
+    public void Hashes_are_not_compared_if_all_keys_were_deleted_since_the_last_compaction(bool putsAgain)
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Compact(10);
@@ -85,7 +85,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void Different_stored_hashes_raise_no_alarm_if_the_freshly_computed_hashes_agree()
+    public void Mismatching_hashes_from_a_past_compaction_raise_no_alarm_if_freshly_computed_hashes_agree()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Compact(5);
@@ -95,7 +95,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void Peers_that_report_the_revision_of_a_stored_hash_as_their_current_revision_raise_no_alarm()
+    public void No_alarm_is_raised_if_peers_return_a_past_compaction_hash_with_its_old_revision_as_their_current_revision()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Compact(5);
@@ -121,7 +121,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void A_cluster_without_Go_members_requests_no_hashes()
+    public void A_cluster_without_Go_etcd_members_requests_no_hashes()
     {
         VirtualCluster cluster = MixedClusters.Start("q1 q2 q3");
         int requests = 0;

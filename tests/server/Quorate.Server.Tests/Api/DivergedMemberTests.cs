@@ -17,7 +17,7 @@ public sealed class DivergedMemberTests
         ((int)StatusCode.Unavailable, $"etcdserver: member has diverged: {Reason}");
 
     [Fact]
-    public async Task A_diverged_member_rejects_all_calls_except_those_that_inspect_it()
+    public async Task A_diverged_member_rejects_all_calls_except_diagnostic_ones()
     {
         await using TestServer server = await TestServer.StartAsync();
         var maintenance = new Maintenance.MaintenanceClient(server.Channel);
@@ -36,7 +36,7 @@ public sealed class DivergedMemberTests
     }
 
     [Fact]
-    public async Task Open_watches_lease_renewals_lock_requests_and_election_observers_end_when_the_member_diverges()
+    public async Task When_a_member_diverges_it_ends_its_open_watch_keepalive_lock_and_election_calls()
     {
         await using TestServer server = await TestServer.StartAsync();
         var leases = new Lease.LeaseClient(server.Channel);

@@ -7,8 +7,8 @@ namespace Quorate.Server.Tests.Api;
 public sealed class EarlyEndTests
 {
     /// <summary>
-    /// A peer can report that this member was removed as soon as the peer transport runs, which is before startup has finished.
-    /// The shutdown must wait for the startup, because it cannot join threads that have not been started yet.
+    /// A peer can report this member's removal once the peer transport is running, even before startup has finished. Shutdown
+    /// must then wait for startup, because it cannot join threads that have not been started yet.
     /// </summary>
     [Fact]
     public async Task A_member_that_is_stopped_during_startup_finishes_starting_first()

@@ -38,7 +38,7 @@ public sealed class FreshTokenTests
     }
 
     [Fact]
-    public void A_token_with_a_log_index_in_the_future_is_rejected_without_waiting()
+    public void A_token_whose_Raft_index_is_beyond_the_end_of_the_log_is_rejected_without_waiting()
     {
         Apply(new InternalRaftRequest { AuthEnable = new AuthEnableRequest() });
 

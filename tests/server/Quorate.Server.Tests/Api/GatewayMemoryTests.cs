@@ -83,7 +83,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     [InlineData("{\"}\\\"}\":\"\\\\\"}}", 13)]
     [InlineData("{\"a\":", -1)]
     [InlineData("[{}]", -2)]
-    public void The_end_of_a_JSON_object_is_found_when_it_arrives_byte_by_byte(string json, int end)
+    public void JsonObjectScanner_finds_the_end_of_an_object_that_arrives_byte_by_byte(string json, int end)
     {
         var scanner = default(JsonObjectScanner);
         long length = Encoding.UTF8.GetBytes(json)

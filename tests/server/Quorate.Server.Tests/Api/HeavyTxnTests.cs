@@ -76,7 +76,7 @@ public sealed class HeavyTxnTests
     }
 
     [Fact]
-    public async Task A_user_without_the_permission_does_not_learn_that_a_range_has_too_many_keys()
+    public async Task A_user_without_permission_for_an_oversized_range_gets_PermissionDenied_instead_of_the_size_error()
     {
         await using TestServer server = await StartWithKeysAsync();
         var auth = new Protocol.Auth.AuthClient(server.Channel);
@@ -151,7 +151,7 @@ public sealed class HeavyTxnTests
         return new RequestOp { RequestTxn = new TxnRequest { Compare = { Enumerable.Repeat(all, times) } } };
     }
 
-    /// <param name="widths">The number of operations on each level, from the innermost on.</param>
+    /// <param name="widths">The number of operations on each nesting level, innermost first.</param>
     private static TxnRequest Nest(RequestOp operation, params int[] widths)
     {
         foreach (int width in widths)

@@ -172,7 +172,7 @@ public sealed class HttpEndpointTests
     }
 
     [Fact]
-    public async Task A_member_in_3_5_mode_returns_the_responses_of_etcd_3_5()
+    public async Task A_member_that_emulates_etcd_3_5_returns_the_HTTP_and_gRPC_responses_of_that_version()
     {
         await using TestServer server = await TestServer.StartAsync(options =>
             options with { CompatVersion = new Version(3, 5) });

@@ -50,7 +50,7 @@ public sealed class RefusedCallsTests : IAsyncLifetime
                 Failure(() => full.Keys.Put(new PutRequest { Key = ByteString.CopyFromUtf8("k") })));
         }
 
-        // Expect two new Raft entries: one that raises NOSPACE, and one for this request that lists the alarms.
+        // Expect two new Raft entries: one that raises NOSPACE, and one for the Alarm request on the next line.
         Assert.Equal(AlarmType.Nospace, Assert.Single(maintenance.Alarm(new AlarmRequest()).Alarms).Alarm);
         Assert.Equal(before + 2, full.Member.CommittedIndex);
     }

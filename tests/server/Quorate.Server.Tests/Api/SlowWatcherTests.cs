@@ -52,7 +52,8 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         _time.Advance(MemoryBudget.StallTime);
         await body.ReadExactlyAsync(start.AsMemory(1000), _timeout.Token);
 
-        // This new reservation would be the largest in the budget, so it may evict the watcher only if the watcher has stalled.
+        // This new reservation would be the largest in the memory budget. Such a reservation may evict a watcher only if the
+        // watcher's client has stopped reading.
         using (Reservation other = _accounts.Create().Reserve(evict: null))
         {
             other.TryAdd(Limit - ValueSize);
@@ -99,7 +100,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Previous_values_count_towards_the_size_of_fragments()
+    public async Task Previous_values_count_towards_the_size_of_watch_response_fragments()
     {
         WatchCreateRequest request = await DeleteManyAsync(12);
         request.Fragment = true;
@@ -112,7 +113,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_JSON_response_has_the_same_content_as_the_gRPC_response_wherever_it_is_split_into_chunks()
+    public async Task A_JSON_watch_response_that_spans_many_chunks_has_the_same_content_as_the_gRPC_response()
     {
         var lease = new Lease.LeaseClient(_server.Channel);
         long id = (await lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 3600 })).ID;

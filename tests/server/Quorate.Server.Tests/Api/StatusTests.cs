@@ -10,7 +10,7 @@ namespace Quorate.Server.Tests.Api;
 public sealed class StatusTests
 {
     [Fact]
-    public void A_peer_with_an_old_patch_release_is_reported_as_a_notice_and_not_as_an_error()
+    public void Status_lists_a_peer_with_an_old_etcd_patch_release_under_notices_and_not_under_errors()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster[1].ReportedVersion = "3.5.16";

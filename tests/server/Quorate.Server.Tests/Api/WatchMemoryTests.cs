@@ -17,7 +17,7 @@ public sealed class WatchMemoryTests
     [InlineData("refusal")]
     [InlineData("create and cancel")]
     [InlineData("progress")]
-    public async Task A_stream_takes_requests_only_as_fast_as_its_client_reads_the_answers(string kind)
+    public async Task The_server_reads_the_requests_of_a_watch_stream_only_as_fast_as_the_client_reads_the_responses(string kind)
     {
         const int Requests = 2000;
         var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("a"), WatchId = 1 } };

@@ -7,8 +7,7 @@ namespace Quorate.Server.Tests.Browser;
 public sealed class MemberHistoryTests
 {
     /// <summary>
-    /// A member keeps timestamps for only a limited number of revisions. If a query stored a timestamp, it would push out an
-    /// older one.
+    /// A member remembers the times of a limited number of revisions. If queries added timestamps, they would evict older ones.
     /// </summary>
     [Fact]
     public void A_query_for_revision_timestamps_includes_the_current_revision_but_stores_no_timestamp_for_it()

@@ -104,7 +104,8 @@ public sealed class DiscoveryTests
     [InlineData("30s", "1ms", 30, 1)]
     [InlineData("0s", "0s", -0.001, -0.001)]
     [InlineData("2500000h", "2500000h", -0.001, -0.001)]
-    public void Discovery_keepalive_times_have_a_minimum_and_are_disabled_by_zero_or_a_very_long_time(string time, string timeout,
+    public void Discovery_keepalive_durations_are_raised_to_a_minimum_and_zero_or_a_huge_value_disables_keepalive(
+        string time, string timeout,
         double delay, double limit) =>
         Assert.Equal((TimeSpan.FromSeconds(delay), TimeSpan.FromSeconds(limit)),
             DiscoveryService.KeepAliveOf(

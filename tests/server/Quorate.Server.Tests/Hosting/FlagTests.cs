@@ -75,7 +75,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Removed_flags_are_parsed_as_booleans_and_ignored()
+    public void Flags_that_etcd_has_removed_are_parsed_as_booleans_and_ignored()
     {
         Assert.Equal("m", Parse(["--snapshot", "--v", "--peer-heartbeat-interval=5", "--name=m"]).Name);
         Assert.Equal("\"5\" is not a valid flag", Assert.Throws<OptionsException>(() => Parse(["--snapshot", "5"])).Message);
@@ -383,7 +383,7 @@ public sealed class FlagTests : IDisposable
     [InlineData("election-timeout", "7")]
     [InlineData("tls-min-version", "1.2")]
     [InlineData("v2-deprecation", "not-yet")]
-    public void A_validation_error_in_a_config_file_is_reported_with_its_line_and_key(string key, string value)
+    public void A_validation_error_in_a_config_file_is_reported_with_the_line_number_and_the_key(string key, string value)
     {
         File.WriteAllText(_file, $"name: m\n{key}: {value}\n");
         Assert.EndsWith($"({_file} line 2: {key})", Assert.ThrowsAny<Exception>(() =>

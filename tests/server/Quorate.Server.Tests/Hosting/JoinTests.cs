@@ -60,7 +60,8 @@ public sealed class JoinTests : IDisposable
         "--listen-peer-urls=http://0.0.0.0:7", "--listen-client-urls=http://10.0.0.1:8")]
     [InlineData("http://0.0.0.0:7 http://m.example:7 http://10.0.0.1:8 http://10.0.0.1:8",
         "--initial-advertise-peer-urls=http://m.example:7", "--advertise-client-urls=http://10.0.0.1:8")]
-    public async Task Omitted_urls_are_derived_from_the_given_ones(string expected, params string[] flags)
+    public async Task With_the_join_flag_omitted_listen_and_advertise_urls_are_derived_from_the_given_urls(
+        string expected, params string[] flags)
     {
         (EtcdOptions options, _) =
             await JoinUrls.ApplyAsync(Parse(["--join=http://127.0.0.1:1", .. flags]), new RecordedLog().Log, _limit.Token);
@@ -70,7 +71,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_member_waits_for_its_join_urls_to_resolve_unless_it_has_saved_its_address_from_the_last_start()
+    public async Task A_member_waits_for_its_join_urls_to_resolve_unless_it_saved_its_own_IP_address_at_the_last_start()
     {
         // This host name is too long to be resolved. The second URL represents the member's own host.
         string gone = string.Join('.', Enumerable.Repeat(new string('a', 60), 5));
@@ -136,7 +137,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_learner_that_lost_its_disk_before_it_was_listed_as_started_joins_again_with_a_new_id()
+    public async Task A_learner_that_lost_its_disk_before_it_published_its_client_urls_rejoins_with_a_new_id()
     {
         await using EtcdServer first = await EtcdServer.StartAsync(Embedded("first"), _limit.Token);
         var place = Place.Find();
@@ -213,7 +214,7 @@ public sealed class JoinTests : IDisposable
 
     [Fact]
     [LinuxOnly]
-    public async Task Members_create_and_join_a_cluster_with_their_own_certificates_and_reject_a_caller_without_one()
+    public async Task Members_form_a_cluster_using_their_server_certificates_and_reject_a_client_without_a_certificate()
     {
         using var authority = new TestAuthority(_directory.FullName);
         var place = Place.Find();

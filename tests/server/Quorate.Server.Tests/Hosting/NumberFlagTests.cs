@@ -8,7 +8,7 @@ namespace Quorate.Server.Tests.Hosting;
 /// <summary>Malformed and extreme values of every flag that takes a number or a duration (spec 06 §1.2).</summary>
 public sealed class NumberFlagTests
 {
-    /// <summary>The integer flags, except those with an upper limit, which would reject the large test values.</summary>
+    /// <summary>All integer flags that have no upper limit. A flag with a limit would reject the large test values.</summary>
     public static TheoryData<string> UnlimitedNumbers =>
         [.. NamesOf(FlagKind.Integer, FlagKind.Unsigned)
             .Except(["heartbeat-interval", "election-timeout", "max-concurrent-streams"])];
@@ -23,7 +23,7 @@ public sealed class NumberFlagTests
             value => Assert.StartsWith($"invalid value \"{value}\" for flag -{name}: ",
                 Assert.Throws<FlagException>(() => Parse($"--{name}={value}")).Message, StringComparison.Ordinal));
 
-    /// <summary>Cut to 32 bits, 2147483648 would be negative and 4294967297 would be 1.</summary>
+    /// <summary>If truncated to 32 bits, 2147483648 would become negative and 4294967297 would become 1.</summary>
     [Theory]
     [MemberData(nameof(UnlimitedNumbers))]
     public void A_flag_value_beyond_32_bits_is_not_truncated_to_a_smaller_number(string name)

@@ -36,7 +36,7 @@ public sealed class DeclaredMetricsTests
     }
 
     /// <summary>
-    /// Whether a field, property or method holds or returns a metric, or is a method that updates the metrics of its class.
+    /// Whether the given field or method yields a metric, or is a public Count method of a class whose name ends in "Metrics".
     /// </summary>
     private static bool IsMetric(MemberInfo member) => !member.DeclaringType!.IsDefined(typeof(CompilerGeneratedAttribute))
         && member switch
@@ -53,8 +53,8 @@ public sealed class DeclaredMetricsTests
         || (type.IsGenericType && type.Name.StartsWith("LabeledFamily", StringComparison.Ordinal));
 
     /// <summary>
-    /// Returns the fields that a method reads and the methods that it calls. Leaves out a metric that is fetched only to register
-    /// it and is then discarded.
+    /// Returns the fields that a method reads and the methods that it calls. A metric whose value is discarded does not count as
+    /// used, because such an access only registers the metric.
     /// </summary>
     private static IEnumerable<MemberInfo> UsedBy(MethodBase method)
     {

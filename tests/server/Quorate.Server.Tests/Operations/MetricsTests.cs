@@ -147,7 +147,7 @@ public sealed partial class MetricsTests
             Assert.True(await watch.ResponseStream.MoveNext(default) && watch.ResponseStream.Current.Created);
             Assert.True(await watch.ResponseStream.MoveNext(default) && watch.ResponseStream.Current.Events.Count == 1);
 
-            // The progress response is sent only after the earlier responses have been counted in the metrics.
+            // Wait for a progress response: by the time it is sent, the earlier watch responses have been counted in the metrics.
             await watch.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
             Assert.True(await watch.ResponseStream.MoveNext(default));
         }
@@ -175,7 +175,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public void Histograms_count_cumulatively_and_end_with_infinity()
+    public void Histogram_buckets_are_cumulative_and_the_last_bucket_is_infinity()
     {
         var registry = new MetricRegistry();
         LabeledFamily<Histogram> family = registry.Histograms("h", "Help.", [0.5, 1], "a");

@@ -8,7 +8,7 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class BoundProposalsTests
 {
     [Fact]
-    public async Task A_proposal_valid_for_only_one_Raft_term_is_ignored_by_members_that_do_not_know_its_message_type()
+    public async Task A_proposal_bound_to_one_Raft_term_is_ignored_unless_the_receiver_decodes_its_Quorate_message_type()
     {
         var cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

@@ -8,7 +8,7 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class OutgoingStreamTests
 {
     [Fact]
-    public async Task An_unexpected_write_exception_on_the_thread_that_calls_TrySend_ends_the_stream()
+    public async Task An_outgoing_peer_stream_ends_if_a_write_inside_TrySend_throws_an_unexpected_exception()
     {
         using var stream = new OutgoingStream(isAppendStream: false, new MemberMetrics().ClientSentBytes);
         Task running = stream.RunAsync(new FailingWriter(), output: null, TimeProvider.System, CancellationToken.None);

@@ -10,7 +10,7 @@ public sealed class PeerTransportTests
 {
     /// <summary>
     /// A new member may reuse the address of a removed member, and then receives Raft messages meant for the old member id. etcd
-    /// once accepted them (spec 08 §21, B-42).
+    /// once accepted such messages (spec 08 §21, B-42).
     /// </summary>
     [Fact]
     public async Task A_message_for_another_member_id_is_dropped()
@@ -26,8 +26,8 @@ public sealed class PeerTransportTests
 
     /// <summary>
     /// A new member's first request can arrive just as the Raft entry that adds the member is applied. The request registers the
-    /// sender as a "remote" (as in etcd's rafthttp: a known address that is not yet a peer). It must still become a peer, because
-    /// the transport opens no streams to remotes.
+    /// sender as a "remote" (as in etcd's rafthttp: a known address that is not yet a peer). The sender must still become a peer,
+    /// because the transport opens no streams to remotes.
     /// </summary>
     [Fact]
     public async Task A_member_that_connects_while_it_is_being_added_becomes_a_full_peer()
@@ -60,7 +60,7 @@ public sealed class PeerTransportTests
     /// of the database.
     /// </summary>
     [Fact]
-    public async Task One_snapshot_is_received_at_a_time()
+    public async Task A_member_receives_only_one_snapshot_at_a_time()
     {
         Member member = VirtualCluster.Started("a")[0].Running;
         var transport = new PeerTransport(new SocketsHttpHandler(), TimeProvider.System);

@@ -80,8 +80,8 @@ public sealed class PreCopyTests
     }
 
     /// <summary>
-    /// Copies a database. After each chunk is sent, overwrites all values in the source database, filling them with the number of
-    /// that round of overwrites.
+    /// Copies a database. After each chunk is sent, overwrites every value in the source database with the number of overwrite
+    /// rounds so far.
     /// </summary>
     private static async Task CopyUnderWritesAsync(IFileSystem files, long capacity, Stream records)
     {

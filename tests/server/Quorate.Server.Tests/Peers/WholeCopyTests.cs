@@ -50,7 +50,7 @@ public sealed class WholeCopyTests : IDisposable
     }
 
     [Fact]
-    public async Task A_copy_is_aborted_when_the_database_file_of_the_sender_grows_too_much_and_retries_reuse_the_space()
+    public async Task A_copy_is_aborted_when_the_source_database_file_grows_too_much_and_retries_do_not_grow_it_further()
     {
         long size = _database.Size;
         for (int attempt = 0; attempt < 4; attempt++)

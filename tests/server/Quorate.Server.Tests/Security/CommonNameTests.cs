@@ -14,7 +14,7 @@ public sealed class CommonNameTests
     [InlineData("E=root@example.com, OU=root", "")]
     [InlineData("", "")]
     [InlineData("CN=Jürgen, O=x", "Jürgen")]
-    public void The_user_name_is_taken_only_from_the_common_name_of_the_subject(string subject, string name)
+    public void The_user_name_is_taken_only_from_the_common_name_in_the_certificate_subject(string subject, string name)
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest(subject, key, HashAlgorithmName.SHA256);

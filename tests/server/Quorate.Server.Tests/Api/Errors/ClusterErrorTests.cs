@@ -162,7 +162,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_member_that_stays_far_behind_rejects_writes()
+    public void A_member_whose_applied_index_stays_far_behind_its_commit_index_rejects_writes()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => machine != cluster.Leader);

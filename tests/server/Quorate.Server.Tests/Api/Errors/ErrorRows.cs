@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace Quorate.Server.Tests.Api.Errors;
 
 /// <summary>
-/// The errors in the tables of spec 02 §13 and 03 §1, and the test that produces each. Each of these tests ends by calling
-/// <see cref="Check"/>, which proves that it has really produced its errors.
+/// Lists the errors from the tables of spec 02 §13 and 03 §1, each with the test that produces it. Every such test ends by
+/// calling <see cref="Check"/>, which fails if the test has missed one of its errors.
 /// </summary>
 internal static class ErrorRows
 {
@@ -64,7 +64,7 @@ internal static class ErrorRows
             "auth: authentication failed, password was given for no password user",
             "bcrypt: password length exceeds 72 bytes",
         ]),
-        (nameof(ErrorTableTests.An_outdated_JWT_and_a_verify_only_key_return_etcds_errors),
+        (nameof(ErrorTableTests.Using_an_outdated_JWT_or_logging_in_without_a_JWT_signing_key_returns_etcds_errors),
         [
             "etcdserver: revision of auth store is old",
             "auth: token signing attempted with verify-only key",
@@ -76,7 +76,8 @@ internal static class ErrorRows
         ]),
         (nameof(ErrorTableTests.A_client_API_version_that_is_not_UTF8_is_rejected), ["etcdserver: invalid client api version"]),
         (nameof(ErrorTableTests.A_watch_that_the_client_cancels_ends_with_watch_canceled), ["etcdserver: watch canceled"]),
-        (nameof(ClusterErrorTests.A_member_that_stays_far_behind_rejects_writes), ["etcdserver: too many requests"]),
+        (nameof(ClusterErrorTests.A_member_whose_applied_index_stays_far_behind_its_commit_index_rejects_writes),
+            ["etcdserver: too many requests"]),
         (nameof(ClusterErrorTests.Requests_fail_as_not_capable_until_the_cluster_version_is_known), ["etcdserver: not capable"]),
         (nameof(ClusterErrorTests.A_learner_rejects_linearizable_reads_and_serves_serializable_ones),
             ["etcdserver: rpc not supported for learner"]),
@@ -99,7 +100,7 @@ internal static class ErrorRows
             ["etcdserver: member ID already exist"]),
         (nameof(Tenants.LimitServiceTests.Every_kind_of_write_over_a_limit_is_rejected_with_the_name_of_the_limit),
             ["etcdserver: limit exceeded"]),
-        (nameof(DivergedMemberTests.A_diverged_member_rejects_all_calls_except_those_that_inspect_it),
+        (nameof(DivergedMemberTests.A_diverged_member_rejects_all_calls_except_diagnostic_ones),
             ["etcdserver: member has diverged"]),
         (nameof(ErrorTableTests.A_put_above_the_gRPC_message_limit_is_rejected),
             ["grpc: received message larger than max"]),

@@ -6,7 +6,7 @@ namespace Quorate.Server.Tests.Api.Errors;
 public sealed class ErrorRowsTests
 {
     [Fact]
-    public void Every_error_has_a_test_that_produces_it()
+    public void Every_etcd_error_has_a_test_that_produces_it()
     {
         IEnumerable<string> known = typeof(EtcdErrors).GetProperties(BindingFlags.Public | BindingFlags.Static)
             .Select(error => ((EtcdException)error.GetValue(null)!).Message);

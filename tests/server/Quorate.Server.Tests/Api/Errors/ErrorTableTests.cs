@@ -161,7 +161,7 @@ public sealed class ErrorTableTests
 
     [Fact]
     [NotUnderWine]
-    public async Task An_outdated_JWT_and_a_verify_only_key_return_etcds_errors()
+    public async Task Using_an_outdated_JWT_or_logging_in_without_a_JWT_signing_key_returns_etcds_errors()
     {
         DirectoryInfo directory = Directory.CreateTempSubdirectory("quorate-tokens-");
         using var pair = RSA.Create(2048);
@@ -202,8 +202,8 @@ public sealed class ErrorTableTests
         Check((9, "etcdserver: no inflight downgrade job", () =>
             Downgrade(old, DowngradeRequest.Types.DowngradeAction.Cancel, "")));
 
-        // Enabling the downgrade lowers the cluster version from 3.7 to 3.6 in the background. The valid target is therefore 3.6
-        // or 3.5, depending on timing, so try both.
+        // Enabling the downgrade lowers the cluster version from 3.7 to 3.6 in the background. The target version that Validate
+        // accepts is therefore 3.6 or 3.5, depending on timing, so try both.
         await using TestServer server = await TestServer.StartAsync();
         Downgrade(server, DowngradeRequest.Types.DowngradeAction.Enable, "3.6");
         string[] outcomes = [.. ((string[])["3.6", "3.5"]).Select(version =>

@@ -71,7 +71,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void The_first_write_after_a_new_limit_or_a_compaction_is_checked_against_the_actual_usage()
+    public void The_first_write_after_setting_a_limit_or_compacting_is_checked_against_the_up_to_date_usage()
     {
         var put = new PutRequest { Key = Bytes("/a/k"), Value = Bytes(new string('v', 932)) };
         _server.Keys.Put(put);
@@ -84,7 +84,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Setting_a_limit_replaces_all_roles_that_store_it_and_repeating_the_request_keeps_tokens_valid()
+    public void LimitSet_replaces_all_old_roles_that_store_the_limit_and_an_identical_second_call_invalidates_no_tokens()
     {
         // Create two roles for the same limit, as an interrupted change of the limit would leave them.
         _auth.RoleAdd(new AuthRoleAddRequest { Name = "quorate-limit:leases=20:a" });

@@ -92,7 +92,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_key_with_a_pending_put_still_counts_towards_the_key_limit_after_the_key_is_deleted()
+    public void A_deleted_key_still_counts_towards_the_key_limit_while_a_put_of_that_key_is_pending()
     {
         Set("keys=2:/a/");
         Assert.True(Passes(Put("/a/1")));
@@ -108,7 +108,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_put_with_ignore_value_is_charged_for_the_previous_value_even_if_its_write_is_still_pending()
+    public void A_put_with_ignore_value_is_charged_for_the_previous_value_even_if_the_put_of_that_value_is_still_pending()
     {
         Set("bytes=2500:/a/");
         InternalRaftRequest Again() => new() { Put = new PutRequest { Key = Bytes("/a/k"), IgnoreValue = true } };
@@ -119,7 +119,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_transaction_is_charged_for_its_larger_branch_including_nested_puts_and_deletes_are_always_allowed()
+    public void A_transaction_is_charged_for_the_puts_of_its_larger_branch_at_any_depth_but_not_for_deletes()
     {
         static RequestOp Op(string key) => new() { RequestPut = Put(key).Put };
         InternalRaftRequest Txn() => new()
@@ -140,7 +140,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_key_counts_towards_every_matching_prefix_and_can_be_overwritten_at_the_limit()
+    public void A_key_counts_towards_the_limit_of_every_matching_prefix_and_can_be_overwritten_when_a_limit_is_reached()
     {
         Set("keys=3:/a", "keys=1:/a/b/", "keys=0:/a/b/c", "keys=0:/0");
         string[] keys = ["/a/b/c1", "/a/b/d", "/a/b/e", "/a/c", "/a", "/a/d", "/a/b/d", "/b", "/"];
@@ -148,7 +148,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void The_write_allowance_refills_over_time_and_a_large_transaction_delays_later_writes()
+    public void A_transaction_that_exceeds_the_write_rate_limit_blocks_later_writes_until_enough_time_has_passed()
     {
         Set("writes-per-second=2:u");
         var large = new InternalRaftRequest { Txn = new TxnRequest(), Header = Put("").Header };
