@@ -13,7 +13,7 @@ public sealed class OldClientTests
     [Interop]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task The_server_accepts_an_endpoint_with_a_scheme_from_old_etcdctl_versions(string version)
+    public async Task The_server_accepts_old_etcdctl_versions_that_send_a_URL_scheme_in_the_authority_header(string version)
     {
         string etcdctl = Programs.Go(version, "etcdctl");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);

@@ -56,7 +56,7 @@ public sealed class RecipeInteropTests
 
     [Fact]
     [Interop]
-    public async Task The_election_service_and_etcdctl_elect_share_one_leader()
+    public async Task The_election_service_and_the_etcdctl_elect_command_agree_on_the_leader()
     {
         string go = Programs.Go("3.5", "etcdctl");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);

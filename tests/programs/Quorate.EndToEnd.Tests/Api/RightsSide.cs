@@ -74,7 +74,8 @@ internal sealed class RightsSide : IDisposable
     }
 
     /// <summary>
-    /// Sends a request over gRPC and to each of its gateway paths. Returns "ok", or the error's code and message.
+    /// Sends a request over gRPC and to each JSON gateway path of its method. Returns "ok" or the error's code and message,
+    /// followed by any gateway result that differs.
     /// </summary>
     public async Task<string> AskAsync(string caller, string method, IMessage request)
     {

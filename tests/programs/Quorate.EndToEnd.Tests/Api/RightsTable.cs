@@ -7,12 +7,12 @@ using Quorate.Protocol.Locks;
 namespace Quorate.EndToEnd.Tests.Api;
 
 /// <summary>
-/// One request for every method, with the permission that it needs. No request changes state that another depends on: keys
-/// begin with k, and the lease and member IDs do not exist.
+/// One request for every gRPC method, with the permission that the request needs. No request changes state that another request
+/// depends on: keys begin with k, and the lease and member IDs do not exist.
 /// </summary>
 internal static class RightsTable
 {
-    /// <summary>All lock and campaign requests share this lease, so that none blocks on another.</summary>
+    /// <summary>All lock and campaign requests share this lease, so that they do not block each other.</summary>
     public const long Lease = 0x1000;
 
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("k");

@@ -27,12 +27,12 @@ internal sealed class BackupInProcess : RunReport, IAsyncDisposable
 
     public FaultyStore Store { get; }
 
-    /// <summary>How often the backup has processed a change or a tick of its clock.</summary>
+    /// <summary>The number of times that the backup has processed a change or a timer tick.</summary>
     public long Rounds => Volatile.Read(ref _rounds);
 
     /// <summary>
-    /// Whether the backup has done work since Rounds had the given value, has received the given revision, and is not taking a
-    /// snapshot.
+    /// Whether the backup is idle and caught up: Rounds exceeds the given round, the given revision has been received, and no
+    /// snapshot is in progress.
     /// </summary>
     public bool IsDone(long round, long revision) =>
         Rounds > round && Volatile.Read(ref _received) >= revision && !_takesSnapshot;
@@ -48,7 +48,8 @@ internal sealed class BackupInProcess : RunReport, IAsyncDisposable
     public override void ShowSnapshot(string step, long done, long total) => _takesSnapshot = step.Length > 0;
 
     /// <summary>
-    /// Stops the backup as a signal does. If its store is failing, nothing more is saved, which simulates a kill.
+    /// Stops the backup gracefully, as SIGTERM does. If writes to the backup store are failing, nothing more is saved, which
+    /// simulates a kill.
     /// </summary>
     public async ValueTask DisposeAsync()
     {

@@ -3,7 +3,8 @@ using Quorate.Backup.Stores;
 namespace Quorate.EndToEnd.Tests.Backups;
 
 /// <summary>
-/// A backup store whose writes can hang or fail. After a permanent failure, it has the files that a killed backup would leave.
+/// A backup store whose writes can be made to hang or fail. Once writes fail, the store holds the same files that a killed backup
+/// process would leave.
 /// </summary>
 internal sealed class FaultyStore(IBackupStore inner) : IBackupStore
 {
@@ -19,7 +20,7 @@ internal sealed class FaultyStore(IBackupStore inner) : IBackupStore
     public void Stall() => _runs.Reset();
 
     /// <param name="steps">
-    /// The number of steps before the fault. Each write has two steps: it takes effect, and it is acknowledged.
+    /// The number of steps before writes start to fail. Each write counts as two steps: taking effect, and being acknowledged.
     /// </param>
     public void FailAfter(int steps)
     {

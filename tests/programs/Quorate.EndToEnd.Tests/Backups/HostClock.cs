@@ -16,7 +16,7 @@ internal sealed class HostClock : TimeProvider
     /// <summary>The true time, in milliseconds since 1970.</summary>
     public long Now => _true.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>By how many milliseconds the host's clock is ahead.</summary>
+    /// <summary>How many milliseconds the host's clock is ahead of the true time.</summary>
     public long Offset
     {
         get => Volatile.Read(ref _offset);

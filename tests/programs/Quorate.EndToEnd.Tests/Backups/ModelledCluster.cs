@@ -8,8 +8,8 @@ using Quorate.Server.Hosting;
 namespace Quorate.EndToEnd.Tests.Backups;
 
 /// <summary>
-/// A member inside the test process. This class makes random changes to it, and tracks the expected state in a model instead of
-/// reading it back.
+/// Runs a single member inside the test process and makes random changes to its data. The expected state is tracked in a model
+/// instead of being read back from the member.
 /// </summary>
 internal sealed class ModelledCluster(Random random, Timeline timeline, Action<string> log) : IAsyncDisposable
 {
@@ -36,7 +36,7 @@ internal sealed class ModelledCluster(Random random, Timeline timeline, Action<s
 
     private EtcdClient Client => _client!;
 
-    /// <summary>Replaces the cluster by one with the same addresses and ids.</summary>
+    /// <summary>Stops the member, and starts a new cluster with the same addresses and IDs on the given data directory.</summary>
     /// <param name="state">The state that the data directory contains.</param>
     public async Task ReplaceAsync(string directory, ClusterState state)
     {

@@ -8,8 +8,8 @@ using Quorate.Backup.Verification;
 namespace Quorate.EndToEnd.Tests.Backups;
 
 /// <summary>
-/// Makes random changes and injects faults into a cluster and its backup, and restores the backup in between. The seed determines
-/// the steps, but not how far the backup gets between them, so every check must hold at any speed.
+/// Makes random changes to a cluster, injects faults into the cluster and its backup, and checks restores along the way. The seed
+/// determines the steps but not the backup's progress between steps, so every check must hold at any speed.
 /// </summary>
 internal sealed class RandomBackupRun : IAsyncDisposable
 {
@@ -99,7 +99,8 @@ internal sealed class RandomBackupRun : IAsyncDisposable
     private void Note(string line) => _log.Enqueue($"{HostClock.Text(_clock.Now)}: {line}");
 
     /// <summary>
-    /// Advances the clock. The backup gets a chance to catch up before and after, but no check requires it to.
+    /// Advances the fake clock. Before and after, waits briefly for the backup to catch up, but does not fail if the backup stays
+    /// behind.
     /// </summary>
     private async Task PassAsync(long milliseconds)
     {
@@ -152,7 +153,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         Assert.Empty(BackupCheck.Run(BackupCatalog.Load(_store), maxAge: null, _clock, _ => { }, (_, _, _) => { }));
     }
 
-    /// <summary>Usually restores a recent point in time, because old ones have expired.</summary>
+    /// <summary>Restores to a random point in time, usually a recent one, because the backup deletes old data.</summary>
     private Restorer.Restored? RestoreAnyMoment(bool keepsRevision = true)
     {
         if (_lastRestore is { } first)
@@ -196,7 +197,10 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         Note($"the host's clock is {_clock.Offset / Tick} s ahead");
     }
 
-    /// <summary>Suspends a running backup for a while. If the backup is stopped, lets days pass.</summary>
+    /// <summary>
+    /// Advances the clock in one jump: by seconds if the backup is running, as if it had been suspended, or by up to nine days if
+    /// the backup is stopped.
+    /// </summary>
     private void Pause()
     {
         long length = _random.Next(5, 90) * (_backup is null ? (long)Day / 10 : Tick);

@@ -4,7 +4,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Backups;
 
 /// <summary>
-/// QUORATE_FIRST_SEED sets the first seed, QUORATE_SEEDS the number of seeds, and QUORATE_STEPS the steps of each.
+/// Tests backup and restore under random changes and faults. QUORATE_FIRST_SEED sets the first seed, QUORATE_SEEDS the number of
+/// seeds, and QUORATE_STEPS the number of steps per seed.
 /// </summary>
 [Long]
 public sealed class RandomBackupTests : IDisposable
@@ -14,12 +15,12 @@ public sealed class RandomBackupTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public Task Each_restore_from_a_folder_matches_the_cluster_at_that_time_or_reports_why_not() =>
+    public Task Each_restore_from_a_folder_matches_the_cluster_state_at_the_requested_point_or_reports_why_not() =>
         RunAsync(first: 1, count: 2, steps: 150, seed => new StoreOptions($"{_folder}/backup-{seed}"));
 
     [Fact]
     [Interop]
-    public async Task Each_restore_from_S3_matches_the_cluster_at_that_time_or_reports_why_not()
+    public async Task Each_restore_from_S3_matches_the_cluster_state_at_the_requested_point_or_reports_why_not()
     {
         await using S3Server server = await S3Server.StartAsync("rclone", $"{_folder}/s3");
         await RunAsync(first: 3, count: 1, steps: 40,

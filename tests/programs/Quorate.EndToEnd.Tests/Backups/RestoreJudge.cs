@@ -14,11 +14,14 @@ namespace Quorate.EndToEnd.Tests.Backups;
 internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClock clock, long keep, Action<string> log)
 {
     /// <summary>
-    /// The time of a change may be recorded up to two ticks of the backup's timer (in milliseconds) too late without a warning.
+    /// How many milliseconds late the backup may timestamp a change without a warning: two ticks of the backup's timer.
     /// </summary>
     private const long Tolerance = 2000;
 
-    /// <summary>The number of the last history that the operator has accepted.</summary>
+    /// <summary>
+    /// The number of the newest backup history that the operator has accepted. Older histories may be deleted. The backup starts
+    /// a new history whenever the cluster is restored or wiped.
+    /// </summary>
     public int Accepted { get; set; }
 
     /// <summary>The number of restores that printed no warning about possible differences from the requested state.</summary>
@@ -29,8 +32,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     public int Refused { get; private set; }
 
     /// <summary>
-    /// Whether the backup must be able to restore a moment: the backup was following the cluster at that time, and the moment is
-    /// within the --keep period.
+    /// Whether a restore to the given moment must succeed: the backup was recording the cluster at that time, and the moment is
+    /// within the --keep retention period.
     /// </summary>
     public bool IsCovered(Moment moment) => timeline.HistoryOf(moment) is not null && moment.Start >= clock.Now - keep;
 
@@ -57,8 +60,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Restores to the revision of the given moment and checks the result. The restore request specifies the backup history that
-    /// contains the moment, if the timeline knows it.
+    /// Restores to the revision of the given moment and checks the result. Revisions can repeat after a cluster is restored, so
+    /// the request also selects the moment's backup history, if known.
     /// </summary>
     public Restored? CheckRevision(Moment moment, bool keepsRevision = true)
     {
@@ -76,8 +79,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Checks that a backup history ends with the cluster's current state. Returns false while the backup is uncertain about the
-    /// users and roles.
+    /// Checks that restoring the end of the given backup history yields the cluster's current state. Returns false if the restore
+    /// warns that its users and roles may be inaccurate.
     /// </summary>
     public bool HasPresent(string history)
     {
@@ -88,7 +91,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Checks that restoring the latest state prints a warning if the cluster was wiped or reset to an older state.
+    /// Checks a restore of the latest state. The restore must be rejected if the cluster was wiped or reset to an older state,
+    /// and must otherwise match the cluster.
     /// </summary>
     public void CheckLatest(bool hasGoneBack)
     {
@@ -119,7 +123,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Checks that restoring with the token from the first restore gives the same data, however the backup has changed since.
+    /// Repeats an earlier restore by passing its token to --point. Unless the needed backup files are gone, both restores must
+    /// give the same data.
     /// </summary>
     public void CheckToken(Restored first)
     {
@@ -168,8 +173,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
             == (restored.Result.GuessedLeases.Contains(id) ? BackupRestore.DefaultLeaseSeconds : moment.State.Leases[id]))),
             "leases");
 
-        // Even if the restore warns about its time or its users, the users and roles must match some state that the cluster has
-        // had.
+        // Even if the restore warns that its point in time or its users are uncertain, the restored users and roles must match
+        // some past or present state of the cluster.
         bool hasDoubts = restored.Result.AreAccountsUncertain || restored.Point!.IsUncertain;
         Require((hasDoubts ? timeline.Moments : ofAccounts ?? matching)
             .Any(moment => moment.State.Accounts.SetEquals(state.Accounts)), "accounts");

@@ -16,10 +16,10 @@ internal sealed class Timeline(HostClock clock)
 
     public void BeginCluster(ClusterState state) => Add(state, _moments.Count == 0 ? 1 : Last.Cluster + 1);
 
-    /// <summary>Records a new state. It must also be called after the host's clock was changed.</summary>
+    /// <summary>Records a new cluster state. Also call this method after adjusting the host's clock.</summary>
     public void Add(ClusterState state) => Add(state, Last.Cluster);
 
-    /// <summary>Records that the given backup history has saved the current state.</summary>
+    /// <summary>Records that the backup has reported the current cluster state as saved in the given backup history.</summary>
     public void AddPromise(string history)
     {
         Add(Last.State);
@@ -30,8 +30,8 @@ internal sealed class Timeline(HostClock clock)
     public long EndOf(Moment moment) => moment == Last ? clock.Now : _moments[moment.Index + 1].Start;
 
     /// <summary>
-    /// Returns the moments during which the host's clock showed the given time, and the moments that ended at most the tolerance
-    /// before that time.
+    /// Returns the moments (periods with one cluster state) during which the host's clock showed the given time. Also returns
+    /// those that ended up to <paramref name="tolerance"/> milliseconds earlier.
     /// </summary>
     public IEnumerable<Moment> At(long shown, long tolerance) =>
         _moments.Where(moment => moment.Start <= shown - moment.Offset).SelectMany(moment =>
@@ -48,8 +48,8 @@ internal sealed class Timeline(HostClock clock)
         .FirstOrDefault(group => group.First().Moment.Index <= moment.Index && moment.Index <= group.Last().Moment.Index)?.Key;
 
     /// <summary>
-    /// Whether a change of the clock may have made a time ambiguous. The backup only knows that the clock changed between two of
-    /// its records.
+    /// Whether the given time is so close to an adjustment of the host's clock that it may be ambiguous. The backup cannot tell
+    /// exactly when the clock was adjusted, only between which two of its records.
     /// </summary>
     public bool IsNearClockStep(long shown) => _moments.Zip(_moments.Skip(1)).Any(step => step.First.Offset != step.Second.Offset
         && shown >= (_promises.LastOrDefault(each => each.Moment.Index < step.Second.Index)?.Moment ?? _moments[0]).Start
@@ -61,9 +61,11 @@ internal sealed class Timeline(HostClock clock)
         _moments.Add(new Moment(_moments.Count, cluster, state, clock.Now, clock.Offset));
 
     /// <summary>A period in which the cluster's state did not change and the host's clock was not adjusted.</summary>
-    /// <param name="Cluster">Increases with each restore and each loss of all data.</param>
+    /// <param name="Cluster">
+    /// The cluster's generation number, which increases with each restore and each loss of all data.
+    /// </param>
     /// <param name="Start">When the period began, in true time rather than by the host's clock.</param>
-    /// <param name="Offset">By how much the host's clock was ahead.</param>
+    /// <param name="Offset">How many milliseconds the host's clock was ahead of the true time.</param>
     public sealed record Moment(int Index, int Cluster, ClusterState State, long Start, long Offset)
     {
         public override string ToString() => $"cluster {Cluster} from {HostClock.Text(Start)}, {State}";

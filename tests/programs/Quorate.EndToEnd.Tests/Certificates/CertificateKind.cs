@@ -1,6 +1,6 @@
 namespace Quorate.EndToEnd.Tests.Certificates;
 
-/// <summary>A test certificate, and the roles in which it must be accepted.</summary>
+/// <summary>A test certificate, and whether it is valid as a server certificate and as a client certificate.</summary>
 /// <param name="AsServer">Whether clients accept it as a server certificate.</param>
 /// <param name="AsClient">Whether servers accept it as a client certificate.</param>
 /// <param name="Chain">The certificate chain in PEM format.</param>

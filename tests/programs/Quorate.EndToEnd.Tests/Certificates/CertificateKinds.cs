@@ -17,7 +17,9 @@ public sealed class CertificateKinds
 
     private readonly List<CertificateKind> _all = [];
 
-    /// <param name="issuerUrl">The download URL of the intermediate CA. No program may fetch it.</param>
+    /// <param name="issuerUrl">
+    /// The download URL of the intermediate CA, as embedded in a certificate. No program under test may fetch this URL.
+    /// </param>
     public CertificateKinds(IPAddress address, string issuerUrl)
     {
         X509Extension here = Names(address), both = Usages(ForServers, ForClients), authority = Issuer.Authority();

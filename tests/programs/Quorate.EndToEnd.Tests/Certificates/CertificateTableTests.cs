@@ -10,8 +10,8 @@ using Quorate.Transport.Tls;
 namespace Quorate.EndToEnd.Tests.Certificates;
 
 /// <summary>
-/// Presents each kind of certificate to each program that verifies certificates. The tests also run against Go etcd if it
-/// is installed, which confirms that the expected results match its behaviour.
+/// Presents each kind of certificate to each program that verifies certificates. The tests also run against Go etcd if it is
+/// installed, to confirm that Go etcd gives the expected results too.
 /// </summary>
 [Long]
 public sealed class CertificateTableTests : IDisposable
@@ -141,7 +141,8 @@ public sealed class CertificateTableTests : IDisposable
     }
 
     /// <summary>
-    /// In TLS 1.3 the rejection reaches the client after the handshake, where it is easily mistaken for a lost connection.
+    /// In TLS 1.3, a client learns only after the handshake that its certificate was rejected, so the rejection is easily
+    /// mistaken for a lost connection.
     /// </summary>
     [Fact]
     [Interop]

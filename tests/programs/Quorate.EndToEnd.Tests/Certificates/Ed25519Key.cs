@@ -5,7 +5,7 @@ using Org.BouncyCastle.Crypto.Signers;
 
 namespace Quorate.EndToEnd.Tests.Certificates;
 
-/// <summary>An Ed25519 key for certificates and their signatures (RFC 8032, RFC 8410). .NET has no type for it.</summary>
+/// <summary>An Ed25519 key that signs certificates (RFC 8032, RFC 8410). .NET has no built-in Ed25519 support.</summary>
 public sealed class Ed25519Key : X509SignatureGenerator
 {
     private static readonly byte[] s_algorithm = Convert.FromHexString("300506032b6570");

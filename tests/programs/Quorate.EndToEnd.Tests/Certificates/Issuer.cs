@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Quorate.EndToEnd.Tests.Certificates;
 
-/// <summary>A certificate with its key, which can sign other certificates whether or not it is a valid CA.</summary>
+/// <summary>A certificate and its private key. It can sign other certificates even if it is not a valid CA.</summary>
 /// <param name="Certificate">The certificate, without the private key.</param>
 /// <param name="Signer">Signs with the private key.</param>
 /// <param name="KeyPem">The private key in PEM format.</param>

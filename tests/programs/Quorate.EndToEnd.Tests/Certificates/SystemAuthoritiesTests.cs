@@ -35,7 +35,7 @@ public sealed class SystemAuthoritiesTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task With_cacert_the_system_CA_file_is_not_opened_but_a_child_process_still_inherits_its_path()
+    public async Task Etcdctl_with_cacert_does_not_open_the_system_CA_file_but_still_passes_SSL_CERT_FILE_to_child_processes()
     {
         // The system CA file is a named pipe without a writer, so a program that opens it hangs.
         string pipe = $"{_directory}/pipe";

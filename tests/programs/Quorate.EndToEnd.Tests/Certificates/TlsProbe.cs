@@ -7,8 +7,8 @@ using Quorate.Transport.Tls;
 namespace Quorate.EndToEnd.Tests.Certificates;
 
 /// <summary>
-/// A TLS server that presents one certificate and records whether a client accepts it, that is, sends data after the
-/// handshake.
+/// A TLS server that presents one certificate and records whether a client accepts the certificate. Sending data after the
+/// handshake counts as acceptance.
 /// </summary>
 public sealed class TlsProbe : IAsyncDisposable
 {

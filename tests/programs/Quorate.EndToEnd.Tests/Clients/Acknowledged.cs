@@ -17,7 +17,7 @@ internal static class Acknowledged
             catch (EtcdException error) when (error.Code is StatusCode.Unavailable or StatusCode.Internal
                 or StatusCode.DeadlineExceeded or StatusCode.Cancelled)
             {
-                // The write failed because its member was killed. Retry it.
+                // The member that received the write was killed, so retry the write.
             }
         }
     }

@@ -85,8 +85,8 @@ public sealed class ClientFailoverTests
     }
 
     /// <summary>
-    /// Increments a counter under a lock, so two simultaneous holders would lose an increment. A write is retried if its
-    /// response is lost, and the transaction's condition rejects a delayed write once the lock is released.
+    /// Repeatedly increments a counter under a lock. Two simultaneous lock holders would lose an increment. Each increment is
+    /// conditional on holding the lock, so a delayed duplicate of a retried write cannot apply after the release.
     /// </summary>
     private static async Task<int> WorkAsync(EtcdClient client, int number, CancellationToken ending)
     {

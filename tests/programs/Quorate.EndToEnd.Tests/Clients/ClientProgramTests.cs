@@ -3,7 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>
-/// Runs a script for each third-party client library. It must print the same against Quorate as against Go etcd.
+/// Runs a script for each third-party client library. Each script must print the same output against Quorate as against Go etcd.
 /// </summary>
 [Interop]
 public sealed class ClientProgramTests

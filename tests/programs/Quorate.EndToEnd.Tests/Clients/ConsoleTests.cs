@@ -18,7 +18,7 @@ public sealed class ConsoleTests
         string[] programs = [Programs.Etcd, Programs.Etcd, Programs.Etcd];
         await using TestCluster cluster = await TestCluster.StartAsync(programs, NoOtherSite);
 
-        // The new voting member uses another port on the first member's IP address, which no other test uses.
+        // The new voting member listens on another port of the first member's IP address. No other test uses that address.
         await RunAsync(cluster, "otherSite", "startCommands", "joinLine",
             $"add m-voter http://{cluster.Members[0].Host.Address}:2381 voter {NoOtherSite}", "remove m-voter",
             $"add m-learner {Host.Loopback().PeerUrl} learner --quota-backend-bytes=104857600", "lowestQuota m-learner",
@@ -135,7 +135,7 @@ public sealed class ConsoleTests
     /// The console's files are embedded in the executable and downloaded on every first visit, so they must stay small.
     /// </summary>
     [Fact]
-    public void The_whole_console_is_below_186_KB()
+    public void The_files_of_the_web_console_total_less_than_186_KB()
     {
         long size = Directory.EnumerateFiles(Folder, "*", SearchOption.AllDirectories)
             .Where(file => !file.Contains("node_modules", StringComparison.Ordinal) && !file.EndsWith("eslint.config.js",

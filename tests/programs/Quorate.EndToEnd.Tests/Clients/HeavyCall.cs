@@ -4,9 +4,9 @@ namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>A call whose request or response is large.</summary>
 /// <param name="Method">The name of the gRPC method, with its service.</param>
-/// <param name="Path">The path of the JSON gateway.</param>
+/// <param name="Path">The method's URL path in the JSON gateway.</param>
 /// <param name="Count">How many of these calls are made at once.</param>
-/// <param name="Request">Returns the request of the call with this number.</param>
+/// <param name="Request">Creates the request for a call, given the call's index.</param>
 internal sealed record HeavyCall(string Method, string Path, int Count, Func<int, IMessage> Request)
 {
     /// <summary>Whether the client withholds the last byte of the request.</summary>

@@ -18,7 +18,8 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
     private const string Shortages = "quorate_memory_budget_shortages_total";
 
     /// <summary>
-    /// If the server runs short of memory, the test waits only for this many calls to be answered, instead of all.
+    /// How many calls the test waits for once the server reports a memory shortage. Without a shortage, the test waits for all
+    /// calls.
     /// </summary>
     private const int FewCalls = 4;
 
@@ -71,7 +72,7 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
             Assert.All(unread.Outcomes, outcome => Assert.True(outcome is "begun" or "refused" or "broken off", outcome));
         }
 
-        // Allow a little memory for a connection that is still open, and for the proxy's cache.
+        // The memory in use must drop to almost zero. A connection that is still open and the proxy's cache may keep a little.
         await Eventually.HoldsAsync(async () =>
             await servers.MetricAsync(isProxy: false, Used) + await servers.MetricAsync(isProxy: true, Used) < 100_000,
             () => $"memory was not given back. {servers.Output}");
@@ -81,7 +82,7 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
     [Theory]
     [InlineData("gRPC")]
     [InlineData("proxy")]
-    public async Task Clients_that_keep_reading_get_all_range_results_and_watch_events_even_beyond_the_memory_budget(
+    public async Task Clients_that_keep_reading_get_all_range_results_and_watch_events_even_if_these_exceed_the_memory_budget(
         string route)
     {
         await servers.EnsureRunningAsync();
@@ -155,7 +156,7 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
 
         public string Url => _member.Host.ClientUrl;
 
-        /// <summary>Without TLS, a member's HTTP/2 answers only gRPC.</summary>
+        /// <summary>The member's TLS URL. JSON over HTTP/2 needs TLS, because cleartext HTTP/2 serves only gRPC.</summary>
         public string SecureUrl => _secure.ClientUrl;
 
         public string ProxyUrl => _proxyHost.ClientUrl;
@@ -181,7 +182,7 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
         }
 
         /// <summary>
-        /// Restarts the programs that are not running, so that a test case that crashes one does not make the other cases fail.
+        /// Restarts the member or the proxy if it has exited, so that a crash in one test case does not fail the other cases.
         /// </summary>
         public async Task EnsureRunningAsync()
         {

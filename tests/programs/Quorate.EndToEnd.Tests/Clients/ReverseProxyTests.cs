@@ -4,8 +4,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>
-/// Debian's nginx and haproxy in front of three members: Go's etcdctl, curl and nghttp work through them, also with the largest
-/// requests, and continue to work when a member dies.
+/// Puts Debian's nginx or haproxy in front of three members. Go's etcdctl, curl and nghttp must work through the proxy, even with
+/// requests of the maximum size and after a member dies.
 /// </summary>
 [Interop]
 public sealed class ReverseProxyTests : IDisposable

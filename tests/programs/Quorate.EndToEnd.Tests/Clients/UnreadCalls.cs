@@ -8,11 +8,13 @@ using Google.Protobuf;
 
 namespace Quorate.EndToEnd.Tests.Clients;
 
-/// <summary>A client that makes many heavy calls at once, and reads only the start of each response.</summary>
+/// <summary>
+/// A client that makes many calls with large requests or responses at once, and reads only the start of each response.
+/// </summary>
 internal sealed class UnreadCalls : IAsyncDisposable
 {
     /// <summary>
-    /// The number of bytes to read from each response. It exceeds the size of the message that confirms a watch.
+    /// The number of bytes to read from each response: enough to get past a watch's "created" response to its events.
     /// </summary>
     private const int StartSize = 1024;
 
@@ -23,7 +25,10 @@ internal sealed class UnreadCalls : IAsyncDisposable
         SslOptions = { RemoteCertificateValidationCallback = (_, certificate, _, _) => certificate is not null },
     });
 
-    /// <summary>Responses and sockets. An HTTP/2 stream stays open after a cancelled read, until it is disposed.</summary>
+    /// <summary>
+    /// The responses and sockets to dispose at the end. Canceling a read does not close an HTTP/2 stream, but disposing the
+    /// response does.
+    /// </summary>
     private readonly ConcurrentQueue<IDisposable> _open = [];
     private readonly Task[] _calls;
     private int _uploaded;
@@ -50,7 +55,8 @@ internal sealed class UnreadCalls : IAsyncDisposable
     }
 
     /// <summary>
-    /// The outcomes of the calls so far: "begun", "refused" for lack of memory, "broken off", or the text of another response.
+    /// The outcome of each call so far: "begun" (the response has started), "refused" (the server lacked memory), "broken off"
+    /// (the call was aborted), or the text of any other response.
     /// </summary>
     public ConcurrentQueue<string> Outcomes { get; } = [];
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { base, base64, button, call, logIn, open } from './consoleBrowser.mjs';
 
-/** Files are compressed and have ETags, and the browser enforces their content security policy. */
+/** The console's files are served compressed and with ETags, and the browser enforces their content security policy. */
 export async function delivery() {
   const tags = new Set();
   for (const file of ['', 'main.js', 'console.css']) {
@@ -28,7 +28,10 @@ export async function delivery() {
   assert.equal(await page.evaluate(() => window.ran), undefined);
 }
 
-/** Tries to write by fetch and WebSocket from another origin. That tab has the member's host name, so it shares its cookies. */
+/**
+ * Tries to put a key with fetch and WebSocket from a page of another origin. That page is served from the member's host name on
+ * another port, so it shares the console's cookies.
+ */
 async function writeFromOtherOrigin(consolePage, key) {
   const { hostname } = new URL(base);
   const server = createServer((_, response) => response.setHeader('content-type', 'text/html').end('<title>Other</title>'));
@@ -56,13 +59,16 @@ export async function otherSite() {
   assert.equal((await call('/v3/kv/range', { key: base64('/foreign') })).kvs, undefined);
 }
 
-/** Without --cors and auth, any origin can write, as with etcd. This also proves that the rejected requests are valid. */
+/**
+ * Without --cors and auth, any origin can write, as with etcd. This also proves that the cross-origin requests that other
+ * scenarios expect to be rejected are well-formed.
+ */
 export async function openToAll() {
   await writeFromOtherOrigin(await open('members'), '/foreign');
   assert.equal((await call('/v3/kv/range', { key: base64('/foreign') })).count, '1');
 }
 
-/** The token is kept only in the page's memory: another origin cannot use it, and a reload logs the user out. */
+/** The auth token is kept only in the page's memory: another origin cannot use the token, and a reload logs the user out. */
 export async function token(name, password) {
   const page = await open('keys?prefix=%2Fapp%2F');
   const place = page.url();

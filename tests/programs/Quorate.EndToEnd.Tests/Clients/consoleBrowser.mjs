@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 const { chromium } = createRequire(import.meta.url)('playwright-core');
 export const base = process.argv[2];
 
-/** The environment of a shell that runs the commands that the page shows, with the programs under test. */
+/** The environment for running shell commands that the console displays. PATH begins with the programs under test. */
 export const env = { ...process.env, PATH: [...process.argv.slice(3, 6).map(dirname), process.env.PATH].join(':') };
 
 const browser = await chromium.launch({
@@ -40,7 +40,7 @@ export async function finish(name, scenario) {
   await Promise.all(contexts.splice(0).map((context) => context.close()));
 }
 
-/** Opens a page whose errors fail the scenario, as does any request to an address other than loopback. */
+/** Opens a console page. The scenario fails if the page raises an error or sends a request to a non-loopback address. */
 export async function open(place, { from = `${base}/console/`, ...options } = {}) {
   const context = await browser.newContext({ viewport: size, locale: 'en-GB', ...options });
   contexts.push(context);

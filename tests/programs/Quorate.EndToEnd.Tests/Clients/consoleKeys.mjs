@@ -27,7 +27,10 @@ export async function edit() {
   await value(ben, 'from ben').waitFor();
 }
 
-/** The history lists a key's revisions and deletion. A comparison survives a reload, and a revision can be restored. */
+/**
+ * A key's history lists its revisions and its deletion. A diff of two revisions survives a page reload, and an old value can be
+ * restored.
+ */
 export async function history() {
   const key = '/features/checkout';
   const first = await put(key, '{"enabled":true,"percent":5,"salt":12345678901234567890}');
@@ -131,7 +134,7 @@ export async function text() {
   await page.locator('.history li', { hasText: '<b>xxx' }).waitFor();
 }
 
-/** A deletion shows what it will delete, and deletes that and nothing else. */
+/** Before deleting, the page previews the affected keys. It then deletes exactly those keys. */
 export async function deletion() {
   for (const name of ['a', 'b', 'c']) {
     await put(`/old/${name}`, name);
@@ -158,7 +161,7 @@ export async function deletion() {
   await page.getByText('This key does not exist.').waitFor();
 }
 
-/** Keys as a tree with another separator and as a list; each view has its own URL, so the back button works. */
+/** Keys can be shown as a tree with a custom separator, or as a list. Each view has its own URL, so the back button works. */
 export async function links() {
   for (const key of ['app:one:x', 'app:one:y', 'app:two']) {
     await put(key, '1');
@@ -230,7 +233,7 @@ export async function keyboard() {
   await value(page, 'without a mouse').waitFor();
 }
 
-/** The commands that the page shows have the same effect in a shell. */
+/** The page shows an etcdctl command for each action. Running that command in a shell has the same effect as the action. */
 export async function commands() {
   const key = "-it's";
   const { ID } = await call('/v3/lease/grant', { TTL: 600 });

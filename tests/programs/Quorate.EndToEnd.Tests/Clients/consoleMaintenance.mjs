@@ -17,7 +17,7 @@ async function confirm(page, place, action) {
   await button(page.getByRole('dialog'), action).click();
 }
 
-/** The remedy for a full database: compact, defragment and end the alarm. Nothing happens without a confirmation. */
+/** Recovers from a full database by compacting, defragmenting and disarming the alarm. Each action needs a confirmation. */
 export async function fullDatabase() {
   const revisions = [];
   for (const letter of 'abcdefgh') {
@@ -46,7 +46,7 @@ export async function fullDatabase() {
   await page.getByText(`The history begins at ${last}.`).waitFor();
   await assert.rejects(call('/v3/kv/range', { key: 'AA==', revision: String(last - 1) }), /compacted/);
 
-  // m2 is not the member that serves the page.
+  // Defragment m2, to test a member other than the one that serves the page.
   await confirm(page, row(page.getByRole('table', { name: 'Databases' }), 'm2'), 'Defragment');
   await page.getByText('m2 was defragmented.').waitFor();
   for (const [url, count] of [
@@ -60,14 +60,14 @@ export async function fullDatabase() {
   await row(page, 'NOSPACE').waitFor({ state: 'detached' });
   await put('/accepted', '');
 
-  // A link to a compacted revision offers a link to the remaining history of the key.
+  // The page for a compacted revision links to the remaining history of the key.
   await page.goto(`${base}/console/#/key?key=/large&revision=${revisions[0]}`);
   await page.getByText(`Revision ${revisions[0]} is compacted`).waitFor();
   await page.locator('.value', { hasText: 'hhhh' }).waitFor();
   await page.locator('.history li', { hasText: `Revision ${last}` }).waitFor();
 }
 
-/** The downloaded file is one that etcdutl restores, which checks its checksum. A part of a snapshot is not saved. */
+/** A downloaded snapshot passes the checksum check of "etcdutl snapshot restore". A truncated download is not saved. */
 export async function snapshot(password) {
   const page = await openAs('maintenance', password);
   const revision = (await page.getByText('The latest revision').textContent()).match(/\d+/)[0];
@@ -88,7 +88,10 @@ export async function snapshot(password) {
   assert.equal(downloads, 0);
 }
 
-/** The pages add no entry to the log, however long they are open. A login adds one; "Users and roles" reads through the log. */
+/**
+ * Open console pages add no Raft log entries, however long they poll. The exceptions are a login, which adds one entry, and
+ * loading "Users and roles", whose reads go through the Raft log.
+ */
 export async function quietLog(password) {
   const token = password && (await call('/v3/auth/authenticate', { name: 'root', password })).token;
   const request = { method: 'POST', body: '{}', headers: token ? { authorization: token } : {} };

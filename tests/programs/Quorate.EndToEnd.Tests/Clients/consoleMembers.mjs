@@ -16,7 +16,10 @@ function start(command) {
   });
 }
 
-/** Adds a member with etcd's flags, runs the command that the page gives, and sees the member start without a reload. */
+/**
+ * Adds a member with the button for Go etcd, and runs the start command that the page displays. The page must show the member as
+ * started without a reload.
+ */
 export async function add(name, url, kind, flag) {
   const page = await open('members');
   await row(page, 'm3').getByText('started', { exact: true }).waitFor();
@@ -44,7 +47,10 @@ export async function add(name, url, kind, flag) {
   assert.equal((await fetch(`${text.match(/--advertise-client-urls (\S+)/)[1]}/console/`)).status, 404);
 }
 
-/** The short line names the voters and no URL of the new host. Showing it changes nothing in the cluster. */
+/**
+ * The displayed "etcd --join" command lists the voters' client URLs, and needs no URL of the new member. Displaying the command
+ * does not add a member.
+ */
 export async function joinLine() {
   const page = await open('members');
   await page.getByRole('heading', { name: 'The cluster can lose 1 more member' }).waitFor();
@@ -62,7 +68,10 @@ export async function joinLine() {
   assert.equal(members.length, 3);
 }
 
-/** Replaces a member by running the command that the page gives. One that is down goes first, one that is up goes last. */
+/**
+ * Replaces a member, and runs the start command that the page displays. The old member is removed before the new one starts if it
+ * is down, and afterwards if it is up.
+ */
 export async function replace(old, name, url, state, flag) {
   const names = async () => (await call('/v3/cluster/member/list', {})).members.map((each) => each.name).sort();
   const others = (await names()).filter((each) => each !== old);
@@ -93,14 +102,17 @@ export async function replace(old, name, url, state, flag) {
   }
 }
 
-/** Only the member with a lower quota than the others shows it. */
+/** The "lowest quota" note appears only on the member whose backend quota is lower than that of the others. */
 export async function lowestQuota(name) {
   const page = await open('members');
   await row(page, name).getByText('lowest quota: 100').waitFor();
   assert.equal(await page.getByText('lowest quota').count(), 1);
 }
 
-/** Checks start commands without running them, because they would resolve host names or listen beyond loopback. */
+/**
+ * Checks the generated commands that start a new member. They are not run, because they would resolve host names or listen on
+ * non-loopback addresses.
+ */
 export async function startCommands() {
   const page = await open('members');
   const all = [
@@ -153,7 +165,7 @@ export async function remove(name) {
   await page.locator('#commands', { hasText: 'member remove' }).waitFor();
 }
 
-/** Checks a learner's progress, promotes it once it has caught up, and moves leadership to it and then to m1. */
+/** Checks a learner's progress, promotes it once it has caught up, and moves leadership to the promoted member and then to m1. */
 export async function promote(name) {
   const page = await open('members');
   const member = row(page, name);
@@ -176,7 +188,10 @@ export async function promote(name) {
   await page.locator('#commands > code', { hasText: `--endpoints=${clientURLs[0]} move-leader` }).waitFor();
 }
 
-/** One of three members dies while the page is open: the page shows it, and refuses to remove a live member. */
+/**
+ * Kills one of three members while the page is open. The page marks that member as not answering, and refuses to remove a live
+ * member because the cluster would lose its quorum.
+ */
 export async function killed(process) {
   const page = await open('members');
   await row(page, 'm3').getByText('started', { exact: true }).waitFor();

@@ -35,7 +35,7 @@ export async function watch() {
   assert.equal(await events.count(), 1);
 }
 
-/** Shows the changes of the last ten minutes. With the browser's clock 20 minutes ahead, there are none. */
+/** The page lists the changes of the last ten minutes. The list is empty if the browser's clock is 20 minutes ahead. */
 export async function recent() {
   await put('/recent', 'now');
   const page = await open('watch');
@@ -82,7 +82,10 @@ export async function leases() {
   await call('/v3/lease/revoke', { ID: ids[1] });
 }
 
-/** The page follows the use of each limit and its refusals, and shows a prefix as text. */
+/**
+ * For each limit on a prefix's key count or size, the page shows the live usage and the number of rejected writes. HTML in a
+ * prefix is displayed as text.
+ */
 export async function limits() {
   const prefix = '/<b>team/';
   const limit = (kind, max) => ({ kind, subject: base64(prefix), max });
@@ -175,7 +178,7 @@ export async function load() {
   await picture(page, 'load', 760);
 }
 
-/** The console of a member with --console=read-only, over TLS with a client's certificate, offers nothing that writes. */
+/** With --console=read-only, the console has no buttons that write. The browser connects over TLS with a client certificate. */
 export async function readOnly(certificate) {
   const clientCertificates = [{ origin: base, certPath: `${certificate}.crt`, keyPath: `${certificate}.key` }];
   const page = await open('members', { clientCertificates, ignoreHTTPSErrors: true });
@@ -194,7 +197,10 @@ export async function readOnly(certificate) {
   );
 }
 
-/** Serves the console from a separate web server against Go etcd, which has no revision timestamps and no load history. */
+/**
+ * Serves the console from a separate web server and connects it to Go etcd, which provides neither revision timestamps nor past
+ * load metrics.
+ */
 export async function elsewhere(address, folder) {
   const types = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css', '.svg': 'image/svg+xml' };
   const server = createServer(async (request, response) => {
@@ -295,7 +301,7 @@ export async function widths() {
   }
 }
 
-/** The colours follow the theme of the system. */
+/** The console's colours follow the operating system's light or dark theme. */
 export async function themes() {
   const page = await open('members');
   const shade = (colour) => (colour.match(/\d+/g).every((part) => part < 128) ? 'dark' : 'light');

@@ -13,7 +13,10 @@ async function stored(prefix) {
   return kvs.map(({ key, value, lease }) => `${text(key)}=${text(value)}${lease ? `@${lease}` : ''}`);
 }
 
-/** A wrong deletion is found and undone. A change after the plan stays, as do leases, and the undo can be undone. */
+/**
+ * Finds and undoes an accidental deletion. Restored keys keep their leases, a key that was written after the preview is left
+ * alone, and the undo can itself be undone.
+ */
 export async function undo() {
   const [alive, ended] = [await call('/v3/lease/grant', { TTL: 3600 }), await call('/v3/lease/grant', { TTL: 3600 })];
   await put('/shop/alive', '1', alive.ID);
@@ -60,7 +63,10 @@ export async function undo() {
   assert.deepEqual(await stored('/shop'), ['/shop/later=5', '/shop/raced=theirs']);
 }
 
-/** After a compaction the pages show what is left, with commands that work. It must be the last scenario that needs history. */
+/**
+ * After a compaction, the pages show the remaining history, and the commands that they display avoid compacted revisions. Run
+ * this scenario after all others that need old revisions.
+ */
 export async function afterCompaction() {
   const first = await put('/old/key', '1');
   const compacted = await put('/old/key', '2');

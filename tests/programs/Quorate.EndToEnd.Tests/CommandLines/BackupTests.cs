@@ -57,7 +57,7 @@ public sealed class BackupTests : IDisposable
         await backup.Program.StopAsync();
 
         // The restored cluster has the same addresses and cluster ID as the original, and soon a higher revision. The backup
-        // process must still detect that this is not the history that it has been recording.
+        // process must still detect that the cluster it was recording has been replaced.
         await member.KillAsync();
         Directory.Delete(member.DataDirectory, recursive: true);
         string[] place =
@@ -95,7 +95,7 @@ public sealed class BackupTests : IDisposable
         Command watch = await ctl.TryAsync("watch", "new", "--rev=8");
         Assert.Contains("required revision has been compacted", watch.Error, StringComparison.Ordinal);
 
-        // For a compacted store with a bumped revision, verification must compute the same hash as the cluster.
+        // "backup verify" must compute the same hash as the cluster, even after a restore has bumped and compacted the revision.
         await ctl.RunAsync("put", "new", "9");
         backup.Start();
         await backup.HasHashAsync(2_000_000_001);
@@ -129,7 +129,7 @@ public sealed class BackupTests : IDisposable
 
         Assert.Equal([$"{other}/precious"], Directory.EnumerateFileSystemEntries(other));
 
-        // A second backup into the same folder is rejected, because both would write the same files.
+        // A second backup process for the same folder is rejected, because the two processes would write the same files.
         await using var backup = new RunningBackup($"{_folder}/backup", nowhere);
         backup.Start();
         await backup.SaysAsync("cannot follow");

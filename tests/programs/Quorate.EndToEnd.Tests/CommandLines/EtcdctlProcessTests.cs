@@ -62,7 +62,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task A_watch_runs_a_command_for_each_event_until_it_is_interrupted()
+    public async Task Etcdctl_watch_runs_a_command_for_each_event_until_etcdctl_is_interrupted()
     {
         await member.Ctl.RunAsync("put", "watched", "v\"1 x");
         await member.Ctl.RunAsync("del", "watched");
@@ -132,7 +132,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
 
     [Fact]
     [Long]
-    public async Task Make_mirror_from_a_revision_keeps_the_key_prefix()
+    public async Task Make_mirror_with_the_rev_flag_does_not_strip_the_prefix_from_mirrored_keys()
     {
         await member.Ctl.RunAsync("put", "kept/a", "not to be touched");
         string revision = (await member.Ctl.RunAsync("put", "mirrored/kept/a", "1", "-w", "fields")).Split("\"Revision\" : ")[1]
@@ -149,7 +149,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task Elect_wins_an_election_that_a_listener_observes_and_both_exit_cleanly_on_a_signal()
+    public async Task An_etcdctl_elect_listener_prints_the_winning_candidate_and_both_processes_exit_cleanly_on_SIGTERM()
     {
         await using RunningProgram candidate = member.Start("elect", "chair", "one");
         await Eventually.HoldsAsync(() => Task.FromResult(candidate.Output.EndsWith("one\n", StringComparison.Ordinal)),

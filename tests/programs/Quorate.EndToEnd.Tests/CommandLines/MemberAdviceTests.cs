@@ -33,7 +33,7 @@ public sealed partial class MemberAdviceTests
     }
 
     [Fact]
-    public async Task Etcdctl_lists_the_dead_voters_and_restarting_one_restores_the_quorum()
+    public async Task Without_a_quorum_etcdctl_lists_the_dead_voters_and_works_again_once_one_of_them_restarts()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         Ctl ctl = Ctl.To(cluster.Members[0]);
@@ -62,7 +62,7 @@ public sealed partial class MemberAdviceTests
     }
 
     [Fact]
-    public async Task Adding_a_member_with_a_duplicate_name_prints_a_warning_and_working_settings()
+    public async Task Member_add_warns_about_a_duplicate_name_but_still_prints_a_working_initial_cluster_setting()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--strict-reconfig-check=false");
         Ctl ctl = Ctl.To(cluster.Members[0]);

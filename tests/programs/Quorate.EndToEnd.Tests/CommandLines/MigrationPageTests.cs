@@ -5,7 +5,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// Runs the commands of docs/migrating-from-etcd.md as written, on the page's own addresses, to migrate from Go etcd to
+/// Runs the commands of docs/migrating-from-etcd.md as written, with the IP addresses used there, to migrate from Go etcd to
 /// Quorate and back. The test changes only the file paths.
 /// </summary>
 public sealed partial class MigrationPageTests : IDisposable
@@ -125,7 +125,9 @@ public sealed partial class MigrationPageTests : IDisposable
     private string Script(string block) =>
         $"cd {_certified.Folder}\nPATH={_certified.Folder}:$PATH\n{string.Join('\n', _exports)}\n{block}";
 
-    /// <summary>Restarts a member with another program on the same data directory, as in the page's section "In place".</summary>
+    /// <summary>
+    /// Restarts a member with another server program on the same data directory, as in the migration guide's section "In place".
+    /// </summary>
     private async Task ChangeAsync(ClusterMember member, string program, string[] own)
     {
         await member.Program!.StopAsync();

@@ -6,7 +6,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>Backups in real S3 servers.</summary>
+/// <summary>Tests backups to real S3-compatible servers.</summary>
 [Interop]
 public sealed class ObjectStorageTests : IDisposable
 {
@@ -20,7 +20,8 @@ public sealed class ObjectStorageTests : IDisposable
     [Theory]
     [InlineData("seaweedfs")]
     [InlineData("rclone")]
-    public async Task An_S3_store_handles_paging_multipart_uploads_and_broken_connections_and_explains_wrong_settings(string kind)
+    public async Task The_S3_store_handles_paged_listings_multipart_uploads_and_dropped_connections_and_reports_bad_settings(
+        string kind)
     {
         await using S3Server server = await S3Server.StartAsync(kind, $"{_folder}/s3");
         S3Options options = server.Options with { PageLength = 2, PartLength = Part };

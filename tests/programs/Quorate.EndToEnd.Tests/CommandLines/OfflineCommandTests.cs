@@ -12,7 +12,7 @@ public sealed class OfflineCommandTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task A_snapshot_is_inspected_and_restored_with_the_flags_and_variables_of_a_script()
+    public async Task Offline_etcdctl_commands_ignore_connection_flags_and_connection_environment_variables()
     {
         string snapshot = $"{_folder}/a b.db", restored = $"{_folder}/restored";
         await using (TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]))
@@ -54,7 +54,7 @@ public sealed class OfflineCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task Without_etcdutl_the_command_fails_and_lists_the_places_that_it_searched()
+    public async Task An_offline_etcdctl_command_fails_and_lists_the_searched_locations_if_etcdutl_is_missing()
     {
         Command command = await Command.RunAsync(CopyOfEtcdctl(), ["snapshot", "status", "backup.db"],
             environment: new Dictionary<string, string> { ["PATH"] = _folder });

@@ -7,8 +7,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// Runs the commands of docs/operating.md as written, each against a cluster that has the problem that its section
-/// describes. The test changes only the addresses. .ci/installed runs the commands for the Debian package.
+/// Runs the commands of each section of docs/operating.md against a cluster that has the problem described in that section. The
+/// test changes only the addresses. The commands for the Debian package are tested by .ci/installed instead.
 /// </summary>
 [Long]
 public sealed partial class OperatingPageTests : IDisposable
@@ -16,7 +16,9 @@ public sealed partial class OperatingPageTests : IDisposable
     private const string LostQuorum = "A lost quorum\n";
     private const string ChangeAddresses = "Change addresses\n";
 
-    /// <summary>The new hosts of moved members. They replace the addresses from 10.0.0.4 on in the guide's commands.</summary>
+    /// <summary>
+    /// The hosts that members move to. Their addresses replace 10.0.0.4 and higher in the operating guide's commands.
+    /// </summary>
     private readonly Host[] _newHosts = Host.Loopbacks(4);
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
     private readonly List<string> _exports = [];
@@ -102,7 +104,8 @@ public sealed partial class OperatingPageTests : IDisposable
             Host[] hosts = [cluster.Members[0].Host, cluster.Members[1].Host, _newHosts[0]];
             await PrintedCommands.AssertVotersAsync(hosts, "k", "first");
 
-            // Write after killing m1, so that m1.etcd, the first directory in the guide's next command, lacks the last write.
+            // Kill m1 before the write, so that its data directory is out of date. The guide's next command lists that directory
+            // (m1.etcd) first.
             await cluster.Members[0].KillAsync();
             await Ctl.To(cluster.Members[1]).UntilAsync(_ => true, "put", "k", "last");
             await cluster.Members[1].KillAsync();

@@ -46,7 +46,7 @@ public sealed partial class OperatorFilesTests
 
     [Fact]
     [Interop]
-    public async Task The_alerts_fire_in_the_situations_of_their_unit_tests()
+    public async Task The_Prometheus_alert_rules_pass_their_promtool_unit_tests()
     {
         Needs.Require(File.Exists("/usr/bin/promtool"), "Prometheus is not installed");
         Assert.Contains("SUCCESS", await Command.OutputAsync("/usr/bin/promtool",

@@ -6,8 +6,8 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 public sealed partial record Printed(string Output, string Error, int ExitCode)
 {
     /// <summary>
-    /// Normalizes the output for comparison: removes addresses, IDs, times, sizes, log lines and help texts, and converts
-    /// the known format differences of etcdctl 3.5 to 3.7.
+    /// Normalizes the output for comparison: removes addresses, IDs, times, sizes, log lines and help texts, and converts the
+    /// output format of etcdctl 3.5 to that of 3.7.
     /// </summary>
     /// <param name="names">Texts to replace, each with its placeholder.</param>
     public Printed Comparable(IReadOnlyList<string> words, IReadOnlyList<(string Text, string Name)> names)
@@ -20,7 +20,8 @@ public sealed partial record Printed(string Output, string Error, int ExitCode)
 
         if (Misread().IsMatch(error))
         {
-            // Keep only the first line. Help follows on stdout in 3.5 and on stderr in 3.7, and 3.5 repeats the error.
+            // Keep only the first line of a usage error. After it, etcdctl 3.5 prints help to stdout and repeats the error,
+            // whereas 3.7 prints help to stderr.
             (output, error) = ("", error.Split('\n')[0] + "\n");
         }
         else if (error.StartsWith("Usage:\n", StringComparison.Ordinal))

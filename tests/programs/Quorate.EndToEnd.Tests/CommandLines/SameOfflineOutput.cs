@@ -94,7 +94,8 @@ public sealed partial class SameOfflineOutput
     }
 
     /// <summary>
-    /// Runs a command, and returns its exit code, output and resulting file names, without the expected differences.
+    /// Runs an etcdutl command, and returns its exit code, its output and the resulting file names. Known differences between
+    /// Quorate's and Go's etcdutl are removed.
     /// </summary>
     private static async Task<string> TypeAsync(DirectoryInfo folder, string etcdutl, string line)
     {

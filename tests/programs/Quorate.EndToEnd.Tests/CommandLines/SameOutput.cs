@@ -9,7 +9,9 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 /// </summary>
 public sealed partial class SameOutput
 {
-    /// <summary>The files run in this order against one server, because the first ones need an empty store.</summary>
+    /// <summary>
+    /// The command files, in the order in which they run against one server. The first files need an empty store.
+    /// </summary>
     private static readonly string[] s_files = ["cluster", "keys", "txn", "lease", "watch-lock-check", "flags", "auth"];
 
     [Fact]

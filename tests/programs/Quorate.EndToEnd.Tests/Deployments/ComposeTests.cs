@@ -13,7 +13,7 @@ public sealed class ComposeTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task The_compose_services_form_a_cluster_and_keep_it_when_all_their_addresses_change()
+    public async Task The_compose_services_form_a_cluster_that_survives_a_change_of_all_IP_addresses()
     {
         JsonObject services = await ReadServicesAsync();
         Assert.Equal(3, services.Count);
@@ -48,7 +48,7 @@ public sealed class ComposeTests : IDisposable
             containers.PublishNames();
         }
 
-        // The first word of a health check is "CMD".
+        // Skip the first word of each health check, which is Compose's "CMD" marker.
         Task HealthyAsync() => Task.WhenAll(services.Select(service =>
             containers.ExecUntilAsync(service.Key, "", Words(service.Value!["healthcheck"]!["test"])[1..])));
     }

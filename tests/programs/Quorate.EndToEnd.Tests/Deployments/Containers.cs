@@ -8,7 +8,10 @@ namespace Quorate.EndToEnd.Tests.Deployments;
 /// </summary>
 internal sealed class Containers(NamespaceNetwork network, string folder) : IAsyncDisposable
 {
-    /// <summary>Arguments: the folder, the host name, pairs of a folder and its mount point, "--", and the command.</summary>
+    /// <summary>
+    /// A shell script that sets up a container and runs a command in it. Arguments: the folder with the hosts file, the host
+    /// name, a folder and a mount point for each volume, "--", and the command.
+    /// </summary>
     private const string Enter = """
         set -e
         mount --bind "$1/hosts" /etc/hosts
@@ -72,7 +75,7 @@ internal sealed class Containers(NamespaceNetwork network, string folder) : IAsy
         await network.SetLinkAsync(gone.Host, up: false);
     }
 
-    /// <summary>Makes the names resolve to the containers that run now.</summary>
+    /// <summary>Rewrites the hosts file, so that DNS names resolve to the containers that are currently running.</summary>
     public void PublishNames() => File.WriteAllLines($"{folder}/hosts",
     [
         "127.0.0.1 localhost",

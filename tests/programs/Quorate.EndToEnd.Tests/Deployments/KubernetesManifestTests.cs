@@ -32,7 +32,7 @@ public sealed class KubernetesManifestTests : IDisposable
         await KubectlAsync("label", "namespace", StatefulSet.Namespace, "pod-security.kubernetes.io/warn=restricted");
         await KubectlAsync("apply", "--validate=strict", $"--filename={DeployFolder.PathOf("kubernetes")}");
 
-        // Check what the API server does not: that the objects refer to each other correctly, and that pods can start
+        // Check what the API server does not validate: that the objects refer to each other correctly, and that pods can start
         // independently.
         const string Labels = """{"app.kubernetes.io/name":"etcd"}""";
         Assert.Equal($"etcd Parallel {Labels};etcd None true {Labels};etcd-client {Labels};1 {Labels}", await KubectlAsync("get",
@@ -52,7 +52,7 @@ public sealed class KubernetesManifestTests : IDisposable
         await using Containers pods = await Containers.CreateAsync(_folder);
         string[] status = DeployFolder.Etcdctl("kubectl", "member status");
 
-        // The pods wait while their names do not resolve, and Kubernetes must not restart the pods while they wait.
+        // The members wait until their DNS names resolve. Kubernetes must not restart the pods during that wait.
         await StartAsync(0, 1, 2);
         Assert.Equal(3, set.Replicas);
         Assert.False(await pods.ProbeAsync("etcd-0", set.Probe("readiness")));

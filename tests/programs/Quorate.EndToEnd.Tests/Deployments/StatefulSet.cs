@@ -5,7 +5,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Deployments;
 
 /// <summary>Creates containers from deploy/kubernetes/statefulset.yaml, as Kubernetes would.</summary>
-/// <param name="folder">Contains a subfolder for each Secret. A subfolder is created in it for each claimed volume.</param>
+/// <param name="folder">Contains a subfolder for each Secret. This class adds a subfolder for each volume claim.</param>
 internal sealed class StatefulSet(JsonNode manifest, string folder)
 {
     /// <summary>The Kubernetes namespace that deploy/README.md uses.</summary>
@@ -47,7 +47,7 @@ internal sealed class StatefulSet(JsonNode manifest, string folder)
             };
         }
 
-        // A reverse lookup returns the first name. The other names imitate the DNS search domains of a pod.
+        // A reverse DNS lookup returns the first name in this list. The other names imitate the DNS search domains of a pod.
         return new ContainerSpec(name, [$"{name}.{service}.cluster.local", $"{name}.{service}", service],
             [.. Container["command"]!.AsArray().Select(word => Expand(word, variables))], variables,
             Container["volumeMounts"]!.AsArray().ToDictionary(mount => $"{mount!["mountPath"]}", mount =>

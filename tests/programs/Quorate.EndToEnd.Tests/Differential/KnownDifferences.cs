@@ -22,7 +22,10 @@ internal static partial class KnownDifferences
         ours == theirs || IsOtherFaultOfTxn(step, ours, theirs) || IsBesideCompaction(step, ours, theirs)
         || LacksLeases(step, ours, theirs);
 
-    /// <summary>Whether etcd's response only lacks leases. etcd 3.7 omits them with keys_only (spec 02 §3).</summary>
+    /// <summary>
+    /// Whether the two responses differ only in that Go etcd's has no lease IDs. etcd 3.7 omits lease IDs with keys_only
+    /// (spec 02 §3).
+    /// </summary>
     private static bool LacksLeases(Step step, string ours, string theirs) =>
         step.Request.Contains("\"keysOnly\": true", StringComparison.Ordinal) && Lease().Count(ours) > Lease().Count(theirs)
         && Lease().Replace(ours, "") == Lease().Replace(theirs, "");

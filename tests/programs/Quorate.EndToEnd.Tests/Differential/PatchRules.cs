@@ -4,7 +4,7 @@ namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>Behaviour that changed in patch releases of etcd, for the release under test (spec 03 §6.7, 04 §7.6).</summary>
 /// <param name="Version">The full version, including the patch number.</param>
-/// <param name="Go">The major and minor version of the Go that built it.</param>
+/// <param name="Go">The major and minor version of the Go compiler that built this etcd release.</param>
 internal sealed record PatchRules(Version Version, Version Go)
 {
     private const int Never = int.MaxValue;
@@ -22,7 +22,9 @@ internal sealed record PatchRules(Version Version, Version Go)
     /// <summary>The major and minor version, as used for --compat-version.</summary>
     public string Minor => Version.ToString(2);
 
-    /// <summary>Operations in a transaction, including nested ones, need the same permissions as on their own.</summary>
+    /// <summary>
+    /// Whether operations in a transaction, including nested ones, need the same permissions as outside a transaction.
+    /// </summary>
     public bool JudgesTransactions => IsFrom(44, 30, 11);
 
     /// <summary>Lease requests and compactions are subject to permission checks.</summary>
@@ -40,7 +42,9 @@ internal sealed record PatchRules(Version Version, Version Go)
     /// <summary>Updating a learner's peer URLs keeps it a learner.</summary>
     public bool KeepsLearners => IsFrom(Never, 31, 12);
 
-    /// <summary>The database has a member's current peer URLs, not those with which it was added (spec 05).</summary>
+    /// <summary>
+    /// Whether "member update" changes the peer URLs in the database. Older releases keep the original URLs there (spec 05).
+    /// </summary>
     public bool StoresMemberUpdates => IsFrom(0, 20, 0);
 
     /// <summary>Granting a permission on an invalid key range is rejected.</summary>

@@ -29,7 +29,9 @@ internal sealed class RandomKeys(Random random, State state)
         return isEmpty && state.DisagreesOnEmptyRanges ? ByteString.Empty : end;
     }
 
-    /// <summary>A random revision: usually 0, or else near the current one, near the compacted one, or between the two.</summary>
+    /// <summary>
+    /// A random revision: usually 0, otherwise near the current revision, near the compacted revision, or between them.
+    /// </summary>
     public long Revision() => random.Next(12) switch
     {
         < 6 => 0,

@@ -5,7 +5,7 @@ namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
 /// Generates an endless sequence of random requests from a seed. Each round runs in one of three modes: normal, auth enabled, or
-/// alarm active. Requests that the Go etcd release handles differently from 3.7 are omitted, or marked as for Quorate only.
+/// alarm active. Requests that the tested Go etcd release handles differently from etcd 3.7 are omitted, or sent only to Quorate.
 /// </summary>
 internal sealed class RandomSteps
 {
@@ -139,8 +139,9 @@ internal sealed class RandomSteps
     };
 
     /// <summary>
-    /// A random transaction. Some releases check neither permissions nor quota for nested transactions, nor read permission
-    /// for prev_kv (spec 02 §9, §10). Where that matters, these features are omitted or sent only to Quorate.
+    /// A random transaction. Some etcd releases skip the permission and quota checks for nested transactions, and the read
+    /// permission check for prev_kv (spec 02 §9, §10). If a skipped check could change the result, the transaction either avoids
+    /// nesting and prev_kv or is sent only to Quorate.
     /// </summary>
     private Step Txn(string? user)
     {
@@ -150,8 +151,8 @@ internal sealed class RandomSteps
         TxnRequest txn = _keys.Txn(mayNest: isAlike || isForOurs);
         if (OperationsOf(txn).Any(operation => operation.RequestDeleteRange is { RangeEnd.Span: [0] }))
         {
-            // Go etcd crashes if a put needs a key that the same transaction has deleted (spec 02 §5.3), so there would be no
-            // response to compare.
+            // Go etcd crashes on a put with ignore_value or ignore_lease if the same transaction has deleted the key
+            // (spec 02 §5.3), so there would be no response to compare.
             foreach (PutRequest put in OperationsOf(txn).Select(operation => operation.RequestPut).OfType<PutRequest>())
             {
                 isForOurs |= _asksOurs && (put.IgnoreValue || put.IgnoreLease);
@@ -183,8 +184,8 @@ internal sealed class RandomSteps
         response.Responses.Any(each => predicate(each) || (each.ResponseTxn is { } nested && Has(nested, predicate)));
 
     /// <summary>
-    /// A random compaction. It finishes before the next request, so that hashes do not depend on timing. Root sends it,
-    /// because 3.5.16 does not check the permission.
+    /// A random compaction, which finishes before the next request so that hashes do not depend on timing. It is always sent as
+    /// root, because etcd 3.5.16 does not check permissions for compactions.
     /// </summary>
     private Step Compaction()
     {
@@ -246,7 +247,7 @@ internal sealed class RandomSteps
         var creates = new WatchCreateRequest[_random.Next(1, 5)];
         for (int index = 0; index < creates.Length; index++)
         {
-            // Some releases allow an open-ended watch if the user may read just its first key.
+            // Some etcd releases allow an open-ended watch even if the user may read only the watch's start key.
             ByteString key = _keys.Key(), end = _keys.End(key);
             creates[index] = new WatchCreateRequest
             {
@@ -264,7 +265,8 @@ internal sealed class RandomSteps
             }
         }
 
-        // Cancel only if no watch replays history, because its events would race with the cancellation.
+        // Cancel watches only if none of them starts at a past revision, because replayed events would race with the
+        // cancellation.
         long[] canceled = Array.TrueForAll(creates, create => create.StartRevision == 0) && _random.Next(2) == 0 ? [1, 77] : [];
         return WatchStep.Of(user, creates, canceled, [.. Enumerable.Range(0, _random.Next(1, 6)).Select(_ => Write()), Mark()]);
     }

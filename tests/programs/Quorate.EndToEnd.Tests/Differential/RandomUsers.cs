@@ -132,7 +132,7 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys, P
 
     private Step Grant(string? caller, string role)
     {
-        // etcd builds with an old Go compiler sort more than twelve permissions differently from current releases.
+        // Go etcd sorts a list of more than twelve permissions differently if it was built with an old Go compiler.
         _grants[role] = _grants.GetValueOrDefault(role) + 1;
         if (_grants[role] > MaxGrants && !rules.SortsManyPermissions)
         {

@@ -19,7 +19,8 @@ internal sealed record RecordedCall(string Method, string? User, IMessage Reques
     private static readonly JsonSerializerOptions s_options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     /// <summary>
-    /// Whether calls of a gRPC method are recorded. Responses that depend on time or database size cannot be compared.
+    /// Whether calls of a gRPC method are recorded. Methods whose responses depend on time or database size are left out, because
+    /// those responses cannot be compared.
     /// </summary>
     public static bool IsComparable(string method) => s_methods.ContainsKey(method)
         && method.Split('/')[^1] is not ("Status" or "Defragment" or "LeaseTimeToLive");

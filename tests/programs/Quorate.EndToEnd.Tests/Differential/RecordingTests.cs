@@ -10,8 +10,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// Compares Quorate with recorded responses of etcd versions that need not be installed. README.md in this folder explains
-/// how to record and replay.
+/// Compares Quorate's responses with recorded responses of Go etcd, so Go etcd need not be installed. README.md in this folder
+/// explains how to record and replay.
 /// </summary>
 [Long]
 public sealed class RecordingTests(ITestOutputHelper output)

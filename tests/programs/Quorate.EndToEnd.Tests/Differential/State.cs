@@ -21,9 +21,9 @@ internal sealed class State
     public HashSet<long> Recreations { get; } = [];
 
     /// <summary>
-    /// Whether the next request is subject to permission checks on two servers of different versions. etcd 3.7 checks empty
-    /// ranges differently from earlier versions (spec 03 §6.6). This cannot happen within one cluster, whose members use the same
-    /// version.
+    /// Whether the two servers could disagree on permissions for an empty key range in the next request. etcd 3.7 checks empty
+    /// ranges differently from earlier versions (spec 03 §6.6). Members of one cluster never disagree, because they follow the
+    /// same cluster version.
     /// </summary>
     public bool DisagreesOnEmptyRanges { get; set; }
 

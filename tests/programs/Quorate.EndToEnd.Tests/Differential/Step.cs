@@ -7,8 +7,8 @@ namespace Quorate.EndToEnd.Tests.Differential;
 internal sealed record Step(string Request, Func<Side, Task<string>> AskAsync)
 {
     /// <summary>
-    /// Whether only the Quorate member of a mixed cluster may receive this request. Go etcd and Quorate would apply the request
-    /// by different rules, and only Quorate avoids proposing such a request to Raft.
+    /// Whether this request may be sent only to the Quorate member of a mixed cluster. Go etcd would propose the request to Raft,
+    /// and the two members would then apply it differently. Quorate avoids proposing such a request.
     /// </summary>
     public bool IsForOurs { get; init; }
 

@@ -40,7 +40,8 @@ public sealed partial class DataDirectories
             Ctl admin = step == 1 ? ctl : ctl with { Options = [.. patience, "--user=root:secret"] };
             if (step > 1)
             {
-                // Start and stop the other program without writing, to check that this alone changes no data.
+                // Start and stop this step's server without writing, to check that switching between Go etcd and Quorate changes
+                // no data.
                 await StartAsync(member, admin);
                 await member.Program!.StopAsync();
                 Assert.DoesNotContain(UsesStoredIndex, member.Program!.Output);
@@ -127,8 +128,8 @@ public sealed partial class DataDirectories
             BoltCursor? cursor = reader.Bucket(Encoding.ASCII.GetBytes(name))?.Cursor();
             for (bool more = cursor?.First() ?? false; more; more = cursor!.Next())
             {
-                // Ignore the client URLs: each start publishes them again, and they are missing if the member stops too
-                // early.
+                // Ignore the client URLs. A member publishes them again at each start, so they are missing if it is stopped
+                // before publishing.
                 string value = name == "members" ? ClientUrls().Replace(Encoding.UTF8.GetString(cursor!.Value), "")
                     : Convert.ToHexStringLower(cursor!.Value);
                 lines.Add($"{name}/{Convert.ToHexStringLower(cursor.Key)} = {value}");

@@ -9,7 +9,8 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 internal static class DivergenceReports
 {
     /// <summary>
-    /// Makes a member compare its data 200 times as often as usual, so that even a short test would reveal false alarms.
+    /// Makes a member compare its data with its peers 200 times as often as by default, so that even a short test would reveal
+    /// false alarms.
     /// </summary>
     public const string FrequentChecks = "--divergence-check-time=50ms";
 
@@ -17,8 +18,8 @@ internal static class DivergenceReports
     private const string Mismatches = "quorate_divergence_hash_mismatches_total ";
 
     /// <summary>
-    /// Waits for one more comparison of hashes, and asserts that the member has never reported a difference. Even one unreported
-    /// hash mismatch fails the test, because the member would have reported it if the writes had paused at that revision.
+    /// Waits for the member's next hash comparison, and asserts that the member has never logged a divergence or counted a hash
+    /// mismatch. A single mismatch fails the test, because it would have been logged as a divergence if writes had paused then.
     /// </summary>
     /// <returns>The number of comparisons so far.</returns>
     public static async Task<long> AssertNoneAsync(ClusterMember member)

@@ -37,7 +37,7 @@ public sealed class DivergenceTests
         Command refused = await Ctl.To(ours).TryAsync("get", "p");
         Assert.Contains("etcdctl member replace m3", refused.Error, StringComparison.Ordinal);
 
-        // The member still votes and stores entries, so the cluster survives the loss of another member.
+        // The diverged member still votes and stores Raft entries, so the cluster survives the loss of another member.
         await cluster.Members[0].KillAsync();
         await Ctl.To(ours, cluster.Members[1]).UntilAsync(_ => true, "put", "after", "wards");
     }

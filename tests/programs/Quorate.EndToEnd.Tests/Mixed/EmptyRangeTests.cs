@@ -8,8 +8,8 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// A Go etcd member proposes transactions with a put and a delete of an empty range (range_end is not above key). Quorate
-/// must make the same permission decisions when it applies them (spec 03 §6.6).
+/// A Go etcd member proposes transactions with a put and a delete of an empty range (range_end is not above key). When a Quorate
+/// member applies these transactions, it must allow or deny each one as Go etcd does (spec 03 §6.6).
 /// </summary>
 [Interop]
 public sealed class EmptyRangeTests

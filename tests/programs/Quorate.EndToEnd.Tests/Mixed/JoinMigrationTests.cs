@@ -12,7 +12,7 @@ public sealed class JoinMigrationTests
     private const string Version = "3.5";
 
     [Fact]
-    public async Task A_Go_etcd_cluster_is_migrated_to_Quorate_with_the_join_flag_and_member_remove()
+    public async Task A_Go_etcd_cluster_is_migrated_by_starting_Quorate_members_with_the_join_flag_and_removing_the_Go_members()
     {
         using var certified = new CertifiedMembers();
         await using var cluster = new TestCluster();

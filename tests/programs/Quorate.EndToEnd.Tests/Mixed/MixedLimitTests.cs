@@ -9,7 +9,7 @@ public sealed class MixedLimitTests
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task Go_members_replicate_Quorate_key_limits_without_enforcing_them_but_keys_put_through_Go_members_still_count(
+    public async Task Go_members_replicate_but_do_not_enforce_a_key_count_limit_and_Quorate_counts_their_puts_against_the_limit(
         string version)
     {
         await using TestCluster cluster = await MixedClusters.StartAsync(version, Host.Loopbacks(2),

@@ -7,7 +7,7 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 public sealed class MixedRefusalTests
 {
     [Fact]
-    public async Task A_member_exits_if_its_version_is_too_old_and_keeps_waiting_if_its_cluster_ID_differs()
+    public async Task A_joining_member_exits_if_its_compat_version_is_too_old_but_keeps_running_on_a_cluster_ID_mismatch()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Go("3.5", "etcd")]);
         ClusterMember running = cluster.Members[0];

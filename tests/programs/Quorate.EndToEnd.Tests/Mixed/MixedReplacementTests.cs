@@ -5,7 +5,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// A cluster under load migrates from Go etcd to Quorate and back, one member at a time, with default timeouts and checks.
+/// A cluster under load migrates from Go etcd to Quorate and back, one member at a time. Timeouts and safety checks keep their
+/// default settings.
 /// </summary>
 [Interop]
 public sealed class MixedReplacementTests

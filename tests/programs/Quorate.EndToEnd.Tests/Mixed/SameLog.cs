@@ -11,8 +11,8 @@ using Quorate.Storage.Schema;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// Sends random requests to a cluster of one Go etcd member and one Quorate member, which take turns as leader, and then
-/// compares their buckets.
+/// Sends random requests to a cluster of one Go etcd member and one Quorate member, which take turns as leader. Afterwards,
+/// compares the database buckets of the two members.
 /// </summary>
 internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output)
 {
@@ -22,8 +22,9 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private readonly Queue<string> _recent = [];
 
     /// <summary>
-    /// Whether all members must apply an auth change before the next request is sent. An old patch release checks the permissions
-    /// of some entries differently, and only Quorate's check before proposing keeps such entries out of the log.
+    /// Whether all members must apply an auth change before the next request is sent. Old etcd patch releases check some
+    /// permissions differently when applying entries. Quorate rejects the affected requests before proposing them, but needs the
+    /// current auth state to do so.
     /// </summary>
     private bool NeedsWaits => !rules.JudgesTransactions;
 
@@ -96,7 +97,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         string answer = await asking;
         if (kind == "log")
         {
-            // After a login, log in through the other member too: a token is valid on both, but each Side keeps its own tokens.
+            // Repeat a login on the other member. A token is valid on both members, but the test's client for each member stores
+            // its own tokens.
             await step.RunAsync(sides[sides[0] == side ? 1 : 0]);
         }
 
@@ -111,8 +113,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         {
             if (kind is nameof(AuthEnableRequest) or nameof(AuthDisableRequest))
             {
-                // etcd 3.4 rejects old tokens even after auth is disabled. Alarms could then not be cleared, and 3.4 skips
-                // permission checks while an alarm is active.
+                // Discard all tokens, because etcd 3.4 rejects old tokens even after auth is disabled. With an old token the test
+                // could not clear alarms, and 3.4 skips permission checks while an alarm is active.
                 Array.ForEach(sides, each => each.LogOut());
             }
 
@@ -140,8 +142,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private static bool IsLogged(Step step) => !NotLogged().IsMatch(step.Request);
 
     /// <summary>
-    /// Whether a request must go to the Quorate member. If Go etcd proposed it, even Go etcd members would diverge from
-    /// each other (spec 04 §7.6). Quorate rejects it before proposing it.
+    /// Whether a request may be sent only to the Quorate member, which rejects the request before proposing it. If Go etcd
+    /// proposed the request, even Go etcd members would diverge from each other (spec 04 §7.6).
     /// </summary>
     private bool IsForOurs(Step step) => step.IsForOurs
         || (!rules.KeepsLearners && Has(step, nameof(MemberUpdateRequest)))
@@ -151,7 +153,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private static bool Has(Step step, string word) => step.Request.Contains(word, StringComparison.Ordinal);
 
     /// <summary>
-    /// Waits until the member has applied all earlier entries. Any response to a proposal, even an error, proves that.
+    /// Waits until the member has applied all earlier Raft entries, by sending it a proposal. Any response, even an error, proves
+    /// that the member has caught up.
     /// </summary>
     private static async Task CatchUpAsync(Side side)
     {
@@ -283,8 +286,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     }
 
     /// <summary>
-    /// Reduces each member to its ID, peer URLs and learner flag. Up to etcd 3.5, the database lacks the attributes that
-    /// members publish.
+    /// Reduces each record of the members bucket to the ID, peer URLs and learner flag. Up to etcd 3.5, the database lacks the
+    /// attributes that members publish at startup.
     /// </summary>
     private Dictionary<string, string> Members(Dictionary<string, string> bucket) =>
         bucket.ToDictionary(pair => pair.Key, pair =>

@@ -3,7 +3,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// Quorate refuses to start on data of etcd's v2 API, which it would destroy, and leaves that data readable for etcd.
+/// Quorate refuses to start on a data directory with keys of etcd's v2 API, because Quorate would destroy those keys. Go etcd can
+/// still read the directory afterwards.
 /// </summary>
 [Interop]
 public sealed class V2DataTests

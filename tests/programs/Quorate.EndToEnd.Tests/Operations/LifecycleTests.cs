@@ -63,7 +63,7 @@ public sealed class LifecycleTests
     [Long]
     public async Task A_stopping_leader_transfers_leadership_and_closes_its_watches_as_unavailable()
     {
-        // With the default election timeout, a busy machine could elect another leader before this one is stopped.
+        // With the default election timeout, a busy machine could cause a leader change before the test stops the leader.
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             "--election-timeout=5000");
         ClusterMember leader = await cluster.LeaderAsync();
@@ -105,7 +105,7 @@ public sealed class LifecycleTests
     {
         Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
 
-        // The sample uses the default ports, which are free in a separate network namespace.
+        // The sample program uses etcd's default ports, so run it in a separate network namespace where they are free.
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
         string temporary = Directory.CreateTempSubdirectory("quorate-sample-").FullName;
         var environment = new Dictionary<string, string> { ["TMPDIR"] = temporary };

@@ -56,7 +56,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task Starting_before_member_add_or_with_an_incomplete_initial_cluster_fails_with_a_remedy()
+    public async Task A_new_member_exits_and_logs_a_remedy_if_started_before_member_add_or_with_an_incomplete_initial_cluster()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
         ClusterMember third = Machine("m3");
@@ -105,7 +105,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task A_membership_change_that_is_unsafe_because_of_a_dead_member_is_rejected_and_names_that_member()
+    public async Task A_membership_change_that_a_dead_member_makes_unsafe_is_rejected_with_an_error_that_names_the_dead_member()
     {
         await using TestCluster cluster = await StartThreeAsync();
         Ctl ctl = Ctl.To(cluster.Members[0]);

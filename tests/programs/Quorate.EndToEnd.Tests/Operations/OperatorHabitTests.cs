@@ -2,7 +2,9 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 
-/// <summary>Tests how the programs handle common manifests, signals, command lines and mistakes of operators.</summary>
+/// <summary>
+/// Tests how the programs handle the manifests, signals and command lines that operators commonly use, and common mistakes.
+/// </summary>
 public sealed class OperatorHabitTests
 {
     private const int User1 = 10;

@@ -29,7 +29,8 @@ public sealed class TlsClusterTests : IDisposable
         foreach (string program in (string[])[go, Programs.Etcd, Programs.Etcd])
         {
             var member = new ClusterMember($"m{cluster.Members.Count + 1}", Host.Loopback() with { Scheme = "https" }, program);
-            // Peers on one machine connect from 127.0.0.1, whichever address they listen on.
+            // Include "localhost" in the certificate, because peers on one machine connect from 127.0.0.1, whichever address they
+            // listen on.
             _authority.Sign(member.Name, IPAddress.Parse(member.Host.Address), "localhost").Dispose();
             member.ExtraArguments.AddRange(
             [
@@ -105,7 +106,8 @@ public sealed class TlsClusterTests : IDisposable
     [InlineData("TLS1.2", "", true)]
     [InlineData("TLS1.3", "", true)]
     [InlineData("TLS1.2", "next", false, Traits = [Needs.Key, Needs.Interop])]
-    public async Task A_member_logs_that_a_peer_rejects_its_certificate_name(string protocol, string version, bool isMutual)
+    public async Task A_member_logs_the_rejection_when_a_peer_does_not_allow_the_common_name_of_its_certificate(
+        string protocol, string version, bool isMutual)
     {
         await using var cluster = new TestCluster();
         foreach (string program in (string[])[version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd"), Programs.Etcd])

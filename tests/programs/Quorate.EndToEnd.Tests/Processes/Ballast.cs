@@ -4,7 +4,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// Writes filler keys to make the database large, and the Raft log so long that a member that missed the writes needs a snapshot.
+/// Writes filler keys. They make the database large, and add so many Raft entries that a member that missed the writes needs a
+/// snapshot.
 /// </summary>
 public static class Ballast
 {

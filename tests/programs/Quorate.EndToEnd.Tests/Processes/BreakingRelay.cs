@@ -3,7 +3,9 @@ using System.Net.Sockets;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Forwards TCP connections to a server. A test can make it break a connection after a given number of bytes.</summary>
+/// <summary>
+/// A TCP proxy in front of a server. A test can tell the proxy to drop a connection after a given number of bytes.
+/// </summary>
 internal sealed class BreakingRelay : IDisposable
 {
     private readonly TcpListener _listener;

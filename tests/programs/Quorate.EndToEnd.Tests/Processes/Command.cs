@@ -6,7 +6,7 @@ namespace Quorate.EndToEnd.Tests.Processes;
 public sealed record Command(int ExitCode, string Output, string Error)
 {
     /// <summary>Runs a program and waits until it exits.</summary>
-    /// <param name="input">Its standard input.</param>
+    /// <param name="input">The text to write to the program's standard input.</param>
     public static async Task<Command> RunAsync(string path, IEnumerable<string> arguments, string input = "",
         IReadOnlyDictionary<string, string>? environment = null, int seconds = 60)
     {

@@ -50,7 +50,7 @@ public sealed class Connection : IDisposable
 
     public Quorate.Protocol.Auth.AuthClient Auth { get; }
 
-    /// <summary>A deadline for one call, from now.</summary>
+    /// <summary>Returns a gRPC deadline that is the given number of seconds from now.</summary>
     public static DateTime Within(double seconds) => DateTime.UtcNow.AddSeconds(seconds);
 
     public void Dispose() => _channel.Dispose();

@@ -3,7 +3,7 @@ namespace Quorate.EndToEnd.Tests.Processes;
 /// <summary>Runs the etcdctl of Quorate or of Go etcd against some endpoints.</summary>
 /// <param name="Program">The path of etcdctl.</param>
 /// <param name="Endpoints">Client URLs, separated by commas.</param>
-/// <param name="NetworkNamespace">The network namespace to run in; null for that of the tests.</param>
+/// <param name="NetworkNamespace">The network namespace to run etcdctl in; null for the test process's own namespace.</param>
 public sealed record Ctl(string Program, string Endpoints, string? NetworkNamespace = null)
 {
     /// <summary>Flags added to every command, such as those for certificates or a user.</summary>

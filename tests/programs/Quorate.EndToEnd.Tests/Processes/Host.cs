@@ -5,7 +5,7 @@ public sealed record Host(string Address, string? NetworkNamespace)
 {
     private static int s_last = Environment.ProcessId;
 
-    /// <summary>http, or https for a member with certificates.</summary>
+    /// <summary>The URL scheme: "http", or "https" for a member with certificates.</summary>
     public string Scheme { get; init; } = "http";
 
     /// <summary>
@@ -13,7 +13,7 @@ public sealed record Host(string Address, string? NetworkNamespace)
     /// </summary>
     public string? PeerSocket { get; init; }
 
-    /// <summary>unix, or unixs for a socket with TLS.</summary>
+    /// <summary>The URL scheme for a Unix socket: "unix", or "unixs" with TLS.</summary>
     public string SocketScheme { get; init; } = "unix";
 
     public string PeerUrl => PeerSocket is null ? $"{Scheme}://{Address}:2380"

@@ -3,12 +3,12 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Leases that a client keeps alive through whichever member answers. None may be lost.</summary>
+/// <summary>Grants leases and keeps them alive through whichever member responds, to check that no lease is lost.</summary>
 public sealed class LiveLeases : IAsyncDisposable
 {
     /// <summary>
-    /// The lease TTL in seconds: so long that only a bug lets a lease expire, but short enough that such an expiry happens during
-    /// the test.
+    /// The lease TTL in seconds: long enough that a renewed lease never expires, but short enough that a lease whose renewals are
+    /// lost expires before the test ends.
     /// </summary>
     private const long TimeToLive = 20;
 
@@ -38,7 +38,7 @@ public sealed class LiveLeases : IAsyncDisposable
         return leases;
     }
 
-    /// <summary>Every member must know every lease, and no renewal may have found one missing.</summary>
+    /// <summary>Asserts that every member has every lease, and that no renewal has reported a missing lease.</summary>
     public async Task AssertNoneLostAsync()
     {
         await DisposeAsync();

@@ -48,8 +48,8 @@ public sealed class NamespaceNetwork : IAsyncDisposable
         IpAsync("-n", Switch, "link", "set", $"p{_namespaces.IndexOf(host.NetworkNamespace!)}", up ? "up" : "down");
 
     /// <summary>Starts a DNS server on the switch. Programs that start afterwards use it.</summary>
-    /// <param name="dnsmasq">The path of the program.</param>
-    /// <param name="records">Flags of dnsmasq(8).</param>
+    /// <param name="dnsmasq">The path of the dnsmasq executable.</param>
+    /// <param name="records">The dnsmasq(8) flags that define the DNS records.</param>
     public async Task<RunningProgram> ServeNamesAsync(string dnsmasq, IEnumerable<string> records)
     {
         foreach (string name in _namespaces)

@@ -6,7 +6,8 @@ using System.Runtime.InteropServices;
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// Opens sockets inside a host's network namespace, so that the test reaches the host even while it is disconnected.
+/// Opens sockets inside a host's network namespace, so that the test can reach the host even while the host is partitioned from
+/// the network.
 /// </summary>
 internal static partial class NamespaceSockets
 {
@@ -29,7 +30,10 @@ internal static partial class NamespaceSockets
         }
     }
 
-    /// <summary>A socket keeps the namespace of the thread that created it, so a temporary thread creates it.</summary>
+    /// <summary>
+    /// Creates a socket on a temporary thread that has entered the given network namespace. A socket stays in the namespace in
+    /// which it was created.
+    /// </summary>
     private static Task<Socket> SocketInAsync(string name)
     {
         var made = new TaskCompletionSource<Socket>(TaskCreationOptions.RunContinuationsAsynchronously);

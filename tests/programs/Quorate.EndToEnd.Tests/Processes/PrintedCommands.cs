@@ -36,8 +36,8 @@ public sealed class PrintedCommands(string folder, string preamble = "") : IAsyn
     }
 
     /// <summary>
-    /// Runs each line of a tool's output that is indented by two spaces as a command, and treats that command's output the same
-    /// way. Commands that start etcd keep running in the background.
+    /// Runs the commands in a tool's output (the lines indented by two spaces), and recursively any commands that those print.
+    /// Commands that start etcd keep running in the background.
     /// </summary>
     public async Task RunAsync(string output)
     {

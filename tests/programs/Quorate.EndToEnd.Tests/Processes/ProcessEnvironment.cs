@@ -2,7 +2,9 @@ using System.Diagnostics;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>The environment that programs under test get: the caller's, without etcd's own variables.</summary>
+/// <summary>
+/// Builds the environment of the programs under test: the test process's variables, except those that configure etcd.
+/// </summary>
 public static class ProcessEnvironment
 {
     public static void Clean(ProcessStartInfo start, IReadOnlyDictionary<string, string>? additions)
@@ -15,7 +17,7 @@ public static class ProcessEnvironment
         // etcdctl 3.4 defaults to the v2 API on some systems.
         start.Environment["ETCDCTL_API"] = "3";
 
-        // JIT-compiled programs exit before profile-guided optimization could pay off.
+        // Disable dynamic PGO, because these short-lived programs exit before it could pay off.
         start.Environment["DOTNET_TieredPGO"] = "0";
         foreach ((string name, string value) in additions ?? new Dictionary<string, string>())
         {

@@ -64,7 +64,7 @@ public sealed class RandomWriters : IAsyncDisposable
             }
             catch (RpcException)
             {
-                // The outcome is unknown. The store's history will show it.
+                // The write may or may not have taken effect. The store's history, which is read later, shows which.
                 await Task.Delay(5);
             }
         }

@@ -143,7 +143,7 @@ public sealed class RecordedClients : IAsyncDisposable
             }
             catch (RpcException)
             {
-                // The outcome is unknown, and is recorded as such.
+                // The request may or may not have taken effect, so it is recorded with an unknown outcome.
             }
 
             _operations.Enqueue(operation);

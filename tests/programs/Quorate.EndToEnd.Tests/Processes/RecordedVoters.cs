@@ -13,7 +13,7 @@ public sealed class RecordedVoters : IAsyncDisposable
     public RecordedVoters(Func<ClusterMember[]> members) => _reader = Task.Run(() => ReadAsync(members));
 
     /// <summary>Asserts that there were always enough voters, and that no member became a voter before it had started.</summary>
-    /// <param name="last">The voters at the end.</param>
+    /// <param name="last">The members that must be the voters at the end.</param>
     public async Task AssertSafeAsync(int fewest, IEnumerable<ClusterMember> last)
     {
         await DisposeAsync();

@@ -29,7 +29,7 @@ public sealed class RecordedWatch : IAsyncDisposable
         _task = Task.Run(RunAsync);
     }
 
-    /// <summary>The events with their values. Read it after <see cref="UntilAsync"/>.</summary>
+    /// <summary>The recorded events with their values. Await <see cref="UntilAsync"/> before reading this list.</summary>
     public IReadOnlyList<StoredChange> Changes => _events;
 
     /// <summary>Waits until a revision has arrived, and returns all events in order.</summary>

@@ -6,7 +6,9 @@ namespace Quorate.EndToEnd.Tests.Processes;
 /// <summary>Finds a message in a member's log, and runs the commands in its "remedy" field as an operator would.</summary>
 public static partial class Remedies
 {
-    /// <summary>Waits for a log line with a message that contains a text, and returns its fields.</summary>
+    /// <summary>
+    /// Waits until the member logs a message that contains the given text, and returns the fields of that log line.
+    /// </summary>
     public static async Task<IReadOnlyDictionary<string, string>> LineAsync(this ClusterMember member, string message)
     {
         Dictionary<string, string>? found = null;

@@ -3,7 +3,7 @@ using System.Text.Json;
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>Starts and restarts "etcdutl backup run", and runs the other backup commands on its folder.</summary>
-/// <param name="source">Flags that say where the cluster is.</param>
+/// <param name="source">The flags for connecting to the cluster, such as --endpoints.</param>
 public sealed class RunningBackup(string folder, params string[] source) : IAsyncDisposable
 {
     private readonly List<string> _outputs = [];
@@ -45,7 +45,9 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
         JsonDocument.Parse((await RunAsync("list", "--write-out=json")).Output).RootElement.EnumerateArray().Last()
             .GetProperty("to").GetDateTime() >= time, () => $"nothing since {time:O}:\n{Output}");
 
-    /// <summary>Waits until "verify" finds the cluster's hash at a revision.</summary>
+    /// <summary>
+    /// Waits until "etcdutl backup verify" reports that the backup's hash at the given revision matches the cluster's.
+    /// </summary>
     public Task HasHashAsync(long revision)
     {
         Command? verified = null;

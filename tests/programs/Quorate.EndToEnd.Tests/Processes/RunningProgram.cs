@@ -29,7 +29,10 @@ public sealed partial class RunningProgram : IAsyncDisposable
         }
     }
 
-    /// <summary>The end of the output. For a crash of Go etcd, it includes the cause, which precedes a long stack trace.</summary>
+    /// <summary>
+    /// The last part of the output. If Go etcd has crashed, the text also includes the cause, which Go prints before a long stack
+    /// trace.
+    /// </summary>
     public string Ending
     {
         get

@@ -39,7 +39,8 @@ internal sealed class S3Server : IAsyncDisposable
     public string Endpoint => $"{(AuthorityFile is null ? "http" : "https")}://{Address}";
 
     /// <summary>
-    /// The settings for a store inside the test process. They are complete, so that the AWS SDK does not look up any defaults.
+    /// The S3 settings for a backup store inside the test process. Every setting is given, so that the AWS SDK does not look up
+    /// any defaults.
     /// </summary>
     public S3Options Options => new()
     {
@@ -65,7 +66,7 @@ internal sealed class S3Server : IAsyncDisposable
         ["no_proxy"] = _address,
     };
 
-    /// <param name="kind">"seaweedfs", or "rclone", which gets a certificate of a private CA.</param>
+    /// <param name="kind">"seaweedfs" or "rclone". The rclone server uses TLS with a certificate from a private CA.</param>
     public static async Task<S3Server> StartAsync(string kind, string folder)
     {
         string? programs = Environment.GetEnvironmentVariable("QUORATE_S3_SERVERS");
@@ -115,7 +116,9 @@ internal sealed class S3Server : IAsyncDisposable
         ], environment: new Dictionary<string, string> { ["no_proxy"] = _address });
     }
 
-    /// <summary>Also waits until a file can be stored, because SeaweedFS responds to requests before it accepts files.</summary>
+    /// <summary>
+    /// Creates the bucket and waits until a file can be stored, because SeaweedFS responds to requests before it accepts files.
+    /// </summary>
     private async Task MakeBucketAsync()
     {
         using var bucket = new BucketClient($"s3://{Bucket}", Options);

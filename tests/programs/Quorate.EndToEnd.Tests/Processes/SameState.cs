@@ -10,7 +10,7 @@ namespace Quorate.EndToEnd.Tests.Processes;
 public static class SameState
 {
     /// <summary>
-    /// Creates state of every kind for the comparison. Authentication stays off.
+    /// Creates a role, a user, a lease and a key, so that members have more than plain keys to compare. Auth stays disabled.
     /// </summary>
     public static async Task MakeAsync(ClusterMember member)
     {

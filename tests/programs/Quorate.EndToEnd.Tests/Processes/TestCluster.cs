@@ -8,7 +8,7 @@ public sealed class TestCluster : IAsyncDisposable
 {
     public List<ClusterMember> Members { get; } = [];
 
-    /// <summary>Starts one member for each program.</summary>
+    /// <summary>Starts a cluster with one member for each given server executable.</summary>
     public static Task<TestCluster> StartAsync(string[] programs, params string[] arguments) =>
         StartAsync(Host.Loopbacks(programs.Length), programs, arguments);
 

@@ -7,7 +7,7 @@ namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
 /// Writers that put new keys through all members in turn, and record the acknowledged puts. A failed put may still have taken
-/// effect, so its key is never reused.
+/// effect, so the key of a failed put is never reused.
 /// </summary>
 public sealed class WriteLoad : IAsyncDisposable
 {

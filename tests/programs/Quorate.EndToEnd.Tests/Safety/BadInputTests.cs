@@ -129,8 +129,8 @@ public sealed class BadInputTests
             .Split(',')[0];
         await removed.KillAsync();
 
-        // The killed member may have been the leader. Wait for a successful write first, because proposals are lost until
-        // the next election and the removal cannot be retried.
+        // The killed member may have been the leader, and proposals are lost until the next election. "member remove" is not safe
+        // to retry, so first retry a put until it succeeds.
         await others.UntilAsync(_ => true, "put", "led", "again");
         await others.RunAsync("member", "remove", id);
         removed.Restart();

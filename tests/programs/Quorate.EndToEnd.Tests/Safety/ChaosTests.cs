@@ -8,9 +8,9 @@ using Quorate.Simulation.Histories;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
-/// Members in separate network namespaces are killed, paused, partitioned and run out of disk space, while the history of
-/// their clients must stay linearizable. The test runs for a minute, or for QUORATE_CHAOS_SECONDS. QUORATE_CHAOS_SEED
-/// selects the faults.
+/// Members in separate network namespaces are killed, paused and partitioned, and their disks are filled. The clients' history
+/// must stay linearizable. The test runs for a minute, or for QUORATE_CHAOS_SECONDS. QUORATE_CHAOS_SEED is the random seed for
+/// the faults.
 /// </summary>
 public sealed class ChaosTests
 {

@@ -36,7 +36,7 @@ public sealed class DamagedFilesTests
             await load.MoreAsync(100);
         }
 
-        // Corrupt the database while the member runs. The member trusts a page that it has verified for at most one second.
+        // Corrupt the database while the member runs. The member verifies a page again if its last check is over a second old.
         await FlipMarksAsync(database);
         using (var connection = new Connection(member))
         {
@@ -61,7 +61,8 @@ public sealed class DamagedFilesTests
         await PutMarkAsync(cluster.Members[0]);
         ClusterMember member = cluster.Members[1];
 
-        // A snapshot forces a commit. The first commit extends the file, and could undo a truncation that races with it.
+        // Save a snapshot to force a database commit before truncating. The first commit extends the file, and could undo a
+        // truncation that races with it.
         await Ctl.To(member).RunAsync("get", "marked");
         await Ctl.To(member).RunAsync("snapshot", "save", $"{member.DataDirectory}.db");
         await TruncateAsync(Path.Combine(member.DataDirectory, "member", "snap", "db"), 9000);
@@ -88,7 +89,7 @@ public sealed class DamagedFilesTests
         await PutMarkAsync(cluster.Members[0]);
         ClusterMember member = cluster.Members[1];
 
-        // Pause each peer in turn, because the test does not know which one is asked first.
+        // Pause each peer in turn, because the test does not know which peer the corrupt member asks first.
         foreach (ClusterMember hanging in (ClusterMember[])[cluster.Members[0], cluster.Members[2]])
         {
             await member.Program!.StopAsync();
@@ -106,7 +107,7 @@ public sealed class DamagedFilesTests
     }
 
     [Fact]
-    public async Task A_database_request_on_the_peer_port_never_returns_the_database_to_the_caller()
+    public async Task A_request_on_the_peer_port_for_a_copy_of_the_database_never_returns_the_copy_in_the_HTTP_response()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         using var client = new HttpClient();
@@ -124,8 +125,8 @@ public sealed class DamagedFilesTests
         Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database", other));
         Assert.Equal((404, "member not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database/request", "1234"));
 
-        // The request claims to come from a healthy member. The database is sent to that member instead of the caller, and that
-        // member declines it.
+        // The request carries the ID of another, healthy member. The server sends the database to that member instead of the
+        // caller, and that member declines the transfer.
         Assert.Equal((202, ""), await AskAsync(HttpMethod.Post, "/quorate/database/request", other));
         await Eventually.HoldsAsync(() => Task.FromResult(cluster.Members[0].Program!.Output.Contains("the member answered 404",
             StringComparison.Ordinal)),
@@ -144,7 +145,7 @@ public sealed class DamagedFilesTests
     }
 
     [Fact]
-    public async Task A_single_member_with_a_corrupt_database_exits_and_logs_the_page_and_a_remedy()
+    public async Task A_member_without_peers_exits_on_a_corrupt_database_and_logs_the_corrupt_page_and_a_remedy()
     {
         await using var member = new ClusterMember("alone", Host.Loopback(), Programs.Etcd);
         member.Start(member.PeerEntry);
@@ -182,7 +183,9 @@ public sealed class DamagedFilesTests
         }
     }
 
-    /// <summary>Flips one bit in each copy of the marker value. It uses cp and dd, because they ignore the file lock.</summary>
+    /// <summary>
+    /// Flips one bit in each copy of the marker value in the database file. Uses cp and dd, which ignore the file lock.
+    /// </summary>
     private static async Task FlipMarksAsync(string path)
     {
         string copy = Path.GetTempFileName();

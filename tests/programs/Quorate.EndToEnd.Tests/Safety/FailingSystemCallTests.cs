@@ -3,8 +3,9 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
-/// Injects failures into system calls that the simulator does not cover: mmap, sockets, child processes, and the calls of a
-/// restore. The first call of each kind fails, then the second, and so on up to QUORATE_FAILING_CALLS (1 by default).
+/// Injects failures into system calls that the simulation tests do not cover: mmap, sockets, child processes, and the calls of a
+/// restore. One run fails the first invocation of a system call, the next run fails the second, and so on up to
+/// QUORATE_FAILING_CALLS (1 by default).
 /// </summary>
 [Interop]
 public sealed class FailingSystemCallTests(ITestOutputHelper output)
@@ -83,7 +84,7 @@ public sealed class FailingSystemCallTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task The_gateway_and_the_backup_metrics_server_still_accept_connections_after_epoll_has_refused_a_socket()
+    public async Task The_gateway_and_the_backup_metrics_server_still_accept_connections_after_an_epoll_ctl_failure()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string address = $"{Host.Loopback().Address}:23790", endpoints = $"--endpoints={Ctl.EndpointsOf(cluster.Members)}";
@@ -96,7 +97,8 @@ public sealed class FailingSystemCallTests(ITestOutputHelper output)
             {
                 await using RunningProgram running = RunningProgram.Start(program.Path, arguments);
 
-                // A connection that is already waiting would be accepted without epoll, so let the program start first.
+                // Connect only after the program has started, because a connection that is already queued is accepted without
+                // epoll.
                 await Eventually.HoldsAsync(() => Task.FromResult(running.Output.Contains("following the cluster")
                     || running.Output.Contains("ready to proxy")), () => running.Output, seconds: 30);
                 using var http = new HttpClient { Timeout = TimeSpan.FromSeconds(2) };

@@ -4,12 +4,12 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>Kills leaders with SIGKILL. QUORATE_LEADER_KILLS sets how many are killed under load.</summary>
+/// <summary>Kills leaders with SIGKILL. QUORATE_LEADER_KILLS sets the number of kills in the test with write load.</summary>
 [Long]
 public sealed class FailoverTests
 {
     [Fact]
-    public async Task A_write_that_the_killed_leader_never_received_succeeds_before_the_election_timeout()
+    public async Task A_put_sent_to_a_follower_just_after_the_leader_is_killed_succeeds_before_the_election_timeout()
     {
         await using TestCluster cluster =
             await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd], "--election-timeout=50000");

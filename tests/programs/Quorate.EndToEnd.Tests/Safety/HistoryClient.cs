@@ -7,7 +7,9 @@ using Quorate.Simulation.Histories;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>Sends random requests to random members, from each member's own host, and records the responses.</summary>
+/// <summary>
+/// Sends random requests to random members and records the responses. Each request is sent from the target member's own host.
+/// </summary>
 internal sealed class HistoryClient : IAsyncDisposable
 {
     private const int Keys = 10;

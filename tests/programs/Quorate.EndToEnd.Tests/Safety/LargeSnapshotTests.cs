@@ -5,7 +5,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
-/// Adds a member to a cluster whose database is so large that the leader copies the file before it sends the Raft snapshot.
+/// Adds a member to a cluster whose database is so large that the leader transfers the database file separately, before it sends
+/// the Raft snapshot.
 /// </summary>
 public sealed class LargeSnapshotTests
 {

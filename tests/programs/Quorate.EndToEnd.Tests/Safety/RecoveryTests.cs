@@ -23,7 +23,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task With_a_quorum_of_directories_recover_prints_commands_to_restart_the_survivors_and_replace_the_lost_member()
+    public async Task Recover_prints_commands_to_restart_the_survivors_and_replace_the_lost_member_if_a_majority_survives()
     {
         ClusterMember[] members = await StartAsync(3);
         await KillAllAsync();
@@ -34,7 +34,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recover_counts_the_recreated_directory_of_a_wiped_member_as_lost()
+    public async Task Recover_counts_a_wiped_member_as_lost_even_if_a_restart_has_recreated_its_data_directory()
     {
         ClusterMember[] members = await StartAsync(3);
         await _cluster!.HealthyAsync();
@@ -137,7 +137,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_removed_member_rejects_force_new_cluster_but_can_be_recovered_with_etcdutl()
+    public async Task A_removed_member_refuses_to_start_with_force_new_cluster_but_can_be_recovered_with_etcdutl()
     {
         ClusterMember[] members = await StartAsync(2, "--strict-reconfig-check=false");
         using var connection = new Connection(members[1]);
@@ -156,7 +156,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recover_combines_directories_restored_from_the_same_state_and_rejects_different_states()
+    public async Task Recover_accepts_restored_data_directories_as_one_cluster_only_if_their_snapshots_had_the_same_data()
     {
         ClusterMember[] members = await StartAsync(2);
         await Ctl.To(members[0]).RunAsync("snapshot", "save", $"{_folder}/same.db");

@@ -11,7 +11,8 @@ public sealed class StrangerTests
     [InlineData(HttpStatusCode.Forbidden)]
     [InlineData(HttpStatusCode.Gone)]
     [InlineData(HttpStatusCode.OK)]
-    public async Task A_web_server_at_a_peer_URL_is_logged_and_does_not_disturb_the_cluster(HttpStatusCode status)
+    public async Task A_peer_URL_that_points_to_an_unrelated_web_server_is_reported_in_the_log_and_does_not_disturb_the_cluster(
+        HttpStatusCode status)
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string url = Host.Loopback().PeerUrl;

@@ -17,7 +17,7 @@ public sealed class TwoHistoriesTests
     private const string LongTimeout = "--command-timeout=60s";
 
     [Fact]
-    public async Task A_wiped_first_member_exits_when_its_old_cluster_contacts_it_and_rejoins_by_the_logged_remedy()
+    public async Task A_wiped_founding_member_exits_when_its_old_cluster_contacts_it_and_logs_a_working_way_to_rejoin()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember founder = cluster.Members[0];
@@ -115,8 +115,8 @@ public sealed class TwoHistoriesTests
     }
 
     /// <summary>
-    /// One of three members is restarted with --force-new-cluster. If the other two kept running when they return, they would
-    /// form a quorum and serve the old data alongside the recovered cluster.
+    /// One of three members is restarted with --force-new-cluster. The other two must exit when they are restarted. Otherwise
+    /// they would form a quorum and serve the old data alongside the recovered cluster.
     /// </summary>
     [Fact]
     public async Task Members_dropped_by_force_new_cluster_exit_when_they_return_even_if_the_flag_was_used_twice()
@@ -141,7 +141,8 @@ public sealed class TwoHistoriesTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Force_new_cluster_stops_old_members_even_if_the_survivor_is_replaced_or_had_no_history_file(bool isReplaced)
+    public async Task Members_dropped_by_force_new_cluster_exit_even_if_the_survivor_was_replaced_or_had_no_history_ID_file(
+        bool isReplaced)
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember first = cluster.Members[0];
@@ -179,8 +180,8 @@ public sealed class TwoHistoriesTests
     }
 
     /// <summary>
-    /// Covers two quirks of a database that etcd 3.5 has run on: it has no client URLs, and it keeps the newer storage version
-    /// that the restore wrote.
+    /// Covers two quirks of a restored database after etcd 3.5 has run on it: the member records lack client URLs, and the
+    /// storage version is still the newer one that the restore wrote.
     /// </summary>
     [Fact]
     [Interop]

@@ -5,8 +5,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Stories;
 
 /// <summary>
-/// Runs the three programs with the portable file system code. These end-to-end tests also run on Windows and macOS. On Linux
-/// they exercise the code for macOS.
+/// Runs etcd, etcdctl and etcdutl with Quorate's portable (not Linux-specific) file system code. These end-to-end tests also run
+/// on Windows and macOS. On Linux they exercise the code path that macOS uses.
 /// </summary>
 public sealed partial class EverySystemTests : IDisposable
 {
@@ -47,7 +47,7 @@ public sealed partial class EverySystemTests : IDisposable
 
         await RunAsync("etcdutl", ["snapshot", "restore", snapshot, "--data-dir", restored]);
 
-        // On Linux, this member uses Linux's own file system code instead of the portable code.
+        // On Linux, this member uses the Linux-specific file system code, on files that the portable code wrote.
         await using RunningProgram third = Start(restored, []);
         await using var reader = new EtcdClient(await EndpointAsync(third));
         Assert.Equal("hello", (await reader.GetAsync("greeting"))?.ValueText);

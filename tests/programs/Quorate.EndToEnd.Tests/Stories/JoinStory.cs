@@ -81,7 +81,7 @@ public sealed partial class JoinStory : IAsyncDisposable
         Assert.NotEqual(listed[1], listed[2]);
     }
 
-    /// <summary>All members share one host here, so each has to be told its address.</summary>
+    /// <summary>Starts a member with explicit listen URLs, which are needed because all members share one machine.</summary>
     private RunningProgram Start(string name, Host host, string[] flags)
     {
         _programs.Add(RunningProgram.Start(Programs.Etcd, [.. flags, "--name", name, "--data-dir", Path.Combine(_folder, name),

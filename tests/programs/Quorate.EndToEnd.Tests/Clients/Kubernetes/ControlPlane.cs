@@ -22,7 +22,7 @@ internal sealed class ControlPlane : IAsyncDisposable
         DefaultRequestHeaders = { Authorization = new AuthenticationHeaderValue("Bearer", "secret") },
     };
 
-    /// <summary>The Kubernetes version. Without it, kubeadm would look up the latest version online.</summary>
+    /// <summary>The Kubernetes version to pass to kubeadm, which would otherwise look up the latest version online.</summary>
     public const string Version = "1.34.0";
 
     /// <summary>The flag that connects kubectl and the other programs to the API server.</summary>
@@ -131,7 +131,7 @@ internal sealed class ControlPlane : IAsyncDisposable
         }
         catch (HttpRequestException)
         {
-            // The API server refuses calls while it fills its cache.
+            // The API server rejects requests while it is filling its watch cache.
             return false;
         }
     }, seconds: 180);

@@ -58,7 +58,8 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
             await plane.HasPodsAsync(pods);
             await AssertSameAsync(plane, ctl, pods);
 
-            // Restoring a backup brings back the pods that existed then. The API server keeps running and must notice.
+            // Restoring a backup brings back the pods that existed at backup time. The API server keeps running and must notice
+            // the restore.
             string backup = Path.Combine(_folder, "backup.db");
             await (ctl with { Endpoints = members[0].ClientUrl }).RunAsync("snapshot", "save", backup);
             (string Name, bool IsBound)[] saved = await plane.PodsAsync("");
@@ -101,7 +102,7 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
             string added = await ctl.UntilAsync(_ => true, "member", "add", name, "--learner", $"--peer-urls={member.PeerUrl}");
             member.Join(members);
 
-            // An ID with fewer than 16 digits is padded with leading spaces.
+            // The output of "member add" pads a member ID of fewer than 16 digits with leading spaces.
             await StartLearnerAsync(member, ctl, added.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]);
         }
         else
