@@ -49,7 +49,7 @@ public sealed class AppliedPermissionsTests
     }
 
     [Fact]
-    public void Revoking_a_lease_with_keys_needs_a_user_unless_anonymous_expiry_is_allowed()
+    public void Revoking_a_lease_with_keys_requires_a_user_unless_anonymous_revocation_is_enabled()
     {
         var revoke = new InternalRaftRequest
         {
@@ -63,7 +63,7 @@ public sealed class AppliedPermissionsTests
     }
 
     [Fact]
-    public void Internal_proposals_run_as_root_while_auth_is_enabled()
+    public void Requests_that_the_server_itself_proposes_run_as_root_while_auth_is_enabled()
     {
         Assert.Equal(new RequestHeader { Username = "root", AuthRevision = _store.Revision }, _store.HeaderOfRoot());
         _store.Disable();
@@ -73,7 +73,7 @@ public sealed class AppliedPermissionsTests
     [Theory]
     [InlineData("deleted")]
     [InlineData("u")]
-    public void A_login_is_rejected_when_it_is_applied_if_its_user_was_deleted_or_has_no_password(string user)
+    public void Applying_an_Authenticate_request_fails_if_the_user_was_deleted_or_has_no_password(string user)
     {
         var login = new InternalAuthenticateRequest { Name = user, SimpleToken = _store.NewTokenPrefix() };
 

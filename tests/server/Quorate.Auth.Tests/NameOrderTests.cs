@@ -5,7 +5,7 @@ namespace Quorate.Auth.Tests;
 public sealed class NameOrderTests
 {
     [Fact]
-    public void Users_and_roles_are_listed_in_the_order_of_their_bytes()
+    public void Users_and_roles_are_sorted_by_the_UTF8_bytes_of_their_names()
     {
         // The names are chosen so that sorting by UTF-16 code units would put the last name before the second.
         string[] names = ["a", "\uff21", "\U0001f600"];

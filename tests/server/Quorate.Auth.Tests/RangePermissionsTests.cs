@@ -77,7 +77,7 @@ public sealed class RangePermissionsTests
     [InlineData("d", "c", "b", false, false)]
     [InlineData("b", "d", "d", true, true)]
     [InlineData("d", "b", "\0", true, false)]
-    public void An_empty_range_is_checked_against_permissions_with_equal_keys_in_range_end_order_only_from_etcd_3_7(
+    public void The_permission_check_for_an_empty_range_differs_in_etcd_3_7_which_also_sorts_permissions_by_range_end(
         string first, string second,
         string third, bool from37, bool before37)
     {

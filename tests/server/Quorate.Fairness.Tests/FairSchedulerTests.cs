@@ -3,7 +3,8 @@ using Microsoft.Extensions.Time.Testing;
 namespace Quorate.Fairness.Tests;
 
 /// <summary>
-/// Tests the order in which the scheduler runs jobs. It has no threads here, and each step takes one time slice of virtual time.
+/// Tests the order in which the scheduler runs jobs. The scheduler has no threads here, and each step of a job takes one time
+/// slice of virtual time.
 /// </summary>
 public sealed class FairSchedulerTests
 {
@@ -19,7 +20,7 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
-    public void An_account_with_many_jobs_gets_no_more_time_than_one_with_a_single_job()
+    public void A_caller_with_many_jobs_gets_no_more_processor_time_than_a_caller_with_a_single_job()
     {
         for (int job = 0; job < 50; job++)
         {
@@ -33,7 +34,7 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
-    public void An_account_whose_steps_take_longer_is_scheduled_less_often()
+    public void A_caller_whose_jobs_run_longer_per_turn_is_scheduled_less_often()
     {
         _ = WorkAsync("long", 'l', steps: 100, turnsPerStep: 9);
         _ = WorkAsync("short", 's', steps: 1000);
@@ -43,7 +44,7 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
-    public void A_new_job_runs_before_the_long_running_jobs_of_the_same_account()
+    public void A_new_job_runs_before_the_long_running_jobs_of_the_same_caller()
     {
         for (int job = 0; job < 10; job++)
         {
@@ -58,7 +59,7 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
-    public void A_steady_flow_of_small_jobs_does_not_starve_a_long_job_of_the_same_account()
+    public void A_steady_flow_of_small_jobs_does_not_starve_a_long_job_of_the_same_caller()
     {
         Task list = WorkAsync("kubernetes", 'l', steps: 20);
         Task small = Task.CompletedTask;
@@ -72,7 +73,7 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
-    public void An_idle_account_does_not_accumulate_credit_for_later()
+    public void An_idle_caller_does_not_save_up_processor_time_for_later()
     {
         _ = WorkAsync("early", 'e', steps: 1000);
         _ = WorkAsync("early", 'e', steps: 1000);
@@ -85,7 +86,7 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
-    public async Task Steps_run_on_threads_of_the_scheduler_and_not_on_the_thread_pool()
+    public async Task Jobs_run_on_threads_of_the_scheduler_and_not_on_the_thread_pool()
     {
         Job job = new Accounts().Create().StartJob();
         bool isOnPool = await Task.Run(async () =>

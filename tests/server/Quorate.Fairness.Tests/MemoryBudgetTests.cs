@@ -11,7 +11,7 @@ public sealed class MemoryBudgetTests
     public MemoryBudgetTests() => _accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(100, _time));
 
     [Fact]
-    public void When_memory_runs_out_the_caller_that_holds_the_most_is_refused()
+    public void When_the_budget_is_used_up_the_caller_that_holds_the_most_memory_cannot_reserve_more()
     {
         Reservation small = Hold("small", 20), large = Hold("large", 70);
 
@@ -20,7 +20,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task A_caller_with_little_memory_evicts_the_least_active_reservation_of_the_caller_with_the_most()
+    public async Task To_make_room_the_least_recently_used_reservation_of_the_caller_with_the_most_memory_is_evicted()
     {
         var evicted = new TaskCompletionSource();
         Reservation active = Hold("large", 45), idle = Hold("large", 45, evicted.SetResult);

@@ -1,6 +1,6 @@
 namespace Quorate.Fairness.Tests;
 
-/// <summary>ThreadBatch defers actions until the current thread ends its batch.</summary>
+/// <summary>Tests ThreadBatch, which queues the actions of a thread and runs them when that thread calls End.</summary>
 public sealed class ThreadBatchTests
 {
     private readonly List<string> _done = [];

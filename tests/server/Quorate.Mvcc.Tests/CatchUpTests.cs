@@ -16,7 +16,7 @@ public sealed class CatchUpTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void A_catch_up_response_has_about_a_megabyte_at_most_and_never_splits_a_revision()
+    public void A_watch_response_with_past_events_is_limited_to_about_a_megabyte_and_never_splits_a_revision()
     {
         for (int number = 0; number < 50; number++)
         {
@@ -48,8 +48,8 @@ public sealed class CatchUpTests : IDisposable
         Watch(near, "k", 6_000);
         Assert.True(near.TryRead()!.Created && far.TryRead()!.Created);
 
-        // In this test, reading one watch stream lets the lagging watchers of all streams read past events, 1000 revisions per
-        // step. The watcher "near" catches up after six steps, and "far" gets one step in the meantime.
+        // Reading either stream drives the catch-up of both watchers, 1000 revisions per step. By the time "near" has caught up
+        // (six steps), "far" has been given one step.
         Assert.Equal(Enumerable.Range(6_000, 6_002).Select(revision => (long)revision), Revisions(Read(near)));
         Assert.Equal(Enumerable.Range(2, 1000).Select(revision => (long)revision), Revisions([far.TryRead()!]));
         Assert.Equal(Enumerable.Range(1_002, 11_000).Select(revision => (long)revision), Revisions(Read(far)));
@@ -73,7 +73,7 @@ public sealed class CatchUpTests : IDisposable
     }
 
     [Fact]
-    public void The_prev_kvs_of_watch_events_are_read_in_whole_revisions_up_to_a_byte_limit()
+    public void The_prev_kvs_of_watch_events_are_loaded_in_size_limited_batches_that_never_split_a_revision()
     {
         foreach (string value in (string[])["one", "two", "three"])
         {

@@ -220,7 +220,7 @@ public sealed class CrashReplayTests
         }
 
         /// <summary>
-        /// Asserts that the key index and the leases of keys equal those that are rebuilt from all database rows.
+        /// Asserts that the key index and each key's lease are the same as after rebuilding them from all database rows.
         /// </summary>
         public void CompareWithAllRows(string name)
         {

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>Records the writes of each revision. Concurrent readers compare their results with it.</summary>
+/// <summary>Records the writes of each revision, as the reference against which concurrent readers check their results.</summary>
 internal sealed class History
 {
     private readonly ConcurrentDictionary<long, (string Key, string? Value)[]> _changes = new();

@@ -12,7 +12,7 @@ public sealed class HistorySizeScanTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void A_history_size_scan_during_writes_and_a_compaction_finds_the_rows_that_remain_after_the_compaction(int seed)
+    public void Measuring_the_history_size_of_a_key_range_during_a_compaction_counts_only_rows_that_survive_it(int seed)
     {
         var random = new Random(seed);
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");

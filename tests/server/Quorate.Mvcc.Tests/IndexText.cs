@@ -13,8 +13,7 @@ internal static class IndexText
         StoreReading reading = keyspace.BeginRead();
         foreach (KeyEntry entry in reading.Root.Range([], null))
         {
-            // An interrupted compaction may have removed only some of a key's compacted revisions. Leave all of those revisions
-            // out, so that the text does not depend on how far the compaction got.
+            // Omit compacted revisions, so that the text is the same however many of them an interrupted compaction has removed.
             var revisions = new List<Revision>();
             entry.CopyRevisions(long.MaxValue, revisions, out long created, out long version);
             var history = new KeyHistory(entry.Key);

@@ -111,7 +111,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public void The_key_index_can_be_searched_if_the_first_keys_of_its_key_arrays_total_over_2_GiB()
+    public void Searching_the_key_index_works_when_the_first_keys_of_all_its_blocks_add_up_to_more_than_2_GiB()
     {
         static PackedRun RunOf(byte letter)
         {
@@ -120,7 +120,7 @@ public sealed class KeyIndexTests
             return builder.Build()[0];
         }
 
-        // The same PackedRun, with one key of 1 MiB, is used 2100 times to exceed 2 GiB without allocating that much.
+        // Reuse one block (PackedRun) with a 1 MiB key 2100 times, to exceed 2 GiB without allocating that much.
         PackedRun last = RunOf(2);
         var keys = new PackedKeys([.. Enumerable.Repeat(RunOf(1), 2100), last]);
         Assert.Equal(2100, keys.CountBelow(last.Keys[0]));

@@ -49,7 +49,7 @@ public sealed class LazyResponseTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void The_apply_loop_does_not_read_the_range_results_of_a_transaction(bool hasCaller)
+    public void Applying_a_transaction_does_not_load_the_results_of_its_range_requests_into_memory(bool hasCaller)
     {
         TxnRequest request = PutAndFiftyLists;
         long before = GC.GetAllocatedBytesForCurrentThread();
@@ -92,7 +92,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task A_write_whose_response_does_not_fit_into_the_memory_budget_reports_that_it_was_applied()
+    public async Task If_the_response_to_a_write_exceeds_the_memory_budget_the_error_says_that_the_write_was_applied()
     {
         Assert.True(_accounts.Of("a").Reserve(evict: null).TryAdd(_accounts.Budget.Limit));
         using var response = (LazyResponse)_store.Keyspace.Write(PutAndFiftyLists, hasCaller: true);
@@ -132,7 +132,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public void The_prev_kvs_of_watch_events_stay_readable_for_thirty_seconds_after_a_compaction_and_then_are_Unavailable()
+    public void Reading_the_prev_kv_of_a_watch_event_works_for_thirty_seconds_after_a_compaction_and_then_fails()
     {
         Overwrite();
         var change = new WatchEvent(new Change([.. "k0000"u8], null, 0), _store.Keyspace.Revision);

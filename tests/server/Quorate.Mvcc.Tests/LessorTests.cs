@@ -15,7 +15,7 @@ public sealed class LessorTests
     [Theory]
     [InlineData(999, 999)]
     [InlineData(2000, Spread)]
-    public void A_new_leader_expires_at_most_750_leases_per_second_if_there_are_many(int count, int inFirstSecond)
+    public void A_new_leader_spreads_out_the_expiry_of_many_leases_to_at_most_750_per_second(int count, int inFirstSecond)
     {
         using Backend backend = Open();
         Lessor lessor = LessorWith(backend, count);

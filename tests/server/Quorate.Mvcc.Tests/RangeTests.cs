@@ -67,7 +67,7 @@ public sealed class RangeTests
                 Assert.Equal(left - Page, KnownCount(store, revision, $"k{Keys - left + Page:d4}", "l"));
             }
 
-            // A range with another end or at another revision must not use the cached count.
+            // The key count cached from the previous page must not be used for a different range end or revision.
             store.Put($"k{random.Next(Keys):d4}-new", "");
             store.Keyspace.DeleteRange(new DeleteRangeRequest { Key = TestStore.Bytes($"k{random.Next(Keys):d4}") });
             foreach ((string end, long at) in ((string, long)[])[("k0900", revision), ("\0", revision), ("l", revision + 1)])
@@ -78,7 +78,7 @@ public sealed class RangeTests
     }
 
     [Fact]
-    public void A_range_between_the_writes_of_a_transaction_does_not_cache_its_count()
+    public void A_range_request_between_two_puts_of_a_transaction_does_not_cache_its_key_count()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int number = 0; number < 500; number++)

@@ -11,8 +11,8 @@ using SortTarget = Quorate.Protocol.RangeRequest.Types.SortTarget;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// Compares the responses to random transactions with those of a plain dictionary. Each response is read only after later writes
-/// and a commit, and after it has switched to a newer read transaction.
+/// Compares the responses to random transactions with those of a plain dictionary. Responses load their data lazily, so each is
+/// read late: after further writes, a commit, and a switch to a newer read transaction.
 /// </summary>
 public sealed class ResponseModelTests : IDisposable
 {
@@ -28,7 +28,7 @@ public sealed class ResponseModelTests : IDisposable
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public void Reads_inside_a_transaction_see_the_changes_before_them_and_no_later_ones(int seed)
+    public void A_read_inside_a_transaction_sees_earlier_writes_but_not_later_writes(int seed)
     {
         _random = new Random(seed);
         _store.Keyspace.OpenReads.Time = _time;
@@ -142,7 +142,7 @@ public sealed class ResponseModelTests : IDisposable
         IEnumerable<KeyValue> pairs = range.CountOnly ? [] : all;
         if (range is { SortOrder: SortOrder.None, MinModRevision: 0, MaxCreateRevision: 0 })
         {
-            // Without a sort order and filters, etcd applies the limit before it sorts.
+            // If the request has no sort order and no filters, etcd applies the limit before sorting.
             pairs = pairs.Take(limit + 1);
         }
 

@@ -8,8 +8,8 @@ using Quorate.Storage.Schema;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// The key index file is a saved copy of the key index that spares a starting store from reading all database rows. Tests when a
-/// store uses that file, and that the loaded key index equals one that is built from all rows.
+/// The key index file is a saved copy of the key index, so that startup need not read all database rows. Tests when a store uses
+/// the file, and that the loaded index equals an index rebuilt from all rows.
 /// </summary>
 public sealed class StoredIndexFileTests
 {
@@ -157,7 +157,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void After_a_start_from_the_key_index_file_every_corrupt_database_page_is_still_detected()
+    public void Every_corrupt_database_page_is_detected_even_if_startup_loaded_the_key_index_from_its_file()
     {
         SimulatedDisk disk = NewDisk();
         Fill(disk);

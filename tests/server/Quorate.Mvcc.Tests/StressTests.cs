@@ -252,8 +252,8 @@ public sealed class StressTests : IDisposable
     }
 
     /// <summary>
-    /// Watches a prefix repeatedly, each time from where the previous watch ended. When the writes have ended, returns the first
-    /// revision that it has not seen.
+    /// Watches a prefix repeatedly, each time from where the previous watch ended. After the last write, returns the first
+    /// revision that was not received.
     /// </summary>
     private async Task<long> WatchAsync(string prefix, Random random, CancellationToken done)
     {

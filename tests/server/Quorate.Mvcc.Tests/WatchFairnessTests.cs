@@ -6,7 +6,9 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>The watchers of a caller are charged to that caller's share of processor time and to the memory budget.</summary>
+/// <summary>
+/// Tests that the work and memory of watchers count against their caller's share of processor time and the memory budget.
+/// </summary>
 public sealed class WatchFairnessTests : IDisposable
 {
     private const int Budget = 8 << 20;
@@ -53,7 +55,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void Replaying_history_for_a_stream_with_many_watchers_and_closing_it_both_run_as_scheduled_jobs_of_its_caller()
+    public void A_stream_with_many_watchers_uses_the_fair_scheduler_to_replay_past_events_and_to_close()
     {
         _store.Put("a", "1");
         _ = _store.Watches.RunAsync(_ended.Token);
@@ -70,7 +72,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task A_caller_that_is_never_scheduled_uses_little_memory_and_misses_no_event()
+    public async Task Watchers_that_get_no_processor_time_use_little_memory_and_later_receive_every_event()
     {
         const int Watchers = 200;
         const int Puts = 40;
@@ -98,7 +100,7 @@ public sealed class WatchFairnessTests : IDisposable
             events += more.Sum(output => output.Events.Count);
         }
 
-        // The progress request gets no answer, because the watchers had fallen behind.
+        // No output is a progress notification: the progress request was made while the watchers lagged, so it is ignored.
         Assert.All(outputs.GroupBy(output => output.WatchId), own => Assert.Equal(Revisions(2, Puts), Revisions(own)));
     }
 
@@ -127,7 +129,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void While_memory_is_short_a_watcher_receives_small_events_but_is_delayed_at_a_large_one()
+    public void While_the_memory_budget_is_used_up_small_events_are_delivered_but_a_large_event_waits()
     {
         using WatchStream stream = Open();
         Watch(stream, "a");
@@ -145,7 +147,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void An_event_is_charged_to_the_budget_once_for_all_streams_until_the_last_one_has_sent_it()
+    public void An_event_shared_by_several_streams_counts_once_against_the_memory_budget_until_all_have_sent_it()
     {
         const int Size = 1_000_000;
         WatchStream[] streams = [.. Enumerable.Range(0, 50).Select(_ => Open())];
@@ -220,8 +222,7 @@ public sealed class WatchFairnessTests : IDisposable
             return used;
         }
 
-        // With more than eight watchers, the rows are read once for all of them, and each filtered watcher needs its own list of
-        // events.
+        // More than eight watchers share one list of past events, but each watcher with a filter needs its own list.
         Assert.InRange(UsedBy(wantsAll: false) - UsedBy(wantsAll: true), Streams * Keys * 4, Budget);
         Assert.Equal(0, _budget.Used);
     }
@@ -253,7 +254,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void A_caller_with_too_many_watchers_is_refused_so_that_other_callers_can_still_create_watchers()
+    public void A_caller_with_too_many_watchers_cannot_create_more_while_other_callers_still_can()
     {
         var request = new WatchCreateRequest { Key = TestStore.Bytes(new string('k', 10_000)) };
         using WatchStream greedy = Open(), other = Open();
@@ -301,8 +302,7 @@ public sealed class WatchFairnessTests : IDisposable
     public void A_range_watch_receives_only_keys_in_its_range_both_live_and_from_the_history(
         string key, string end, string expected)
     {
-        // The second round gives all keys a common prefix of 300 bytes, which is longer than the prefixes by which watchers are
-        // looked up.
+        // The second iteration prepends 300 bytes to all keys, which exceeds the longest key prefix used to look up watchers.
         foreach (string start in end == "\0" ? [""] : (string[])["", new string('x', 300)])
         {
             var request = new WatchCreateRequest

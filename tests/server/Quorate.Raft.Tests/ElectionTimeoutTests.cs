@@ -45,7 +45,7 @@ public sealed class ElectionTimeoutTests
     }
 
     [Fact]
-    public void With_a_slow_disk_a_candidate_waits_longer_after_it_has_seen_a_rival_with_a_better_log_or_a_higher_id()
+    public void A_candidate_with_a_slow_disk_delays_its_next_campaign_if_a_rival_has_a_newer_log_or_a_higher_id()
     {
         int timeout = TicksToNextCampaign(syncTicks: 0, rivalIndex: 0);
 
@@ -56,7 +56,7 @@ public sealed class ElectionTimeoutTests
     }
 
     [Fact]
-    public void A_candidate_doubles_its_timeout_only_once_per_term_however_often_a_rival_requests_its_vote() =>
+    public void Repeated_vote_requests_from_a_rival_extend_a_candidates_election_timeout_only_once_per_term() =>
         Assert.Equal(TicksToNextCampaign(syncTicks: 6, rivalIndex: 1),
             TicksToNextCampaign(syncTicks: 6, rivalIndex: 1, requests: 4));
 

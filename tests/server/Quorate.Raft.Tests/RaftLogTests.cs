@@ -52,7 +52,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void Terms_are_available_from_the_compacted_index_to_the_last_index()
+    public void TermAt_returns_a_term_only_for_indexes_from_the_compacted_index_to_the_last_index()
     {
         RaftLog log = Log(string.Join(',', Enumerable.Repeat(1, 1000)));
         log.CommitTo(1000);
@@ -100,7 +100,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_disk_write_from_before_a_snapshot_does_not_mark_later_entries_as_durable()
+    public void A_disk_write_started_before_a_snapshot_was_received_does_not_mark_later_entries_as_durable()
     {
         RaftLog log = Log("1,1");
         log.Merge(Entries("3@1 4@1 5@1"));
@@ -119,7 +119,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void Committed_entries_are_handed_out_for_applying_only_while_the_unapplied_bytes_are_below_the_limit()
+    public void DequeueCommitted_returns_no_more_entries_while_the_entries_being_applied_are_at_the_size_limit()
     {
         RaftLog log = Log("1,1,1,1,1");
         ulong size = (ulong)RaftWire.SizeOf(log[1]);

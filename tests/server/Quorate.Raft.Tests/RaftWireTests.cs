@@ -88,7 +88,7 @@ public sealed class RaftWireTests
     }
 
     [Fact]
-    public void Repeated_protobuf_fields_of_ids_are_written_unpacked_and_read_packed_or_unpacked()
+    public void Lists_of_node_ids_are_written_as_unpacked_protobuf_fields_and_read_packed_or_unpacked()
     {
         var state = new ConfState
         {

@@ -5,9 +5,8 @@ using System.Text.RegularExpressions;
 namespace Quorate.Raft.Tests;
 
 /// <summary>
-/// Scenarios.md maps each scenario of spec 08 §19 to the test that covers it. It is generated from the scenario numbers in the
-/// comments of the tests, and must list every scenario. To regenerate it, set QUORATE_CONVERSATIONS to the directory to write it
-/// to.
+/// Scenarios.md maps each scenario of spec 08 §19 to the test that covers it. The file is generated from the scenario numbers in
+/// the tests' comments, and must list every scenario. To regenerate it, set QUORATE_CONVERSATIONS to an output directory.
 /// </summary>
 public sealed partial class ScenarioTableTests
 {

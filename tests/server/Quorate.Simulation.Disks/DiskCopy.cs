@@ -1,8 +1,8 @@
 namespace Quorate.Simulation.Disks;
 
 /// <summary>
-/// Maps the files and directories of a disk to their copies, and creates each copy on first use. <see cref="None"/> copies
-/// nothing and returns the originals.
+/// Used while a simulated disk is cloned: returns the copy of each file or directory, and creates that copy on first use.
+/// <see cref="None"/> copies nothing and returns the originals.
 /// </summary>
 internal sealed class DiskCopy(bool isItself = false)
 {

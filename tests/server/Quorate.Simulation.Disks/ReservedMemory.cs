@@ -5,7 +5,7 @@ namespace Quorate.Simulation.Disks;
 /// <summary>A large range of zeroed memory at a fixed address. Only the pages that are used take physical memory.</summary>
 internal sealed unsafe partial class ReservedMemory
 {
-    /// <summary>The size in bytes. It is address space, not memory.</summary>
+    /// <summary>The size of the reserved address range in bytes. Physical memory is taken only for pages that are used.</summary>
     public const long Size = 16L << 30;
 
     public const int PageSize = 4096;

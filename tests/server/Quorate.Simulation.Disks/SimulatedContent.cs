@@ -102,7 +102,7 @@ internal sealed unsafe class SimulatedContent
 
         if (offset >= _written && data.IndexOfAnyExcept((byte)0) < 0)
         {
-            // Zeros beyond the written part need not be stored, because that memory is zero already. This saves allocating it.
+            // Skip storing zeros past the last written byte: that memory is already zero, and writing would allocate it.
             Length = Math.Max(Length, offset + data.Length);
             return;
         }
@@ -160,8 +160,8 @@ internal sealed unsafe class SimulatedContent
     }
 
     /// <summary>
-    /// Simulates a crash of only the process. Unsynced writes stay in the cache, but the cache may evict sectors that a failed
-    /// sync dropped.
+    /// Simulates a crash of the process, not the machine. Unsynced writes stay in the page cache, but sectors that a failed sync
+    /// did not write may revert to their old content.
     /// </summary>
     public void EndProcess(Random random)
     {

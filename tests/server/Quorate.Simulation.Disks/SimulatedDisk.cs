@@ -1,9 +1,9 @@
 namespace Quorate.Simulation.Disks;
 
 /// <summary>
-/// A simulated disk, which outlives the incarnations of its machine (each run from a start to a crash). File contents are durable
-/// after a sync of the file, and names after a sync of the directory; the seed decides what a crash does to the rest. As on
-/// Linux, a process crash makes nothing durable, and a later sync does not write what a failed sync dropped. Not thread-safe.
+/// A simulated disk that survives crashes of its machine. File contents are durable after a sync of the file, and file names
+/// after a sync of the directory; the seed decides which unsynced changes a crash loses. As on Linux, a process crash makes
+/// nothing durable, and data that a failed sync did not write is not written by a later sync. Not thread-safe.
 /// </summary>
 public sealed class SimulatedDisk(int seed)
 {
@@ -19,7 +19,7 @@ public sealed class SimulatedDisk(int seed)
     internal SimulatedDirectory Root { get; private init; } = new();
 
     /// <summary>
-    /// Called before each operation that changes the disk. A handler can <see cref="Copy"/> the disk to simulate a crash there.
+    /// Called before each operation that changes the disk. A handler can <see cref="Copy"/> the disk and crash the copy.
     /// </summary>
     public Action<string>? Operating { get; set; }
 
@@ -149,7 +149,7 @@ public sealed class SimulatedDisk(int seed)
     public long WrittenOf(string path) => Root.Find(path)?.Written ?? 0;
 
     /// <summary>
-    /// Like <see cref="WrittenOf"/>, but without trailing zeros, such as those that a WAL writes ahead of its records.
+    /// Like <see cref="WrittenOf"/>, but ignores trailing zeros, such as the space that a WAL fills with zeros in advance.
     /// </summary>
     public long EndOfDataOf(string path) => Root.Find(path)?.EndOfData() ?? 0;
 

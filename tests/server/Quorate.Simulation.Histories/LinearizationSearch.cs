@@ -32,14 +32,14 @@ internal sealed class LinearizationSearch
             }
         }
 
-        // Fix the order of some steps in advance, or the search would try every order and subset of the unanswered writes. Puts
-        // are ordered by revision. Unanswered deletions are ordered by start time. This loses no solution, because an earlier
-        // deletion can take effect whenever a later deletion can.
+        // Fix the order of some steps in advance, or the search would try every order and subset of the writes that got no
+        // response. Puts are ordered by revision, and deletions without a response by start time. No valid order is missed,
+        // because an earlier deletion can take effect whenever a later deletion can.
         IEnumerable<int> numbers = Enumerable.Range(0, steps.Count);
         Chain([.. numbers.Where(i => steps[i].Revision > 0).OrderBy(i => steps[i].Revision)]);
         Chain([.. numbers.Where(i => steps[i].Kind == StepKind.DeleteAnything).OrderBy(i => steps[i].Begun)]);
 
-        // A call that starts at the same instant as a response counts as concurrent with it.
+        // A call that starts at the instant of another call's response counts as concurrent with that call.
         Node last = _head;
         foreach ((_, _, Node node) in events.OrderBy(each => each.Time).ThenBy(each => each.IsAnswer))
         {

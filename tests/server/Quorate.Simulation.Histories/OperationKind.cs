@@ -11,6 +11,6 @@ public enum OperationKind
     /// <summary>A serializable read of an older revision.</summary>
     ReadInThePast,
 
-    /// <summary>Puts two keys if the first key is unchanged.</summary>
+    /// <summary>Puts two keys if the first key still has the expected modification revision.</summary>
     Transaction,
 }

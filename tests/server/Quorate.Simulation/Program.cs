@@ -5,20 +5,20 @@ using Quorate.Simulation.Runs;
 
 const string Usage = """
     usage:
-      --seeds N [--first-seed S]       Run N seeds. The default first seed is random, and is printed.
-      --minutes M [--first-seed S]     Run seeds for M minutes.
-      --seed S                         Run one seed, with these options:
-          --only F,F                   Inject only the faults with these numbers, or "none".
+      --seeds N [--first-seed S]       Run N simulations, one per seed. By default the first seed is random and is printed.
+      --minutes M [--first-seed S]     Run simulations with consecutive seeds for M minutes.
+      --seed S                         Run the simulation for one seed, with these options:
+          --only F,F                   Inject only the faults with these numbers, as a failure report lists them, or "none".
           --for SECONDS                Inject faults for this many virtual seconds.
           --trace                      Print one line per event.
           --picture FILE.svg           Draw the run as a timeline.
           --twice                      Run the seed twice, and check that both runs are identical.
       --calls [--minutes M] [--first-seed S]
                                        Make each file system call of a member fail once, in each possible way.
-                                       With --minutes, try a random selection for M minutes.
-      --call NUMBER,FAILURE [--trace]  Make one file system call fail.
-      --bugs all|NAME,NAME [--seeds N] Plant each bug in turn, and print after how many seeds it was found.
-      --bug NAME                       Plant one bug. Combine it with --seeds, --minutes, --seed, --calls or --call.
+                                       With --minutes, fail randomly chosen calls for M minutes.
+      --call NUMBER,FAILURE [--trace]  Make the file system call with this number fail in the given way, such as NoSpace.
+      --bugs all|NAME,NAME [--seeds N] Enable each deliberate bug in turn, and print how many seeds it took to detect it.
+      --bug NAME                       Enable one deliberate bug. Use with --seeds, --minutes, --seed, --calls or --call.
     """;
 
 var words = new Queue<string>(args);

@@ -8,7 +8,8 @@ using Quorate.Storage.Wal;
 namespace Quorate.Storage.Tests;
 
 /// <summary>
-/// Quorate reads files that etcd wrote, and an independent decoder of the format reads Quorate's (spec 05 §2, §4.6a).
+/// Tests that Quorate reads files written by etcd, and that an independent decoder reads files written by Quorate (spec 05 §2,
+/// §4.6a).
 /// </summary>
 public sealed class GoldenFileTests
 {
@@ -38,7 +39,7 @@ public sealed class GoldenFileTests
     }
 
     [Fact]
-    public void A_WAL_with_a_truncated_last_record_is_repaired_and_the_original_segment_is_kept_with_the_suffix_broken()
+    public void A_WAL_with_a_truncated_last_record_is_repaired_and_the_original_segment_is_kept_as_a_backup()
     {
         using var directory = new TemporaryDirectory();
         WriteSegment(directory, FirstSegment[..^12]);

@@ -107,7 +107,7 @@ internal sealed class Fuzzer : IDisposable
     }
 
     /// <summary>
-    /// Normalizes a message so that similar ones compare equal: replaces numbers by 0 and cuts it at the first parenthesis.
+    /// Makes similar error messages compare equal: replaces numbers by 0 and drops everything from the first parenthesis on.
     /// </summary>
     private static string Normalize(string message)
     {

@@ -8,7 +8,7 @@ internal sealed class MemoryFiles : IFileSystem
     private readonly Dictionary<string, MemoryFile> _files = [];
     private readonly Stack<MemoryFile> _spare = [];
 
-    /// <summary>Replaces all files by a single one with the given content.</summary>
+    /// <summary>Deletes all files and creates one file with the given path and content.</summary>
     public void Reset(string path, ReadOnlySpan<byte> content)
     {
         Clear();

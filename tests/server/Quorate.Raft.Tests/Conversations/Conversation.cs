@@ -59,7 +59,7 @@ internal sealed partial class Conversation
         return _reaction;
     }
 
-    /// <summary>Lets every node process its pending work. The messages that they send are only queued.</summary>
+    /// <summary>Lets every node process its pending work. Outgoing messages are queued, not delivered.</summary>
     private void Settle()
     {
         foreach (TestNode node in _nodes.Values)

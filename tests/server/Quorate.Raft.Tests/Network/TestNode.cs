@@ -184,8 +184,8 @@ public sealed class TestNode
     {
         try
         {
-            // Check that a voter remains, except when leaving a joint configuration: that change fails only if the leader has
-            // proposed it twice, which is a bug that must fail the test.
+            // Dry-run the change, to skip it if no voter would remain. A change that leaves a joint configuration is never
+            // skipped: it fails only if the leader proposed it twice, and that bug must fail the test.
             if (RefusesImpossibleChanges && !change.LeavesJoint)
             {
                 Configuration.From(Raft.ConfState).Apply(change);

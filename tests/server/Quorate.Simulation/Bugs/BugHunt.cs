@@ -31,7 +31,7 @@ internal sealed class BugHunt(int seeds, int first)
     }
 
     /// <summary>
-    /// Runs one child process on the given bugs until it exits or hangs, and reports a result for at least one bug.
+    /// Runs a child process that tests the given bugs, until it exits or hangs. At least one bug gets a result.
     /// </summary>
     private async Task HuntAsync(List<KnownBug> bugs)
     {

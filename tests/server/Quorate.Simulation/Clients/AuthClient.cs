@@ -71,8 +71,7 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
     }
 
     /// <summary>
-    /// Grants a short lease as root and attaches a key to it. The user with limited permissions is not always allowed to write
-    /// that key.
+    /// Grants a short lease as root and attaches a key, which the restricted test user may lack permission to write.
     /// </summary>
     private async Task<long> GrantLeaseAsync(IMember member)
     {

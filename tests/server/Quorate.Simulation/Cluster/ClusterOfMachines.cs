@@ -115,8 +115,8 @@ public sealed class ClusterOfMachines
     }
 
     /// <summary>
-    /// Returns the member list after a linearizable read. If that fails, perhaps because the quorum needs the machines that were
-    /// not started, it returns the list of the member that has applied the most entries.
+    /// Returns the member list after a linearizable read. If the read fails, for example because added machines have not started
+    /// and there is no quorum, returns the list of the member that has applied the most entries.
     /// </summary>
     private async Task<ClusterView?> GetMembershipAsync()
     {

@@ -39,15 +39,17 @@ public enum FaultKind
     WipedDisk,
 
     /// <summary>
-    /// At peer addresses where no member runs, an unrelated web server answers. Its responses look like "you were removed from
-    /// the cluster".
+    /// An unrelated web server listens at unused peer addresses. Its responses can be mistaken for etcd's "member was removed"
+    /// error.
     /// </summary>
     Stranger,
 
     /// <summary>All members but one are removed, and new ones are added.</summary>
     ShrinkAndGrow,
 
-    /// <summary>A disk, a process or its network links stop responding without an error, until all faults end.</summary>
+    /// <summary>
+    /// A machine's disk, process or network stops responding, without an error, until the fault phase of the run ends.
+    /// </summary>
     Hang,
 
     /// <summary>Entries are applied late.</summary>
@@ -85,7 +87,7 @@ public enum FaultKind
     /// <summary>A learner is added that never starts. Promoting it would endanger the quorum.</summary>
     AddDeadLearner,
 
-    /// <summary>Several members are added at the same moment, none of which ever starts.</summary>
+    /// <summary>Several members are added at the same moment, and none of them ever starts.</summary>
     ChangesAtOnce,
 
     Compact,

@@ -181,7 +181,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
         ulong own = log.TermAt(log.Committed) ?? core.Term;
         Require(own == core.Term, $"leader {core.Id:x} of term {core.Term} commits {log.Committed}@{own} by counting");
 
-        // Configuration changes that were applied in the same step may have removed some voters and then added others.
+        // Also accept a majority of only the voters common to the old and new configuration: one step may have applied a removal,
+        // committed this entry, and then applied an addition.
         ulong[] kept = [.. last.Configuration.Voters.Intersect(core.ConfState.Voters)];
         Require(IsDurable(core.ConfState, core.Term, log.Committed, own)
             || IsDurable(last.Configuration, core.Term, log.Committed, own)
@@ -194,7 +195,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
         bool Has(ulong voter) => cluster.Machines.Select(machine => machine.Core).Concat(_lostCores).Any(core => core?.Id == voter
             && (core.LogEntries.Durable >= index
                 ? core.LogEntries.CompactedIndex >= index || core.LogEntries.TermAt(index) == term
-                // The voter's write may be durable before its Raft node is notified, so count its acknowledgement too.
+                // A voter's Raft node may not know yet that its write is durable, so also accept an acknowledgement it sent.
                 : _acknowledged.GetValueOrDefault(voter) is var (inTerm, upTo) && inTerm == leading && upTo >= index));
         bool Agrees(IReadOnlyList<ulong> voters) => voters.Count == 0 || voters.Count(Has) > voters.Count / 2;
         return Agrees(configuration.Voters) && Agrees(configuration.VotersOutgoing);

@@ -14,8 +14,7 @@ public sealed partial class Machine
     private readonly Dictionary<string, TimeSpan> _heldUntil = [];
 
     /// <summary>
-    /// For each of the member's loops that write to disk ("log-writer" and "committer"), the time at which the slow disk finishes
-    /// that loop's current write.
+    /// When the slow disk will finish the current write of each simulated thread ("log-writer" and "committer").
     /// </summary>
     private readonly Dictionary<string, TimeSpan> _busyUntil = [];
 
@@ -31,7 +30,9 @@ public sealed partial class Machine
     /// <summary>While this is true, the machine is not restarted.</summary>
     public bool StaysDown { get; set; }
 
-    /// <summary>Whether the machine has lost its disk. Its process must then not act as the former member.</summary>
+    /// <summary>
+    /// Whether the machine has lost its disk. Its process must then not vote or acknowledge entries under its old member id.
+    /// </summary>
     public bool IsWiped { get; private set; }
 
     /// <summary>Whether disk operations hang: they neither complete nor fail.</summary>
@@ -102,10 +103,7 @@ public sealed partial class Machine
         IsGone = true;
     }
 
-    /// <summary>
-    /// Blocks one of the member's loops, such as "applier" or "log-writer", for a while. A loop is the work of one thread in a
-    /// real server.
-    /// </summary>
+    /// <summary>Blocks one of the member's simulated threads, such as "applier" or "log-writer", for a while.</summary>
     public void Hold(string loop, TimeSpan time)
     {
         _heldUntil[loop] = Now + time;
@@ -133,7 +131,7 @@ public sealed partial class Machine
     }
 
     /// <summary>
-    /// Blocks the log output for a while, so that each of the member's loops (threads) stalls when it logs a message.
+    /// Blocks the log output for a while, so that each simulated thread of the member stalls when it logs a message.
     /// </summary>
     public void StickLogSink(TimeSpan time) => _sinkStuckUntil = Now + time;
 
@@ -144,7 +142,7 @@ public sealed partial class Machine
     /// <summary>Makes one of the next disk operations fail.</summary>
     public void FailAfter(int operations) => _disk.FailAfter(operations);
 
-    /// <summary>The number of file system calls of all processes on this machine, until the faults ended.</summary>
+    /// <summary>The number of file system calls that this machine made, across restarts, before the fault phase ended.</summary>
     public long Calls { get; private set; }
 
     /// <summary>The call that failed because of <see cref="FailCall"/>.</summary>
@@ -237,8 +235,8 @@ public sealed partial class Machine
     }
 
     /// <summary>
-    /// Returns whether the simulated delay of a slow disk is over for the given loop's write. Writes that arrive during the delay
-    /// complete together with the delayed write.
+    /// Returns whether the slow disk has finished the write of the given simulated thread. Further writes that arrive in the
+    /// meantime complete together with the pending write.
     /// </summary>
     private bool MaySync(string loop)
     {
@@ -276,7 +274,7 @@ public sealed partial class Machine
         }
     }
 
-    /// <summary>A process exits after a disk error and is restarted. Sometimes the machine then loses power too.</summary>
+    /// <summary>Ends the process after a disk error and schedules a restart, sometimes followed by a power loss.</summary>
     private void EndByFault(Exception error)
     {
         if (IsUp)

@@ -4,7 +4,9 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>Runs the member as <c>etcd --join</c> does.</summary>
+/// <summary>
+/// The part of a machine that starts its member with Quorate's <c>--join</c> flag, which adds the member to a running cluster.
+/// </summary>
 public sealed partial class Machine
 {
     public const int FirstClientPort = 7000;
@@ -74,7 +76,7 @@ public sealed partial class Machine
             }
             catch (Exception) when (incarnation != Incarnation)
             {
-                // The process has ended.
+                // Ignore the error: the process that was joining has crashed or exited since.
             }
         });
         return member;

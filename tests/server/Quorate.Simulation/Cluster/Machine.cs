@@ -10,7 +10,9 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>A computer with a disk and a clock that runs one member. Each start of its process is an incarnation.</summary>
+/// <summary>
+/// A simulated computer, with a disk and a clock, that runs one member. Each run of its process is called an incarnation.
+/// </summary>
 public sealed partial class Machine
 {
     private const string Data = "/data";
@@ -57,7 +59,7 @@ public sealed partial class Machine
 
     public IMember? Member => _member;
 
-    /// <summary>The Raft node of the latest incarnation that created one.</summary>
+    /// <summary>The Raft node that this machine created most recently. It is kept after a crash.</summary>
     public RaftNode? Core { get; private set; }
 
     public ulong? Id { get; private set; }
@@ -196,7 +198,7 @@ public sealed partial class Machine
             {
                 _member = started;
 
-                // A member that started without checking all database pages may still find an injected corruption later.
+                // Keep the machine marked as damaged only if startup left database pages unchecked, where corruption may remain.
                 _isDamaged &= started.Backend.HasUncheckedPages;
                 Wake();
             }
@@ -359,8 +361,8 @@ public sealed partial class Machine
             throw new SimulationFailure($"machine {Number} cannot continue: {failure.Message}", failure);
         }
 
-        // Fail on even a single hash mismatch between members: if writes had paused at the mismatched revision, the member would
-        // have reported that its data has diverged.
+        // No two members may ever have different hashes. Even one mismatch fails the run, because a member would report diverged
+        // data if writes stopped at that revision.
         if (member.Divergence is not { Reason: null, Warnings: [] } || member.Options.Metrics.HashMismatches.Value > 0)
         {
             throw new SimulationFailure($"machine {Number} finds a difference where there is none: "
@@ -403,7 +405,7 @@ public sealed partial class Machine
             return;
         }
 
-        // A blocked loop of the member always has work that is due. Wait longer then, to avoid waking the member constantly.
+        // While one of the member's simulated threads is blocked, its work stays overdue. Wait longer to avoid a busy loop.
         TimeSpan least = HasHungDisk ? TimeSpan.FromMilliseconds(50) : IsHeldUp ? TimeSpan.FromMilliseconds(5)
             : TimeSpan.FromTicks(2);
         TimeSpan wait = Clock.ToVirtual(_member!.TimeUntilDue);

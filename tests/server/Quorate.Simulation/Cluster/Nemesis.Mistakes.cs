@@ -6,15 +6,15 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// Mishaps in managing members: lost disks, wrong peer URLs, dead learners, and a cluster that shrinks to one member.
+/// Injects membership mishaps: lost disks, wrong peer URLs, dead learners, and a cluster that shrinks to one member.
 /// </summary>
 internal sealed partial class Nemesis
 {
     private static readonly TimeSpan s_longChange = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// Whether a machine may lose its disk: all members run, the others form a majority, and each of them knows that this member
-    /// has started before. Otherwise they could not distinguish it from a member that starts for the first time.
+    /// Whether a machine's disk may be wiped. All members must be running, and the others must form a majority and know that this
+    /// member has started before. Otherwise its restart on an empty disk would look like a first start.
     /// </summary>
     public bool MayWipe(Machine machine) => MayChange && CanSpareOne() && machine.IsServing
         && cluster.Machines.Where(each => each.IsServing).All(each =>

@@ -5,7 +5,7 @@ using Quorate.Simulation.Clients;
 
 namespace Quorate.Simulation.Cluster;
 
-/// <summary>The operations that an operator performs while the faults happen.</summary>
+/// <summary>Simulates an administrator's actions, such as membership changes, while faults are being injected.</summary>
 internal sealed partial class Nemesis
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(10);
@@ -79,7 +79,7 @@ internal sealed partial class Nemesis
     }
 
     /// <summary>
-    /// Creates the riskiest situation: only some members have applied a membership change when the leader fails.
+    /// Makes the leader fail when only some members have applied a membership change, which is the riskiest moment.
     /// </summary>
     private void DisturbChange(Random random)
     {
@@ -202,7 +202,7 @@ internal sealed partial class Nemesis
         }
     }
 
-    /// <summary>Adds several voters at once that never start. The running members must remain a majority.</summary>
+    /// <summary>Adds several voters at once and never starts them. The running members must remain a majority.</summary>
     private async Task AddDeadVotersAsync(Random random, CancellationToken cancellation)
     {
         IMember[] asked = [.. cluster.Machines.Where(machine => machine.IsServing).Select(machine => machine.Member!)];
@@ -260,8 +260,8 @@ internal sealed partial class Nemesis
     }
 
     /// <summary>
-    /// After the faults, removes the members that were added but never start. Such a member may exist even if the request to add
-    /// it returned an error.
+    /// After the fault phase, removes the members that were added but never started. Such a member may exist even if the request
+    /// to add it returned an error.
     /// </summary>
     private async Task SweepAsync()
     {

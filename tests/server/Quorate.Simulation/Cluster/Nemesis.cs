@@ -205,7 +205,7 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         });
     }
 
-    /// <summary>Drops all messages to a machine. Its own messages are still delivered.</summary>
+    /// <summary>Drops all messages to a machine. Messages from the machine are still delivered.</summary>
     private void Isolate(Machine machine) => cluster.Machines.ToList()
         .ForEach(other => cluster.Network.Cut(other.Number, machine.Number));
 
@@ -294,7 +294,7 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         TimeSpan.FromMilliseconds(random.Next(3) == 0 ? random.Next(10, most) : random.Next(10, 2500));
 
     /// <summary>
-    /// Restarts a machine later. Sometimes the leader fails just while the machine catches up and has unapplied entries.
+    /// Schedules a machine's restart. Sometimes also makes the leader fail while the restarted machine is catching up.
     /// </summary>
     private void RestartLater(Machine machine, Random random) => cluster.Scheduler.After(SomeTime(10_000, random), () =>
     {

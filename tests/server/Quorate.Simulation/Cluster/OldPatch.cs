@@ -3,14 +3,14 @@ using Quorate.Protocol;
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// Imitates the permission checks of etcd's patch releases before 3.4.42, 3.5.28 and 3.6.9. Machines with an even number use
-/// these checks while they run as a version below 3.7.
+/// Imitates the incomplete permission checks of etcd before 3.4.42, 3.5.28 and 3.6.9. Even-numbered machines use these checks
+/// while they emulate an etcd version below 3.7.
 /// </summary>
 internal static class OldPatch
 {
     /// <summary>
-    /// Returns a request without the parts for which the old patch releases check no permissions: nested transactions, and the
-    /// lease and prev_kv of a put in a transaction (spec 04 §7.6).
+    /// Strips from a request the parts whose permissions older etcd releases do not check: nested transactions, and the lease and
+    /// prev_kv of a put in a transaction (spec 04 §7.6).
     /// </summary>
     public static InternalRaftRequest CheckedParts(InternalRaftRequest request)
     {

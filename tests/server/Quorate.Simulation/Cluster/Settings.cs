@@ -14,7 +14,7 @@ public sealed record Settings
 
     public required bool PreVote { get; init; }
 
-    /// <summary>If true, each start of a member may invert the pre-vote setting, as during a migration.</summary>
+    /// <summary>If true, a member may flip its pre-vote setting at each start, as during a migration to pre-vote.</summary>
     public required bool MixedPreVote { get; init; }
 
     public required ulong SnapshotCount { get; init; }
@@ -47,13 +47,13 @@ public sealed record Settings
     public required IReadOnlySet<FaultKind> Faults { get; init; }
 
     /// <summary>
-    /// The etcd version that members are compatible with at first. Some upgrade to the next minor version when they restart.
+    /// The etcd version that members emulate at the start of the run. Some upgrade to the next minor version when they restart.
     /// </summary>
     public Version FirstVersion { get; init; } = s_newest;
 
     /// <summary>
-    /// Whether the machines with an even number pretend to be Go etcd, which makes all members compare their own data with the
-    /// data of those machines several times a second. No member may then report a difference.
+    /// Whether even-numbered machines pretend to be Go etcd. All members then compare their data with those machines several
+    /// times a second, and must never report a difference.
     /// </summary>
     public bool ComparesKeys { get; init; }
 
@@ -82,7 +82,9 @@ public sealed record Settings
         };
     }
 
-    /// <summary>Most runs use only the newest version. The others are in the middle of an upgrade.</summary>
+    /// <summary>
+    /// Most runs use only the newest etcd version. The other runs simulate a rolling upgrade from an older version.
+    /// </summary>
     public static Version DrawVersion(Random random) => random.Next(5) < 3 ? s_newest
         : new Version(3, random.Next(4, s_newest.Minor));
 

@@ -7,8 +7,8 @@ using Quorate.Simulation.Time;
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// The reference history of the store. The first machine that applies a revision defines its changes. All other machines, and
-/// every replay after a crash, must produce the same changes (spec 08 §20.4, N5 and N16).
+/// The reference history of the store. Each revision's changes are recorded from the first machine that applies it. All other
+/// machines, and every replay after a crash, must produce the same changes (spec 08 §20.4, N5 and N16).
 /// </summary>
 public sealed class Truth(Scheduler scheduler)
 {
@@ -28,7 +28,9 @@ public sealed class Truth(Scheduler scheduler)
     /// <summary>Continues the history from the last revision of a restored snapshot.</summary>
     public void ContinueFrom(long revision) => Last = revision;
 
-    /// <summary>Records a revision that a machine has applied, or compares it with the recorded one.</summary>
+    /// <summary>
+    /// Records a revision's changes when the first machine applies it. For later machines, checks that the changes match.
+    /// </summary>
     public void Applied(int machine, long revision, IReadOnlyList<Change> changes)
     {
         Item[] items = [.. changes.Select(change => new Item(

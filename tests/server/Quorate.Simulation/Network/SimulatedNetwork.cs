@@ -39,7 +39,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     /// <summary>If true, the TimeoutNow messages of leadership transfers are dropped.</summary>
     public bool LosesHandovers { get; set; }
 
-    /// <summary>Until this time, a foreign web server responds at each address at which no member runs.</summary>
+    /// <summary>Until this time, an unrelated web server responds at every peer address where no member is running.</summary>
     public TimeSpan StrangersAnswerUntil { get; set; }
 
     public bool HasStranger(int machine) => scheduler.Now < StrangersAnswerUntil && !_endpoints.ContainsKey(machine);
@@ -64,7 +64,9 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
 
     internal void Attach(int machine, SimulatedTransport transport) => _endpoints[machine] = transport;
 
-    /// <summary>Closes the connections of a machine. Most peers notice that soon, unlike after a power loss.</summary>
+    /// <summary>
+    /// Closes a machine's connections when its process exits. Most peers are notified soon, unlike after a power loss.
+    /// </summary>
     internal void Detach(int machine)
     {
         if (_endpoints.Remove(machine))

@@ -36,8 +36,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// Connects to all peers once a second, as a real server does. A peer reports this member if it is not in the peer's member
-    /// list, and rejects this member if it was removed.
+    /// Connects to all peers once a second, as a real server does. A peer reports a connection from a member that it does not
+    /// know, and rejects a connection from a removed member.
     /// </summary>
     private void Connect()
     {
@@ -69,8 +69,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// Records when a peer was last reachable or unreachable; member replacement uses these times to detect a dead peer. Also
-    /// tells the peer's machine which member id was expected there; a machine that is still joining needs to know that.
+    /// Records when a peer was last reachable or unreachable, which is used to detect dead members. Also tells the target machine
+    /// which member id it was addressed by, because a machine that is still joining has no id of its own yet.
     /// </summary>
     private void TrackContact(ulong id, int to)
     {
@@ -171,8 +171,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         _lastContact.TryGetValue(id, out long last) ? machine.Clock.GetElapsedTime(last) : null;
 
     /// <summary>
-    /// Returns false for one machine in four. Those machines imitate Go etcd, so proposals are forwarded to them without a Raft
-    /// term.
+    /// Returns false for every fourth machine, which imitates Go etcd: proposals forwarded to it must not carry a Raft term.
     /// </summary>
     bool IPeerTransport.HonoursProposalTerms(ulong id) => _peers.TryGetValue(id, out int to) && to % 4 != 2;
 

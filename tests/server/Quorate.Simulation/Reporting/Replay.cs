@@ -42,7 +42,7 @@ internal static class Replay
     }
 
     /// <summary>
-    /// Prints the fewest faults that reproduce a failed run, its last events, and the command for the full trace.
+    /// Prints the smallest set of faults that reproduces a failure, the run's last events, and the command for a full trace.
     /// </summary>
     public static void Explain(RunOptions options)
     {

@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// Searches, for a limited time, for the fewest faults that still make a seed fail in the same way. It leaves out smaller and
-/// smaller groups of faults (delta debugging, Zeller and Hildebrandt 2002).
+/// Searches, for a limited time, for the smallest set of faults with which a seed still fails in the same way. It tries omitting
+/// ever smaller groups of faults (delta debugging, Zeller and Hildebrandt 2002).
 /// </summary>
 internal static class Shrinker
 {

@@ -33,8 +33,8 @@ public sealed partial class SimulatedRun
         Truth.Expect(rests, "after the faults the cluster does not come to rest: "
             + string.Join("; ", _cluster.Machines.Select(machine => machine.ToString())));
 
-        // A removed member needs time to learn of its removal and to shut down. It never learns of the removal if it knows none
-        // of the current members: it was removed before it received any entry, or was cut off while all others were replaced.
+        // Give removed members time to learn of their removal and shut down. A member that knows no current member never learns
+        // of it: it was removed before it received any entry, or was cut off while all other members were replaced.
         ulong?[] current = [.. Members().Select(machine => machine.Id)];
         Truth.Expect(_cluster.RunUntil(() => !_cluster.Machines.Except(Members()).Any(machine =>
                 machine.IsUp && machine.Id is not null && CanLearnOfRemoval(machine.Member)), s_convergenceTimeout),
@@ -56,7 +56,7 @@ public sealed partial class SimulatedRun
                 _cluster.RunUntil(() => call.IsCompleted || machine.IsGone, TimeSpan.FromSeconds(20));
             }
 
-            // A removal that was requested earlier may take effect only now. That member then no longer serves clients.
+            // The machine need not answer if an earlier request to remove its member has taken effect in the meantime.
             Truth.Expect(_cluster.Answered > before || machine.IsGone || !Members().Contains(machine),
                 $"after the faults machine {machine.Number} answers nobody");
         }

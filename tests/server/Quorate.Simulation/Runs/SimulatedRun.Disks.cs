@@ -5,7 +5,7 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// Final disk faults in a converged cluster: all disks are slow, the leader's applier hangs, or a member loses its disk.
+/// Disk faults injected at the end of a run: all disks are slow, the leader stops applying entries, or a member loses its disk.
 /// </summary>
 public sealed partial class SimulatedRun
 {
@@ -31,8 +31,8 @@ public sealed partial class SimulatedRun
     }
 
     /// <summary>
-    /// Makes each sync take longer than the election timeout. The leader must not change, writes must succeed, and a dead leader
-    /// must still be replaced.
+    /// Makes every sync take longer than the election timeout. Checks that this causes no leader change, that writes succeed, and
+    /// that a new leader is still elected if the leader crashes.
     /// </summary>
     private void SlowAllDisks(Machine[] members, Machine leader)
     {

@@ -45,8 +45,8 @@ public sealed partial class SimulatedRun
                     $"machine {machine.Number} holds {bytes} bytes of its log while the {what} of {hung.Number} hangs");
             }
 
-            // Write at full speed for the first half minute, which exceeds the memory limit for log entries many times. Then
-            // write slowly until all of the server's timeouts have passed.
+            // Write at full speed for 30 seconds, to produce far more log entries than may be kept in memory. Then write slowly
+            // until all of the server's timeouts have passed.
             _cluster.Run(_cluster.Scheduler.Now > end - TimeSpan.FromSeconds(150) ? TimeSpan.FromSeconds(1) : TimeSpan.Zero);
         }
 

@@ -137,7 +137,7 @@ public sealed partial class SimulatedRun
             $"{what} moved the term from {term} to {now.Term}");
     }
 
-    /// <summary>Restarts all members, to check that their disks have the state that they had in memory.</summary>
+    /// <summary>Restarts all members, to check that each recovers from disk the state that it had in memory.</summary>
     private void RestartAll()
     {
         CheckStates();
@@ -148,7 +148,7 @@ public sealed partial class SimulatedRun
             machine.Crash((CrashLoss)_random.Next(4));
         }
 
-        // Request ids begin with the time of the start in milliseconds. No real process starts twice within one.
+        // Let time pass before restarting: request ids include the process's start time in milliseconds and must be unique.
         _cluster.Run(TimeSpan.FromMilliseconds(2));
         foreach (Machine machine in members)
         {

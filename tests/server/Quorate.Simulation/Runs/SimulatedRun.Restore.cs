@@ -16,7 +16,7 @@ public sealed partial class SimulatedRun
         using var database = new MemoryStream();
         do
         {
-            // Repeat if the revision has changed, because an expiring lease can delete keys during the snapshot.
+            // Retry the snapshot if the revision changes meanwhile, which happens when an expiring lease deletes keys.
             Machine source = Leader();
             expected = source.Member!.Keyspace.HashKv(0);
             Task<BoltReadTransaction> taking = source.Member.SnapshotAsync(CancellationToken.None);

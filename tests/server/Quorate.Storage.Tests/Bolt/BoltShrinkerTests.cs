@@ -34,7 +34,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void If_the_system_cannot_truncate_a_mapped_file_it_is_truncated_when_the_database_is_closed()
+    public void If_the_OS_cannot_truncate_mapped_files_the_database_file_is_truncated_on_close()
     {
         SimulatedFileSystem files = new SimulatedDisk(1) { IsLikeWindows = true }.Mount();
         BoltDatabase database = BoltDatabase.Open(files, "/db", s_options);
@@ -142,7 +142,7 @@ public sealed class BoltShrinkerTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void The_data_size_excludes_free_pages_after_a_restart_even_before_the_search_for_free_pages_ends(bool isCounted)
+    public void After_a_restart_the_size_in_use_excludes_free_pages_even_before_the_background_search_finds_them(bool isCounted)
     {
         using var directory = new TemporaryDirectory();
         long size;

@@ -48,7 +48,7 @@ public sealed class DamageTests
                     && contents.Entries.Select((entry, index) => entry.Index == (ulong)index + 1
                     && entry.Data.Length == (index + 1) * 30).All(same => same);
 
-                // Only the last batch may be dropped, because damage there looks the same as a write that was never synced.
+                // Only the last batch of entries may be lost, because a flipped bit in it looks like a torn, unsynced write.
                 Assert.True(isWhole || (offset >= lastBatch && contents.Entries.Count == 11),
                     $"offset {offset}: {contents.Entries.Count} entries");
             }
@@ -112,7 +112,7 @@ public sealed class DamageTests
 
     /// <summary>Edits a page in place without updating its checksum, as "bbolt surgery clear-page-elements" does.</summary>
     [Fact]
-    public void The_error_for_a_page_edited_by_another_tool_names_the_page_and_the_remedy()
+    public void The_error_for_a_page_edited_by_another_tool_names_the_page_and_suggests_bbolt_compact()
     {
         const int PageSize = 4096, Count = 10, Kind = 8, Leaf = 2;
         using var directory = new TemporaryDirectory();

@@ -72,7 +72,7 @@ public sealed class DatabaseCrashes
             using BoltDatabase database = BoltDatabase.Open(left, path, s_options);
             Assert.Equal("k=new", Read(database));
 
-            // Read-only tools must be able to open the files that a crash has left.
+            // Opening the database must not create, rename or delete files, so that read-only tools work after a crash.
             Assert.Equal(names, left.List("/data"));
             return Read(database);
         });

@@ -14,7 +14,7 @@ public sealed class LogCrashes
     private const long Segment = 16 * 1024;
 
     [Fact]
-    public void A_crash_at_any_disk_operation_keeps_all_synced_WAL_records_and_invents_none()
+    public void After_a_crash_at_any_disk_operation_the_WAL_has_all_synced_records_and_none_that_were_never_written()
     {
         var disk = new SimulatedDisk(3);
         int count = Run(disk);

@@ -10,8 +10,8 @@ using Quorate.Storage.Wal;
 namespace Quorate.Storage.Tests.Crashes;
 
 /// <summary>
-/// Unreadable sectors and truncated files are reported as errors with their location. They must be detected before the memory
-/// mapping is accessed there, because that would kill the process.
+/// Tests that unreadable sectors and truncated files cause errors that give the location. The damage must be detected before it
+/// is read through the memory mapping, because such a read would kill the process.
 /// </summary>
 public sealed partial class UnreadableFileTests
 {
@@ -34,7 +34,8 @@ public sealed partial class UnreadableFileTests
             {
                 using BoltDatabase database = BoltDatabase.Open(copy.Mount(), Path, s_options);
 
-                // If the newest meta page is unreadable, the database falls back to the previous commit; the WAL has the rest.
+                // If the newest meta page is unreadable, the database opens at the previous commit. A server would then replay
+                // its WAL.
                 Assert.Equal(Keys, Count(database, page < 2 ? "bc" : "c"));
                 using BoltReadTransaction whole = database.BeginCopy();
                 whole.CopyTo(_ => { });
@@ -53,7 +54,7 @@ public sealed partial class UnreadableFileTests
     }
 
     [Fact]
-    public void A_page_that_becomes_unreadable_is_detected_before_its_mapping_is_accessed_again()
+    public void After_Recheck_reading_a_page_that_became_unreadable_throws_instead_of_crashing_the_process()
     {
         SimulatedDisk disk = Fill();
         Exception? reported = null;
@@ -72,7 +73,7 @@ public sealed partial class UnreadableFileTests
 
     [Fact]
     [NotOnWindows]
-    public void Truncating_the_file_of_an_open_database_is_detected_by_the_length_check()
+    public void CheckLength_detects_that_the_file_of_an_open_database_was_truncated()
     {
         using var directory = new TemporaryDirectory();
         string path = directory["db"];

@@ -63,7 +63,7 @@ public sealed class DeletedFileTests : IDisposable
 
     /// <summary>Some FUSE file systems report a link count of zero for every file.</summary>
     [Fact]
-    public async Task A_deleted_file_is_not_truncated_if_its_link_count_was_already_zero()
+    public async Task A_deleted_file_is_not_truncated_if_its_link_count_was_zero_even_before_the_deletion()
     {
         string alias = _directory["alias"];
         File.Delete(_path);

@@ -5,7 +5,9 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Storage.Tests.Files;
 
-/// <summary>Errors, locks and memory mappings with Linux's own system calls.</summary>
+/// <summary>
+/// Tests the errors, locks and memory mappings of the file system implementation that uses Linux system calls directly.
+/// </summary>
 [LinuxOnly]
 public sealed class LinuxFileTests : IDisposable
 {
@@ -18,7 +20,7 @@ public sealed class LinuxFileTests : IDisposable
     [Fact]
     public void A_full_disk_is_reported_with_the_name_of_the_file()
     {
-        // Unlike a disk, tmpfs rejects an allocation above its size without filling up first.
+        // Use tmpfs, which rejects an oversized allocation at once. A real disk would fill up first.
         var memory = new DriveInfo("/dev/shm");
         Assert.SkipUnless(memory is { IsReady: true, DriveType: DriveType.Ram, TotalSize: > 0 }, "needs a tmpfs of limited size");
         string path = $"/dev/shm/quorate-{Guid.NewGuid():n}";
@@ -47,7 +49,7 @@ public sealed class LinuxFileTests : IDisposable
     }
 
     [Fact]
-    public void A_database_leaves_most_of_a_limited_address_space_to_the_process()
+    public void If_address_space_is_limited_the_database_maps_only_a_small_part_of_it()
     {
         using var database = BoltDatabase.Open(s_files, _directory["db"], new BoltOptions { AddressSpaceLeft = () => 11L << 30 });
         Assert.InRange(database.MapSize, 1L << 30, 3L << 30);

@@ -3,7 +3,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Tests.Files;
 
-/// <summary>Tests the behaviour that both implementations of the real file system, Linux and portable, must have.</summary>
+/// <summary>Tests that run against both implementations of the real file system: the Linux one and the portable one.</summary>
 public abstract class LocalFileTests(bool isPortable) : IDisposable
 {
     private readonly LocalFileSystem _files = new(isPortable);
@@ -39,7 +39,9 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
         Assert.Empty(BoltCheck.Run(reader));
     }
 
-    /// <summary>On NFS, a lock taken when a file is opened would also conflict with the record locks of the WAL.</summary>
+    /// <summary>
+    /// Opening must not lock the file implicitly, because on NFS such a lock would conflict with the WAL's fcntl record locks.
+    /// </summary>
     [Fact]
     public void Opening_a_file_takes_no_lock()
     {
@@ -87,7 +89,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
     }
 
     [Fact]
-    public void Directories_are_created_and_synced_with_the_separators_of_this_system()
+    public void Creating_and_syncing_directories_works_with_mixed_and_trailing_path_separators()
     {
         string path = Path.Combine(_directory.Path, "a b", "é") + "/c" + Path.DirectorySeparatorChar;
         _files.CreateDurableDirectory(path);
@@ -109,7 +111,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
     }
 
     [Fact]
-    public void A_read_transaction_keeps_its_view_when_the_database_file_grows_and_is_replaced_and_leaves_no_file_behind()
+    public void Growing_and_replacing_the_database_file_does_not_affect_an_open_reader_and_leaves_no_extra_file()
     {
         var options = new BoltOptions { GrowthStep = 1 << 16 };
         using (var next = BoltDatabase.Open(_files, _directory["next"], options))

@@ -57,7 +57,7 @@ public sealed class WalCrashTests
         disk.Crash(CrashLoss.All);
         Assert.Empty(WriteAheadLog.Read(disk.Mount(), Directory, new WalSnapshot(20, 5, null)).Entries);
 
-        // The discarded entries must not reappear either if more entries are appended and the WAL is opened at a later snapshot.
+        // Append more entries and reopen the WAL at a later snapshot. The discarded entries must still not reappear.
         (log, _) = WriteAheadLog.Open(disk.Mount(), Directory, new WalSnapshot(20, 5, null));
         log.Append(new HardState(7, 0, 23), [.. Range(21, 23, term: 7)]);
         log.SaveSnapshot(new WalSnapshot(23, 7, new ConfState { Voters = [1] }));

@@ -59,7 +59,7 @@ public sealed class WalSalvageTests
         [.. entries.Select(entry => Encoding.ASCII.GetString(entry.Data.Span))];
 
     /// <summary>
-    /// Creates a WAL with all entries in one batch, so that, as in a WAL of etcd, no checksum records lie between them.
+    /// Creates a WAL with all entries in one batch, so that there are no checksum records between entries, as in etcd's WAL.
     /// </summary>
     private void Write(Entry[] entries)
     {
