@@ -5,8 +5,7 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 namespace Quorate.Repository.Tests;
 
 /// <summary>
-/// Finds folders of one project that use each other's types. The root folder and each nested folder are treated as separate
-/// folders.
+/// Finds dependency cycles between the folders of a project. The root folder and each nested folder count separately.
 /// </summary>
 internal static class FolderCycles
 {

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace Quorate.Repository.Tests;
 
-/// <summary>Every citation, link and class name in comments and documents has a target.</summary>
+/// <summary>Checks that the spec sections, links and class names cited in comments and documents exist.</summary>
 public sealed partial class ReferenceTests
 {
     [Fact]
@@ -47,8 +47,8 @@ public sealed partial class ReferenceTests
         Assert.Empty(broken);
     }
 
-    /// <param name="path">Relative to the page; empty for the page itself.</param>
-    /// <param name="anchor">A heading as GitHub names it; empty for none.</param>
+    /// <param name="path">The link's path, relative to the linking page; empty for a link within that page.</param>
+    /// <param name="anchor">The anchor that GitHub generates for a heading; empty if the link has no anchor.</param>
     private static bool HasTarget(string page, string path, string anchor)
     {
         string target = path.Length == 0 ? page : Path.GetFullPath(Path.Combine(Path.GetDirectoryName(page)!, path));
@@ -59,7 +59,9 @@ public sealed partial class ReferenceTests
     [GeneratedRegex(@"^#+ (\d+(?:\.\d+)*)\.? ", RegexOptions.Multiline)]
     private static partial Regex Heading();
 
-    /// <summary>The path and anchor of a link within the repository, in the text or at the end of the page.</summary>
+    /// <summary>
+    /// Matches the path and anchor of a Markdown link within the repository, either inline or in a link definition.
+    /// </summary>
     [GeneratedRegex(@"(?:\]\(|^\[\w+\]: )(?!\w+:)([^)\s#]*)#?([^)\s]*)", RegexOptions.Multiline)]
     private static partial Regex Link();
 
@@ -69,7 +71,7 @@ public sealed partial class ReferenceTests
     [GeneratedRegex(@"[^\w\- ]")]
     private static partial Regex NoAnchor();
 
-    /// <summary>A class or folder, as in `Raft/RaftNode`, or a file, as in `MemberLoop.Time.cs`.</summary>
+    /// <summary>Matches the name of a class or folder, as in `Raft/RaftNode`, or of a file, as in `MemberLoop.Time.cs`.</summary>
     [GeneratedRegex(@"`([A-Z]\w+(?:/\w+)+|\w+(?:\.\w+)*\.cs)`")]
     private static partial Regex Place();
 

@@ -19,7 +19,9 @@ internal static class StyleRules
         .Where(line => line.Span.Length > MaxLineLength && !IsInsideRawString(file.Syntax.FindToken(line.Start), line.Start))
         .Select(line => $"{file.Path}:{line.LineNumber + 1}");
 
-    /// <summary>Finds conditional expressions that are the condition or a branch of another one.</summary>
+    /// <summary>
+    /// Finds conditional expressions (?:) that are nested in the condition or a branch of another conditional expression.
+    /// </summary>
     public static IEnumerable<string> FindNestedConditionals(SourceFile file) => file.Syntax.DescendantNodes()
         .OfType<ConditionalExpressionSyntax>()
         .Where(node => node.Ancestors().First(parent => parent is not ParenthesizedExpressionSyntax) is ConditionalExpressionSyntax)

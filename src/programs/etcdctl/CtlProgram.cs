@@ -33,7 +33,7 @@ internal static class CtlProgram
             ("move-leader", "Transfers the leadership to another member"),
             ("snapshot", "Saves a snapshot of a member's database, and inspects and restores snapshot files")),
         new("Concurrency commands",
-            ("elect", "Runs for leader in an election, or observes the election"),
+            ("elect", "Campaigns in a leader election, or observes the election"),
             ("lock", "Acquires a named lock")),
         new("Authentication commands",
             ("auth", "Enables or disables authentication"),
@@ -100,8 +100,9 @@ internal static class CtlProgram
             "Print the values of the global options, the web proxies in use, and stack traces of unexpected errors")
         .Add("write-out", FlagSet.Kind.Text, "simple", "Output format: simple, json, fields, table or protobuf", 'w')
         .Add("hex", FlagSet.Kind.Boolean, "false", "Print keys, values and IDs in hexadecimal")
-        .Add("dial-timeout", FlagSet.Kind.Duration, "2s", "Timeout for connecting and authenticating when --user is set; with "
-            + "several endpoints, the default is at least --command-timeout")
+        .Add("dial-timeout", FlagSet.Kind.Duration, "2s",
+            "Timeout for connecting and authenticating when --user is set. With several endpoints, the default is raised to "
+            + "--command-timeout if that is longer")
         .Add("command-timeout", FlagSet.Kind.Duration, "5s", "Timeout for each request of a short command, such as get or put")
         .Add("keepalive-time", FlagSet.Kind.Duration, "2s",
             "Idle time after which the connection is checked with a ping; less than 10s counts as 10s")

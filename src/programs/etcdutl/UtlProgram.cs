@@ -33,8 +33,8 @@ internal static class UtlProgram
         "Works on etcd's data directories, snapshots and backups.", s_sections,
     [
         new("backup accept", "<backup> <history>",
-            "Confirms that the cluster was wiped or replaced on purpose, so that the backup's histories (series of snapshots "
-            + "and changes) from before the wipe or replacement may expire",
+            "Confirms that the backed-up cluster was wiped or replaced on purpose, so that backup files from before that event "
+            + "may expire. Pass the name of the newest history that \"backup list\" shows",
             "etcdutl backup accept /backup/etcd history-0002", StoreFlags.Add, BackupAcceptCommand.Run),
         new("backup extract", "<backup> <name> <output>", "Copies a file out of a backup, decrypted and decompressed",
             "etcdutl backup extract /backup/etcd history-0001/base-000000000042.db snapshot.db",
@@ -55,8 +55,7 @@ internal static class UtlProgram
         new("changes", "[prefix]", "Lists past changes to the keys under a prefix, from a running cluster or from a backup",
             "etcdutl changes /config/ --since -10m", ChangesCommand.Flags, ChangesCommand.Run),
         new("check", "<data-dir>",
-            "Checks whether a given version of etcd can start on a data directory, and would find the same list of members in "
-            + "it",
+            "Checks whether a given version of etcd can start on a data directory with the cluster membership unchanged",
             "etcdutl check m1.etcd --target-version 3.6", CheckCommand.Flags, CheckCommand.Run),
         new("completion", "bash|zsh|fish|powershell", "Generates a completion script for a shell",
             "source <(etcdutl completion bash)", _ => { }, context => Print(CompletionScript.For(Table!, context.Arguments))),
@@ -178,6 +177,6 @@ internal static class UtlProgram
     private static FlagSet GlobalFlags() => new FlagSet()
         .Add("write-out", FlagSet.Kind.Text, "simple", "Output format: simple, json, fields or table", 'w')
         .Add("timeout", FlagSet.Kind.Duration, "10s",
-            "Time limit for opening a database while a running member uses it; 0 means no limit")
+            "How long to wait for a database file that a running member has locked; 0 means no limit")
         .Add("help", FlagSet.Kind.Boolean, "false", "Print the help for the command", 'h');
 }

@@ -15,7 +15,7 @@ public sealed class BackgroundLoopTests
     }
 
     [Fact]
-    public async Task The_retry_delay_grows_up_to_a_limit_and_a_persistent_error_is_logged_again()
+    public async Task The_retry_delay_grows_up_to_a_limit_and_a_persistent_error_is_logged_only_occasionally()
     {
         await RunAsync(Enumerable.Repeat(new FormatException("typo"), 40));
         Assert.InRange(_time.Pauses[0].TotalSeconds, 0.1, 0.25);

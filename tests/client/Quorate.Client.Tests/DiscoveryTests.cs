@@ -5,7 +5,7 @@ using Quorate.Transport.NameResolution;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Discovery of members by SRV records, with a name server in the test.</summary>
+/// <summary>Tests the discovery of members by SRV records, against a fake DNS server.</summary>
 public sealed class DiscoveryTests
 {
     [Fact]

@@ -4,7 +4,9 @@ using Quorate.DistributedLock;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>The rules of the DistributedLock library for arguments, timeouts and handles.</summary>
+/// <summary>
+/// Tests that the etcd provider follows the DistributedLock library's rules for arguments, timeouts and handles.
+/// </summary>
 public sealed class DistributedLockContractTests : MemberTests
 {
     private static readonly TimeSpan s_shortest = TimeSpan.FromTicks(1);
@@ -53,7 +55,7 @@ public sealed class DistributedLockContractTests : MemberTests
     }
 
     [Fact]
-    public async Task A_lock_attempt_that_times_out_throws_if_the_cluster_never_confirmed_that_the_lock_is_taken()
+    public async Task TryAcquire_throws_on_timeout_instead_of_returning_null_if_the_cluster_did_not_answer()
     {
         await using IDistributedSynchronizationHandle? held = await TryAcquireAsync(Etcd, "lock", TimeSpan.Zero);
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
@@ -77,7 +79,7 @@ public sealed class DistributedLockContractTests : MemberTests
     }
 
     [Fact]
-    public async Task A_semaphore_admits_a_waiter_when_any_holder_leaves()
+    public async Task A_waiter_acquires_a_semaphore_when_any_holder_releases_it()
     {
         EtcdDistributedSemaphore pool = new EtcdDistributedSynchronizationProvider(Etcd).CreateSemaphore("pool", 2);
         EtcdDistributedSynchronizationHandle first = await pool.AcquireAsync();
@@ -93,7 +95,7 @@ public sealed class DistributedLockContractTests : MemberTests
     [Theory]
     [InlineData("reader")]
     [InlineData("writer")]
-    public async Task A_waiter_whose_lease_ends_gets_a_transient_error(string kind)
+    public async Task Waiting_for_a_lock_fails_with_a_transient_error_when_the_waiters_lease_is_revoked(string kind)
     {
         await using IDistributedSynchronizationHandle? held = await TryAcquireAsync(Etcd, "writer", s_shortest);
         Task waiting = TryAcquireAsync(Etcd, kind, Timeout.InfiniteTimeSpan).AsTask();

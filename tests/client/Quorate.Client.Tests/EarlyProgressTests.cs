@@ -6,7 +6,7 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Client.Tests;
 
 /// <summary>
-/// Old versions of etcd can send a progress notification for a revision before they have sent its events (spec 02 §7.5).
+/// Old versions of etcd can send a progress notification for a revision before that revision's events (spec 02 §7.5).
 /// </summary>
 public sealed class EarlyProgressTests
 {
@@ -32,7 +32,8 @@ public sealed class EarlyProgressTests
     [InlineData("3.4.23", true)]
     [InlineData("3.4.25", false)]
     [InlineData("3.7.0-rc.1", false)]
-    public async Task A_cache_double_checks_progress_notifications_only_on_old_etcd_versions(string version, bool isChecked)
+    public async Task A_cache_reads_keys_to_verify_a_progress_notification_only_on_old_etcd_versions(
+        string version, bool isChecked)
     {
         var keys = new Keys(hasNewerKey: false, count: 1);
         Assert.Equal("old", await ReadAsync(version, keys, change: null));
@@ -76,7 +77,9 @@ public sealed class EarlyProgressTests
         }
     }
 
-    /// <summary>Answers each progress request at once, but sends the event only after the third request.</summary>
+    /// <summary>
+    /// A fake Watch service that answers each progress request at once, but sends the event only after the third request.
+    /// </summary>
     private sealed class Watches(Event? change) : Watch.WatchBase
     {
         public override async Task Watch(IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses,

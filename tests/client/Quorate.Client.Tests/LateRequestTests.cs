@@ -3,7 +3,7 @@ using Quorate.DistributedLock;
 namespace Quorate.Client.Tests;
 
 /// <summary>
-/// Tests requests of locks, elections and registrations that reach the member after the client has retried or abandoned them.
+/// Tests lock, election and registration requests that reach the member after the client has retried or abandoned them.
 /// </summary>
 public sealed class LateRequestTests : MemberTests
 {

@@ -36,8 +36,8 @@ public sealed class LockLossTests : MemberTests
     }
 
     /// <summary>
-    /// A restore can bring back the key of a released lock. A client behind a proxy does not notice the restore, because its
-    /// lease renewals are not interrupted.
+    /// Restoring a backup can bring back the key of a released lock. A client behind a proxy keeps renewing its lease without
+    /// interruption, and so does not notice the restore.
     /// </summary>
     [Fact]
     public async Task The_key_of_a_released_lock_is_deleted_again_if_it_reappears()
@@ -94,7 +94,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_disconnected_lock_holder_is_notified_while_a_fifth_of_its_lease_TTL_remains()
+    public async Task A_disconnected_client_reports_its_lock_as_lost_after_four_fifths_of_the_lease_TTL()
     {
         var time = new FakeTimeProvider();
         await using var relay = new Relay(Server.Endpoint);
@@ -131,7 +131,7 @@ public sealed class LockLossTests : MemberTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_leader_and_a_standby_campaign_again_when_their_keys_are_removed(bool revokes)
+    public async Task Both_the_leader_and_a_waiting_candidate_rejoin_the_election_when_their_keys_are_removed(bool revokes)
     {
         Channel<CancellationToken> terms = Channel.CreateUnbounded<CancellationToken>();
         using var stop = new CancellationTokenSource();
@@ -222,8 +222,8 @@ public sealed class LockLossTests : MemberTests
         await Eventually.HoldsAsync(() => !log.Lines.IsEmpty);
         await Etcd.DeleteAsync("me");
 
-        // Pass some time by letting another registration restore its key five times. Without a back-off, the registration of "me"
-        // would restore its key during that time too.
+        // Let real time pass while another registration recreates its deleted key five times. Without a back-off, the key "me"
+        // would be recreated during that time too.
         for (int round = 0; round < 5; round++)
         {
             await using EtcdRegistration other = await Etcd.RegisterAsync("other", "", s_ttl);
@@ -240,7 +240,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_registration_succeeds_while_others_keep_writing_its_key()
+    public async Task Registering_a_key_succeeds_while_another_client_keeps_writing_that_key()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         proxy.Holds = _ => Etcd.PutAsync("me", "other").GetAwaiter().GetResult() < 0;

@@ -6,7 +6,7 @@ namespace Quorate.Client.Tests;
 public sealed class LockTests : MemberTests
 {
     [Fact]
-    public async Task The_Lost_token_of_a_released_lock_fires_only_when_the_shared_session_ends()
+    public async Task Releasing_a_lock_of_an_explicit_session_does_not_cancel_its_Lost_token_but_ending_the_session_does()
     {
         EtcdSession session = await Etcd.OpenSessionAsync();
         EtcdLock held = await session.LockAsync("build");
@@ -37,7 +37,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task A_leader_that_resigns_inside_its_callback_is_not_cancelled_before_the_callback_returns()
+    public async Task Resigning_inside_the_RunAsLeader_callback_cancels_the_Lost_token_only_after_the_callback_returns()
     {
         CancellationToken lost = default;
         await Etcd.RunAsLeaderAsync("primary", "me", async (leadership, term) =>
@@ -169,7 +169,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task A_lock_without_an_explicit_session_has_its_own_lease_and_revokes_it()
+    public async Task A_lock_without_an_explicit_session_gets_its_own_lease_which_is_revoked_on_release()
     {
         EtcdLock held = await Etcd.LockAsync("build", TimeSpan.FromSeconds(30));
         Assert.Null(await Etcd.TryLockAsync("build"));
@@ -233,8 +233,8 @@ public sealed class LockTests : MemberTests
     }
 
     /// <summary>
-    /// A session that waits for a lock watches the key of the session ahead of it. After a reconnect, the revision from which
-    /// that watch resumes may have been compacted.
+    /// A session that waits for a lock watches the key of the previous session in the queue. After a reconnect, the revision from
+    /// which that watch resumes may have been compacted.
     /// </summary>
     [Fact]
     public async Task Waiting_for_a_lock_survives_a_compaction_and_a_lost_connection()
@@ -245,8 +245,8 @@ public sealed class LockTests : MemberTests
         EtcdLock held = await first.LockAsync("build");
         Task<EtcdLock> waiting = second.LockAsync("build");
 
-        // Wait for a second watch besides the holder's. The waiter's key is no proof that it is waiting, because the key exists
-        // before the waiter gets the response.
+        // Wait until both the holder and the waiter have a watch. Checking for the waiter's key is not enough, because the key
+        // exists before the waiter gets the response to its put.
         await Eventually.HoldsAsync(() => Server.WatcherCount >= 2);
         relay.Cut();
         await Etcd.PutAsync("other", "1");

@@ -17,7 +17,8 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
         { 3, false, true, "remove 3, add 9, promote 9" },
         { 5, false, true, "remove 5, add 9, promote 9" },
 
-        // Go etcd cannot confirm that the old member is dead, but it accepts the learner, so the old member is removed last.
+        // Go etcd cannot confirm that the old member is dead. With five members it still accepts a learner, so the new member is
+        // added and promoted before the old one is removed.
         { 5, false, false, "add 9, promote 9, remove 5" },
     };
 
@@ -74,7 +75,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_dead_member_given_by_id_is_replaced_at_the_same_URL_and_only_once()
+    public void A_dead_member_given_by_id_can_be_replaced_at_its_own_peer_URL_and_repeating_the_call_changes_nothing()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsRunning = false;
@@ -107,7 +108,8 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_only_the_client_cannot_reach_is_not_removed_before_its_replacement_is_added(bool tellsContacts)
+    public void A_member_that_its_peers_can_reach_but_the_client_cannot_is_removed_only_after_its_replacement_is_added(
+        bool tellsContacts)
     {
         var cluster = new ModelCluster(3) { TellsContacts = tellsContacts };
         cluster[3].IsHidden = true;
@@ -208,7 +210,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void The_initial_cluster_setting_of_a_replacement_names_the_old_member_by_id_if_both_share_a_name()
+    public void The_initial_cluster_flag_lists_the_old_member_by_id_if_its_replacement_has_the_same_name()
     {
         Replace(new ModelCluster(1), "m1", NewHost);
 
@@ -283,7 +285,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [Theory]
     [InlineData(30, true)]
     [InlineData(2, false)]
-    public void Adding_a_member_waits_for_a_healthy_cluster_until_its_time_limit(int seconds, bool succeeds)
+    public void Adding_a_member_waits_until_the_cluster_is_healthy_or_the_call_times_out(int seconds, bool succeeds)
     {
         var cluster = new ModelCluster(3);
         using EtcdClient client = cluster.Connect(1);

@@ -8,8 +8,8 @@ using Quorate.Protocol.Verdicts;
 namespace Quorate.Client.Tests;
 
 /// <summary>
-/// A model of the membership calls of Go etcd (spec 03 §3), in virtual time and on one thread. It accepts every removal and
-/// promotion, so that only the client can keep the quorum safe. Member N has the address 10.0.0.N.
+/// A model of Go etcd's membership API (spec 03 §3), in virtual time and on one thread. The model accepts every removal and
+/// promotion, so only the client's own checks protect the quorum. Member N has the address 10.0.0.N.
 /// </summary>
 internal sealed class ModelCluster : ICallTransport
 {
@@ -69,7 +69,7 @@ internal sealed class ModelCluster : ICallTransport
     }
 
     /// <summary>Runs a call for at most a virtual minute. Returns null if it has not ended by then, and cancels it.</summary>
-    /// <param name="meanwhile">Runs ten times in each virtual second, until it returns false to cancel the call.</param>
+    /// <param name="meanwhile">Called ten times per virtual second while the call runs. Returning false cancels the call.</param>
     public T? Run<T>(Func<CancellationToken, Task<T>> call, Func<bool>? meanwhile = null)
         where T : class
     {

@@ -8,7 +8,7 @@ internal sealed class RecordingLogs : ILoggerFactory, ILogger
 {
     public ConcurrentQueue<string> Lines { get; } = [];
 
-    /// <summary>Every attempt to write a message throws an exception.</summary>
+    /// <summary>If true, every attempt to log a message throws an exception.</summary>
     public bool IsBroken { get; init; }
 
     public ILogger CreateLogger(string categoryName) => this;

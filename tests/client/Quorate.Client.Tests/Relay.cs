@@ -38,7 +38,7 @@ public sealed class Relay : IAsyncDisposable
         }
     }
 
-    /// <param name="target">The endpoint of the member for new connections; null for the same as before.</param>
+    /// <param name="target">The endpoint to which new connections are forwarded; null keeps the current endpoint.</param>
     public void Reconnect(string? target = null)
     {
         _target = target ?? _target;

@@ -59,7 +59,7 @@ public sealed class RestoreTests : MemberTests
     }
 
     [Fact]
-    public async Task NeverReadsBackwards_accepts_the_revisions_of_a_restored_cluster()
+    public async Task NeverReadsBackwards_accepts_the_lower_revisions_of_a_cluster_restored_from_a_backup()
     {
         await using var relay = new Relay(Server.Endpoint);
         await using var client = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint], NeverReadsBackwards = true });
@@ -87,7 +87,8 @@ public sealed class RestoreTests : MemberTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_released_lock_key_that_a_restore_brings_back_does_not_block_the_lock_and_is_not_reused(bool isSameSession)
+    public async Task If_a_restore_brings_back_the_key_of_a_released_lock_the_lock_can_be_acquired_with_a_new_key(
+        bool isSameSession)
     {
         await using var relay = new Relay(Server.Endpoint);
         await using var client = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });
@@ -110,7 +111,7 @@ public sealed class RestoreTests : MemberTests
     }
 
     [Fact]
-    public async Task A_registration_replaces_an_older_value_that_a_restore_brings_back()
+    public async Task A_registration_rewrites_its_key_when_a_restore_brings_back_an_older_value()
     {
         await using var relay = new Relay(Server.Endpoint);
         await using var client = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });

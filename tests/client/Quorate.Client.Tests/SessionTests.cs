@@ -65,7 +65,7 @@ public sealed class SessionTests : MemberTests
     }
 
     [Fact]
-    public async Task Cancelling_while_the_lock_key_is_being_put_deletes_the_key()
+    public async Task Cancelling_a_lock_attempt_while_its_put_is_in_flight_deletes_the_lock_key()
     {
         var keys = new SlowKeys();
         await using FakeServer server = await FakeServer.StartAsync(keys, new FakeLeases());

@@ -12,7 +12,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Connections with certificates from files, for the client and for the member.</summary>
+/// <summary>Tests TLS connections whose client and server certificates are loaded from files.</summary>
 [LinuxOnly]
 public sealed class TlsTests : IDisposable
 {
@@ -21,7 +21,7 @@ public sealed class TlsTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public async Task The_CA_file_is_enforced_and_a_renewed_client_certificate_is_reloaded()
+    public async Task The_client_verifies_the_server_against_the_CA_file_and_reloads_a_renewed_client_certificate()
     {
         using X509Certificate2 authority = Authority("ca"), untrusted = Authority("untrusted");
         using X509Certificate2 server = Issue(authority, "server", "127.0.0.1");
@@ -56,7 +56,7 @@ public sealed class TlsTests : IDisposable
         Assert.Throws<CryptographicException>(() => EtcdTls.FromFiles(null, File("ann.crt"), File("server.key")));
     }
 
-    /// <summary>For a Unix socket, the certificate must contain the name of the socket's file.</summary>
+    /// <summary>For a Unix socket, the server certificate must contain the socket's file name in place of a host name.</summary>
     [Fact]
     public async Task The_server_certificate_must_match_the_host_or_the_configured_server_name()
     {

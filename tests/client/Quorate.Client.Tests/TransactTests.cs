@@ -27,7 +27,7 @@ public sealed class TransactTests : MemberTests
     }
 
     [Fact]
-    public async Task A_transaction_reads_its_own_writes_and_other_keys_at_one_revision()
+    public async Task A_transaction_sees_its_own_writes_and_reads_all_other_keys_at_a_single_revision()
     {
         await Etcd.PutAsync("a", "1");
         await Etcd.PutAsync("b", "1");

@@ -90,7 +90,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task A_write_that_a_member_with_diverged_data_rejects_is_retried_on_the_next_member()
+    public async Task A_write_is_retried_on_the_next_member_if_a_member_rejects_it_because_of_diverged_data()
     {
         await using FakeServer diverged = await new FakeMember { HasDiverged = true }.StartAsync();
         await using FakeServer good = await new FakeMember().StartAsync();

@@ -3,13 +3,13 @@ using Quorate.Protocol;
 namespace Quorate.Client.Tests;
 
 /// <summary>
-/// When etcd's gRPC proxy adds a client to a shared watch, its create response has the current revision plus one. The client must
-/// not take a lower revision in the next response as evidence that the cluster was restored from a backup.
+/// When etcd's gRPC proxy adds a client to a shared watch, the create response has the current revision plus one. The next
+/// response can have a lower revision, which the client must not mistake for a restore from a backup.
 /// </summary>
 public sealed class WatchHistoryTests : MemberTests
 {
     [Fact]
-    public async Task A_watch_assumes_no_restore_if_the_revision_drops_by_one_after_its_create_response()
+    public async Task A_revision_one_below_that_of_the_watch_create_response_is_not_mistaken_for_a_cluster_restore()
     {
         long now = await Etcd.PutAsync("k", "v");
         WatchHistory history = await ConfirmAsync(KeyRange.Prefix("k"), now + 1);

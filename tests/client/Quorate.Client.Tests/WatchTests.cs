@@ -74,9 +74,9 @@ public sealed class WatchTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting.AsTask());
     }
 
-    /// <summary>A member rejects an expired token in a watch response, not with a gRPC status.</summary>
+    /// <summary>A member reports an expired auth token inside a watch response, not as a gRPC status.</summary>
     [Fact]
-    public async Task A_watch_and_a_snapshot_authenticate_again_when_the_token_is_invalid()
+    public async Task Watch_and_snapshot_calls_authenticate_again_when_the_auth_token_is_invalid()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();
@@ -89,7 +89,7 @@ public sealed class WatchTests
         root.Connection.Token = "made.up";
         Assert.Equal("k=v", await FirstAsync(root, new WatchOptions { StartRevision = 1 }));
 
-        // A snapshot also gets a new token.
+        // Saving a snapshot must also authenticate again when the auth token is invalid.
         root.Connection.Token = "made.up";
         Assert.True(await root.SaveSnapshotAsync(Stream.Null) > 0);
         EtcdException refused = await Assert.ThrowsAsync<EtcdException>(() => FirstAsync(client, new WatchOptions()));

@@ -119,7 +119,7 @@ public sealed class ConfigurationTests
     [InlineData("Endpoints=http://a:1;Endpoints:0=http://b:2", "both as one value and as a list")]
     [InlineData("Endpoints=", "is empty")]
     [InlineData("ConnectionString=", "is empty")]
-    public void A_setting_that_would_have_no_effect_is_an_error(string section, string message) =>
+    public void An_unknown_empty_or_wrongly_structured_setting_is_rejected(string section, string message) =>
         Assert.Contains(message, Assert.Throws<InvalidOperationException>(() => OptionsOf(section)).Message);
 
     [Theory]
@@ -151,8 +151,7 @@ public sealed class ConfigurationTests
     }
 
     /// <summary>
-    /// This test project uses the configuration binding source generator, so an option that the generator cannot bind fails the
-    /// build.
+    /// This test project uses the configuration binding source generator, so the build fails if an option cannot be bound.
     /// </summary>
     [Fact]
     public async Task Settings_bound_from_configuration_have_only_the_configured_endpoints()

@@ -32,7 +32,7 @@ public sealed class ElectedWorkerTests
     }
 
     [Fact]
-    public async Task An_exception_of_the_worker_stops_the_host_as_for_any_background_service()
+    public async Task An_exception_in_the_elected_worker_stops_the_host_as_it_would_in_any_BackgroundService()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         using Candidate host = await StartAsync(etcd);
@@ -42,7 +42,7 @@ public sealed class ElectedWorkerTests
     }
 
     [Fact]
-    public async Task A_host_whose_worker_has_finished_stays_the_leader()
+    public async Task A_host_remains_the_leader_after_its_elected_worker_has_finished()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         using Candidate host = await StartAsync(etcd);

@@ -1,6 +1,6 @@
 namespace Quorate.Extensions.Tests;
 
-/// <summary>Tests the health of members as real members report it to clients, to Prometheus and to the console.</summary>
+/// <summary>Tests how a real cluster reports the health of its members to the client, in metrics and to the console.</summary>
 public sealed class VerdictTests
 {
     [Fact]

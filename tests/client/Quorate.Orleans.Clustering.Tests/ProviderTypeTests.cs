@@ -4,11 +4,11 @@ using Microsoft.Extensions.Hosting;
 
 namespace Quorate.Orleans.Clustering.Tests;
 
-/// <summary>Tests that the configuration of Orleans can choose etcd.</summary>
+/// <summary>Tests selecting etcd as the Orleans provider through the ProviderType configuration setting.</summary>
 public sealed class ProviderTypeTests
 {
     [Fact]
-    public async Task A_silo_its_reminders_and_a_client_each_use_the_etcd_cluster_from_their_configuration_section()
+    public async Task Silo_clustering_reminders_and_the_Orleans_client_each_read_their_own_etcd_configuration_section()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         HostApplicationBuilder server = Builder($"ConnectionStrings:main={etcd.Endpoints[0]}",

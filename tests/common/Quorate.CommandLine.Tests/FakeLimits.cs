@@ -5,7 +5,8 @@ using Quorate.Protocol.Tenants;
 namespace Quorate.CommandLine.Tests;
 
 /// <summary>
-/// A fake limits service. It returns the requested limits with a fixed usage, and rejects an empty request as Go etcd does.
+/// A fake Limits service that echoes the requested limits with a fixed usage. An empty list request fails with Unimplemented,
+/// as on Go etcd, which has no such service.
 /// </summary>
 public sealed class FakeLimits : Limits.LimitsBase
 {

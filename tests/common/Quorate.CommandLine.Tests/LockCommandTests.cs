@@ -16,8 +16,8 @@ public sealed class LockCommandTests
     private static RpcException NoAnswer => new(new Status(StatusCode.Unavailable, "etcdserver: request timed out"));
 
     /// <summary>
-    /// Retrying the lock service would be unsafe: the member that received the first call could later delete the key of the
-    /// second call.
+    /// Retrying a call to etcd's Lock service would be unsafe: the member that received the first call could later delete the
+    /// lock key that the retry created.
     /// </summary>
     [Fact]
     public async Task Etcdctl_lock_retries_with_a_conditional_put_and_never_calls_the_lock_service()

@@ -197,7 +197,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_flag_can_be_set_by_an_environment_variable_but_also_giving_it_on_the_command_line_is_fatal()
+    public async Task A_flag_can_be_set_in_the_environment_but_not_in_both_the_environment_and_the_command_line()
     {
         Assert.Equal((0, "bar\n", ""), await RunAsync("get foo --print-value-only", environment: ("ETCDCTL_WRITE_OUT", "")));
         (_, string output, _) = await RunAsync("get nokey", environment: ("ETCDCTL_WRITE_OUT", "json"));

@@ -22,5 +22,6 @@ public sealed class SizeArgumentTests
     [InlineData("5 apples", null)]
     [InlineData("9223372036854775808", null)]
     [InlineData("9999999999999999999999999999TiB", null)]
-    public void A_size_has_a_decimal_or_a_binary_unit(string text, long? bytes) => Assert.Equal(bytes, SizeArgument.Parse(text));
+    public void Size_arguments_are_parsed_with_decimal_and_binary_units(string text, long? bytes) =>
+        Assert.Equal(bytes, SizeArgument.Parse(text));
 }

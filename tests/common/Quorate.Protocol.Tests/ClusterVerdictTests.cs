@@ -44,7 +44,7 @@ public sealed class ClusterVerdictTests
     [InlineData("a1")]
     [InlineData("x; reboot")]
     [InlineData("--help")]
-    public void A_suggested_command_uses_the_member_id_if_the_name_is_ambiguous(string name) =>
+    public void A_suggested_command_uses_the_member_id_if_the_name_is_ambiguous_or_unsafe_on_a_command_line(string name) =>
         Assert.Equal("etcdctl member replace a3",
             new ClusterVerdict([Member('R', 0), Member('R', 1), Member('D', 2) with { Name = name }], true).Concerns[0].Command);
 
@@ -54,7 +54,7 @@ public sealed class ClusterVerdictTests
     [InlineData(-1L, -2L, false)]
     [InlineData(100L, 200L, true)]
     [InlineData(100L, -1L, true)]
-    public void The_quotas_of_members_are_compared_if_they_are_known(long first, long? second, bool differ)
+    public void Members_with_different_quotas_are_reported_and_unknown_quotas_are_ignored(long first, long? second, bool differ)
     {
         MemberObservation[] members =
             [Member('R', 0), Member('R', 1) with { Quota = first }, Member('R', 2) with { Quota = second }];
@@ -67,7 +67,7 @@ public sealed class ClusterVerdictTests
         new ClusterVerdict([Member('R', 0)], true, ["NOSPACE", "NOSPACE"]).Concerns
             is [{ Kind: ConcernKind.Alarm, IsFault: true }]);
 
-    /// <param name="letter">The first letter of the member's condition, in lower case for a learner.</param>
+    /// <param name="letter">The first letter of a MemberCondition, such as R for Running; lower case for a learner.</param>
     private static MemberObservation Member(char letter, int index)
     {
         MemberCondition condition =

@@ -23,7 +23,7 @@ public sealed class CertificateTrustTests : IDisposable
     [InlineData(false, X509KeyUsageFlags.KeyCertSign, false)]
     [InlineData(null, X509KeyUsageFlags.None, false)]
     [InlineData(null, X509KeyUsageFlags.KeyCertSign, false)]
-    public void A_trusted_certificate_is_accepted_but_certificates_signed_by_it_are_accepted_only_if_it_is_a_CA(bool? isAuthority,
+    public void Any_trusted_certificate_is_accepted_itself_but_only_a_trusted_CA_can_issue_other_certificates(bool? isAuthority,
         X509KeyUsageFlags usage, bool mayIssue)
     {
         var request = new CertificateRequest(s_trusted, _key, HashAlgorithmName.SHA256);
@@ -72,7 +72,10 @@ public sealed class CertificateTrustTests : IDisposable
     private X509Certificate2 Sign(CertificateRequest request) => request.Create(s_trusted,
         X509SignatureGenerator.CreateForECDsa(_key), DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1), [1]);
 
-    /// <summary>Signs a certificate again without its first field, the version, whose default is 1 (RFC 5280 §4.1).</summary>
+    /// <summary>
+    /// Converts a certificate to X.509 version 1: removes the version field, whose default is 1 (RFC 5280 §4.1), and signs the
+    /// result.
+    /// </summary>
     private X509Certificate2 WithoutVersion(X509Certificate2 certificate)
     {
         AsnReader parts = new AsnReader(certificate.RawData, AsnEncodingRules.DER).ReadSequence(), fields = parts.ReadSequence();

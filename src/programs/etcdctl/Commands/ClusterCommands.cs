@@ -21,8 +21,8 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
             + "if the cluster exists",
             "etcdctl --endpoints=http://10.0.0.1:2379 cluster init", flags => flags
                 .Add("size", FlagSet.Kind.Integer, "0",
-                    "Number of members to expect; 0 means one per URL in the members' --join flag. Required if --join is a "
-                    + "single host name for all members")
+                    "Number of members to wait for; 0 means the number of URLs in the members' --join flag. Required if --join "
+                    + "has one host name that resolves to all members")
                 .Add("wait", FlagSet.Kind.Duration, "2m", "How long to wait for all members to start and become voters"),
             InitAsync),
     ];

@@ -51,7 +51,8 @@ internal static class KeyCommands
     public static void DeleteFlags(FlagSet flags) => flags
         .Add("prefix", FlagSet.Kind.Boolean, "false", "Delete all keys that begin with the given key")
         .Add("from-key", FlagSet.Kind.Boolean, "false", "Delete the given key and all keys after it, in byte order")
-        .Add("range", FlagSet.Kind.Boolean, "false", "Delete [key, range_end) at once; skip the warning and the 2-second delay")
+        .Add("range", FlagSet.Kind.Boolean, "false",
+            "Skip the warning and the 2-second delay that precede deleting a range [key, range_end)")
         .Add("prev-kv", FlagSet.Kind.Boolean, "false", "Also print the deleted keys with their values");
 
     public static RangeRequest GetRequest(FlagSet flags, IReadOnlyList<string> arguments)

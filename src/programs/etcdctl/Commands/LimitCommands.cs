@@ -32,7 +32,8 @@ internal static class LimitCommands
         new("limit list", "",
             "Lists all limits that you have permission to see, and the current usage", "etcdctl limit list -w table", _ => { },
             ListAsync),
-        new("limit delete", $"{Subject} [limit...]", "Deletes the named limits of a user or a prefix, or all of its limits",
+        new("limit delete", $"{Subject} [limit...]",
+            "Deletes the named limits of a user or a key prefix; if no limit is named, deletes all limits of that user or prefix",
             "etcdctl limit delete user app watchers", _ => { }, DeleteAsync),
     ];
 

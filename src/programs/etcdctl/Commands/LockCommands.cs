@@ -17,9 +17,10 @@ internal static class LockCommands
             "Acquires a named lock, and holds it while a command runs or until etcdctl is stopped",
             "etcdctl lock build -- make all",
             flags => flags.Add("ttl", FlagSet.Kind.Integer, "10", "TTL of the lease that holds the lock, in seconds"), LockAsync),
-        new("elect", "<election-name> [proposal]", "Runs for leader in an election, or observes the election",
+        new("elect", "<election-name> [proposal]", "Campaigns in a leader election, or observes the election",
             "etcdctl elect primary $(hostname)",
-            flags => flags.Add("listen", FlagSet.Kind.Boolean, "false", "Only observe: print each new leader", 'l'),
+            flags => flags.Add("listen", FlagSet.Kind.Boolean, "false",
+                "Do not campaign; print each new leader of the election", 'l'),
             ElectAsync),
     ];
 

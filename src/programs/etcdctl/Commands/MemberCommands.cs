@@ -35,9 +35,9 @@ internal static class MemberCommands
             "etcdctl member replace etcd03 --peer-urls=http://192.168.10.117:2380",
             flags => flags
                 .Add("peer-urls", FlagSet.Kind.Text, "",
-                    "Comma-separated peer URLs of the new member. Required if the new member runs Go etcd, or if the old "
-                    + "member is still running and has the same name. To reuse the old member's URLs, specify that member by "
-                    + "its ID")
+                    "Comma-separated peer URLs of the new member. Required if the new member runs Go etcd, or if it takes the "
+                    + "name of a member that is still running. To reuse the old member's URLs, give the old member's ID instead "
+                    + "of its name")
                 .Add("name", FlagSet.Kind.Text, "", "Name of the new member; by default, the name of the old one")
                 .Add("wait", FlagSet.Kind.Duration, "0s", "Give up with exit code 5 after this time; 0s means no limit"),
             ReplaceAsync),

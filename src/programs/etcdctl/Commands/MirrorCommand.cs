@@ -17,7 +17,8 @@ internal static class MirrorCommand
 
     private static void Flags(FlagSet flags) => flags
         .Add("prefix", FlagSet.Kind.Text, "", "Mirror only the keys with this prefix")
-        .Add("rev", FlagSet.Kind.Integer, "0", "If above 1, skip the initial copy and mirror the changes from this revision on")
+        .Add("rev", FlagSet.Kind.Integer, "0",
+            "Revision from which to mirror changes, without first copying the existing keys; 0 and 1 mean copy all keys first")
         .Add("max-txn-ops", FlagSet.Kind.Integer, "128", "Maximum number of operations in a transaction at the destination")
         .Add("dest-prefix", FlagSet.Kind.Text, "", "Prefix that replaces --prefix in the keys at the destination")
         .Add("no-dest-prefix", FlagSet.Kind.Boolean, "false", "Remove --prefix from the keys at the destination")

@@ -13,8 +13,8 @@ internal static class TxnCommand
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("txn", "[options]",
-            "Runs a transaction from standard input: comparisons, requests for success and requests for failure, "
-            + "each section ended by an empty line",
+            "Reads a transaction from standard input and runs it. The input has three sections, each ended by an empty line: "
+            + "comparisons, requests to run if all comparisons hold, and requests to run otherwise",
             "printf 'mod(\"foo\") > \"0\"\\n\\nput foo \"over\"\\n\\nput foo \"created\"\\n\\n' | etcdctl txn",
             flags => flags.Add("interactive", FlagSet.Kind.Boolean, "false", "Print a prompt before each section", 'i'),
             RunAsync),

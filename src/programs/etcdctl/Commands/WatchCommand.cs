@@ -20,7 +20,7 @@ internal static class WatchCommand
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("watch", "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
-            "Prints the changes of a key or a range of keys as they happen, and can run a command for each",
+            "Prints the changes of a key or a range of keys as they happen, and optionally runs a command for each change",
             "etcdctl watch --prefix dir/ -- sh -c 'env | grep ETCD_WATCH_'",
             flags => Flags(flags).Add("interactive", FlagSet.Kind.Boolean, "false",
                 "Read watch and progress requests from standard input, one on each line", 'i'),

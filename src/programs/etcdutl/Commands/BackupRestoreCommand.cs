@@ -20,11 +20,12 @@ internal static class BackupRestoreCommand
             "History to restore from, such as history-0001. A backup starts a new history when its cluster is wiped or restored; "
             + "\"backup list\" shows the histories")
         .Add("point", FlagSet.Kind.Text, "",
-            "Token printed by the restore of the first member; pass it for each further member, so that all get identical data")
+            "Token that this command printed when it restored the first member. Pass it when restoring the other members, so "
+            + "that all members get identical data")
         .Add("lease-ttl", FlagSet.Kind.Text, "1d", "TTL for restored leases whose original TTL is not in the backup")
         .Add("exact", FlagSet.Kind.Boolean, "false",
-            "Keep the restored revision number instead of bumping it; clients of the old cluster must then be "
-            + "restarted"));
+            "Start the new cluster at the restored revision, instead of at a much higher one; clients of the old cluster must "
+            + "then be restarted"));
 
     public static int Run(UtlContext context)
     {

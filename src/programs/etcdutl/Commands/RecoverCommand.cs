@@ -19,11 +19,13 @@ internal static class RecoverCommand
         .Add("apply", FlagSet.Kind.Boolean, "false",
             "Create a new one-member cluster in --data-dir; without this flag, the command only prints what to do")
         .Add("new-peer-urls", FlagSet.Kind.Text, "",
-            "New peer URLs of members that have moved, as NAME=URL,...; with this flag, a new cluster is created even if a "
-            + "quorum of the data directories has survived")
-        .Add("skip-peer-check", FlagSet.Kind.Boolean, "false", "Do not check whether members still listen at their peer URLs")
+            "New peer URLs for members whose address has changed, as NAME=URL,... With this flag, recovery always means creating "
+            + "a new cluster, even if a majority of the members still have their data")
+        .Add("skip-peer-check", FlagSet.Kind.Boolean, "false",
+            "Skip the safety check that no member of the old cluster is still listening at its peer URL")
         .Add("data-dir", FlagSet.Kind.Text, "",
-            "Data directory that --apply creates; by default, the name of the most complete input directory plus -recovered");
+            "Data directory that --apply creates; by default, the path of the most up-to-date given directory with the suffix "
+            + "\"-recovered\"");
 
     public static int Run(UtlContext context)
     {

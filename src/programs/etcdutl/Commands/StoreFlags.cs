@@ -9,8 +9,10 @@ internal static class StoreFlags
     /// <summary>Adds the flags of a command that reads a backup.</summary>
     public static void Add(FlagSet flags) => flags
         .Add("encryption-key-file", FlagSet.Kind.Text, "", "File with the key that encrypts the backup")
-        .Add("s3-endpoint", FlagSet.Kind.Text, "", "URL of an S3-compatible service; by default AWS_ENDPOINT_URL, or else AWS")
-        .Add("s3-region", FlagSet.Kind.Text, "", "Region of the bucket; by default AWS_REGION, or else us-east-1")
+        .Add("s3-endpoint", FlagSet.Kind.Text, "",
+            "URL of an S3-compatible service; by default the URL in $AWS_ENDPOINT_URL, or else Amazon S3")
+        .Add("s3-region", FlagSet.Kind.Text, "",
+            "Region of the bucket; by default the region in $AWS_REGION or the AWS profile, or else us-east-1")
         .Add("s3-cacert", FlagSet.Kind.Text, "", "File with the CA certificates that verify the S3 service")
         .Add("s3-virtual-hosted", FlagSet.Kind.Boolean, "false",
             "Put the bucket name in the host name of S3 requests instead of in their path")

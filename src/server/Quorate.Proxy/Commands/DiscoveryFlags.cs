@@ -15,7 +15,7 @@ internal static class DiscoveryFlags
     public static IEnumerable<FlagSet.Flag> All { get; } =
     [
         new("discovery-srv", FlagSet.Kind.Text, "",
-            "DNS domain whose SRV records list the members; if it has any, they replace --endpoints", '\0'),
+            "DNS domain whose SRV records list the members; if records are found, --endpoints is ignored", '\0'),
         new("discovery-srv-name", FlagSet.Kind.Text, "",
             "suffix of the SRV service name, to choose one of several clusters in the domain", '\0'),
         new("insecure-discovery", FlagSet.Kind.Boolean, "false",

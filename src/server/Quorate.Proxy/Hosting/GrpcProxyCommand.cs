@@ -62,7 +62,7 @@ internal static class GrpcProxyCommand
         .Add("max-concurrent-streams", FlagSet.Kind.Integer, "4294967295",
             "maximum number of concurrent calls on each client connection")
         .Add("experimental-serializable-ordering", FlagSet.Kind.Boolean, "false",
-            "never answer a serializable read with an older revision than that of an earlier read or write through this proxy")
+            "never answer a serializable read with a revision older than one that this proxy has already returned")
         .Add("experimental-leasing-prefix", FlagSet.Kind.Text, "", "not supported; the proxy refuses to start if it is set")
         .Add("experimental-enable-grpc-logging", FlagSet.Kind.Boolean, "false", "log the start and the end of each gRPC call")
         .Add("debug", FlagSet.Kind.Boolean, "false", "enable debug-level logging");

@@ -7,8 +7,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Client.Simulation.Core;
 
 /// <summary>
-/// The simulated cluster, whose members come from the server's simulator. A restore replaces all members and begins a new history
-/// of changes.
+/// The simulated etcd cluster, built from the server simulator's members. Restoring a snapshot replaces all members and starts a
+/// new history of key changes.
 /// </summary>
 internal sealed class Etcd
 {
@@ -35,7 +35,8 @@ internal sealed class Etcd
     public IReadOnlyList<History> Histories => _histories;
 
     /// <summary>
-    /// The number of restores that used a different cluster token. It is added to the cluster id that clients see.
+    /// The number of restores that used a new cluster token. Adding this number to the cluster id gives clients a new id after
+    /// each such restore.
     /// </summary>
     public ulong NewTokens { get; private set; }
 
@@ -43,7 +44,8 @@ internal sealed class Etcd
     public int Rewinds { get; private set; }
 
     /// <summary>
-    /// Cancelled when a restore happens that watches cannot detect. The operator then has to restart the watchers.
+    /// Cancelled by a restore that watches cannot detect, because it neither bumps the revision nor changes the cluster id. The
+    /// watchers must then be restarted.
     /// </summary>
     public CancellationTokenSource HiddenRestore { get; private set; } = new();
 
@@ -77,7 +79,7 @@ internal sealed class Etcd
     }
 
     /// <summary>Starts new members from a snapshot. The old ones must be stopped.</summary>
-    /// <param name="bump">What the restore adds to the revision. If it is not 0, the history is also marked as compacted.</param>
+    /// <param name="bump">The value of --bump-revision. If not 0, all earlier revisions are also marked as compacted.</param>
     public void Restore(byte[] database, long bump, bool hasNewToken)
     {
         Cluster = NewCluster();

@@ -1,6 +1,6 @@
 namespace Quorate.Client.Simulation.Core;
 
-/// <summary>The kinds of faults. Each run has a random selection of them.</summary>
+/// <summary>The kinds of faults that the simulation injects. Each run enables a random subset.</summary>
 internal enum Fault
 {
     /// <summary>A request reaches its member late, even if the client has already cancelled or retried it.</summary>
@@ -31,9 +31,11 @@ internal enum Fault
     QuotaAlarm,
     Restore,
 
-    /// <summary>A setting is changed to a value that makes its subscriber throw an exception.</summary>
+    /// <summary>A configuration value in etcd is set to malformed text, so that the program's change handler throws.</summary>
     MistypedSetting,
 
-    /// <summary>An elected worker fails with the timeout exception of an HttpClient.</summary>
+    /// <summary>
+    /// A background service that runs only on the elected leader fails with the timeout exception of an HttpClient.
+    /// </summary>
     FailingWorker,
 }

@@ -67,7 +67,7 @@ internal sealed class History
         .Select(key => key.Value.LastOrDefault(version => version.Revision <= revision).Pair).OfType<KeyValue>()
         .Select(pair => Text(pair.Key.ToStringUtf8(), pair.Value.ToStringUtf8(), pair.ModRevision)));
 
-    /// <summary>Returns, as text, the changes under a prefix whose revision is greater than "after" and at most "last".</summary>
+    /// <summary>Returns, as text, the changes under a prefix in the revision range (after, last].</summary>
     public string Changes(string prefix, long after, long last) => string.Join(' ', _changes
         .Where(change => change.Revision > after && change.Revision <= last
             && change.Key.StartsWith(prefix, StringComparison.Ordinal))

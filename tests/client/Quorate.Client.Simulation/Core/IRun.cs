@@ -8,6 +8,6 @@ internal interface IRun : IDisposable
     /// <summary>How often each notable event has happened. The counts show that the runs really exercise these events.</summary>
     IEnumerable<(string What, int Count)> Counts { get; }
 
-    /// <exception cref="Finding">A rule was broken.</exception>
+    /// <exception cref="Finding">A correctness check failed.</exception>
     Task RunAsync();
 }

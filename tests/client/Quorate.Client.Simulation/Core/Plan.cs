@@ -1,6 +1,9 @@
 namespace Quorate.Client.Simulation.Core;
 
-/// <summary>The parameters of a run. The seed enables and scales each fault separately, so that runs differ widely.</summary>
+/// <summary>
+/// The parameters of a simulation run. The random seed chooses for each fault whether and how often it occurs, so that runs
+/// differ widely.
+/// </summary>
 /// <param name="CallFaultRate">
 /// The fraction of messages that each enabled message fault, such as a delay or a loss, affects.
 /// </param>

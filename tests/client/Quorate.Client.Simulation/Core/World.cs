@@ -4,9 +4,8 @@ using Quorate.Simulation.Time;
 namespace Quorate.Client.Simulation.Core;
 
 /// <summary>
-/// The virtual time of a run. The simulation runs on the only thread of the thread pool. After each event, it lets the pool
-/// finish all work that the event has caused. No virtual time therefore passes while the client library computes, however slow
-/// the machine is.
+/// Runs the events of a simulation in virtual time, on a thread pool with one thread. All work caused by an event finishes before
+/// the next event, so virtual time does not depend on the speed of the machine.
 /// </summary>
 internal sealed class World
 {
@@ -27,7 +26,7 @@ internal sealed class World
 
     public Trace Trace { get; }
 
-    /// <summary>Receives the trace; null if it is not printed.</summary>
+    /// <summary>The writer for the trace of the simulation; null if tracing is off.</summary>
     public TextWriter? Lines { get; }
 
     public TimeSpan Now => Scheduler.Now;
@@ -50,7 +49,7 @@ internal sealed class World
 
     public Task SleepAsync(TimeSpan time, CancellationToken cancellation = default) => Task.Delay(time, Clock, cancellation);
 
-    /// <summary>Ends the run after the current event if a rule was violated.</summary>
+    /// <summary>Records a failed check, which ends the run after the current event. Null is ignored.</summary>
     public void Report(Finding? finding) => _finding ??= finding;
 
     public void Expect(bool condition, string rule, string details) => Report(condition ? null : new Finding(rule, details));
@@ -68,7 +67,7 @@ internal sealed class World
         }
     }
 
-    /// <exception cref="Finding">A rule was broken.</exception>
+    /// <exception cref="Finding">A correctness check failed.</exception>
     public async Task RunAsync(TimeSpan time)
     {
         TimeSpan end = Now + time;
@@ -89,10 +88,10 @@ internal sealed class World
     }
 
     /// <summary>
-    /// Calls a function that blocks until a thread pool task has ended. Called directly on the pool's only thread, it would
-    /// deadlock.
+    /// Runs a blocking function on a dedicated thread while the simulation continues. The function waits for a thread pool task,
+    /// so it would deadlock on the pool's only thread.
     /// </summary>
-    /// <param name="time">The virtual time within which that task must end.</param>
+    /// <param name="time">The virtual time within which the function must return.</param>
     public async Task<T> RunBlockingAsync<T>(Func<T> function, TimeSpan time)
     {
         await RunAsync(TimeSpan.Zero);

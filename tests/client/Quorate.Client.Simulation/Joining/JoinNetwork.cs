@@ -59,8 +59,8 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
     private static EtcdException Unavailable(string reason) => new(StatusCode.Unavailable, reason);
 
     /// <summary>
-    /// Returns the error with which a machine rejects a request, or null. It does not throw, because frequent exceptions would
-    /// slow down the runs.
+    /// Returns the error with which a machine rejects a request, or null. The error is not thrown, because frequent exceptions
+    /// would slow down the simulation.
     /// </summary>
     private static EtcdException? FindRefusal(Machine machine, string request) => (machine.Member, request) switch
     {

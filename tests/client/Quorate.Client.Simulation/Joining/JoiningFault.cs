@@ -11,7 +11,9 @@ internal enum JoiningFault
     /// <summary>The power fails in one of the next disk operations.</summary>
     CrashInWrite,
 
-    /// <summary>A joining member, or the member that it calls, crashes or loses its disk just before or after the call.</summary>
+    /// <summary>
+    /// Just before or after a call that a joining member makes, the caller or the callee crashes or loses its disk.
+    /// </summary>
     CrashAtStep,
 
     /// <summary>Some hosts cannot reach the others.</summary>

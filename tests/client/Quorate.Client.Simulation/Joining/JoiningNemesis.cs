@@ -32,11 +32,10 @@ internal sealed class JoiningNemesis
 
     private SimulatedNetwork Network => _site.Cluster.Network;
 
-    /// <summary>Injects faults for the duration of the plan, and then ends them all.</summary>
+    /// <summary>Injects faults for the planned duration of the run, and then ends all faults.</summary>
     public async Task RunAsync()
     {
-        // Faults can delay the creation of the cluster until the end of the run, so most runs inject none before the cluster
-        // exists.
+        // Most runs inject no faults until the cluster exists. Otherwise, creating the cluster could take the whole run.
         for (bool waits = _random.Chance(0.7); waits && _rules.View is null;)
         {
             await World.SleepAsync(TimeSpan.FromMilliseconds(10));
@@ -100,7 +99,7 @@ internal sealed class JoiningNemesis
         }
         else
         {
-            // The fault strikes within 1.5 s, which covers the start of the member and its first log entries.
+            // Inject the fault within 1.5 s, while the member is starting or receiving its first log entries.
             World.Scheduler.After(_random.Seconds(0, _random.Pick(0.02, 0.3, 1.5)), () => Inject(fault, victim));
         }
     }
@@ -173,7 +172,8 @@ internal sealed class JoiningNemesis
             return false;
         }
 
-        // If all hosts in --join have lost their data, "cluster init" correctly creates a new cluster, so stop sending it.
+        // Stop sending "cluster init" once all hosts in --join have lost their data: the command would then rightly create a
+        // second cluster.
         if (machine.Id is not null && !_site.Founders.Any(other => other != machine && other is { IsGone: false, Id: not null }))
         {
             _site.MayFound &= _site.OpenFoundings > 0 || _rules.View is null;

@@ -28,7 +28,7 @@ internal sealed class JoiningRun : IRun
     private bool _isWriting = true;
 
     /// <summary>Must be called on the only thread of the thread pool.</summary>
-    /// <param name="lines">Receives the trace; null for none.</param>
+    /// <param name="lines">The writer for the trace of the simulation; null turns tracing off.</param>
     public JoiningRun(int seed, TextWriter? lines)
     {
         World = new World(seed, lines);
@@ -75,7 +75,9 @@ internal sealed class JoiningRun : IRun
         _stop.Dispose();
     }
 
-    /// <summary>Returns false if the faults have destroyed the data of too many voters.</summary>
+    /// <summary>
+    /// Waits for the cluster to recover after the faults. Returns false if too many voters have lost their data.
+    /// </summary>
     private async Task<bool> RecoverAsync()
     {
         try
@@ -93,7 +95,7 @@ internal sealed class JoiningRun : IRun
             return true;
         }
 
-        // Let the surviving members run for a while, to check that they do not violate a rule.
+        // Keep the surviving members running for a while, so that the safety checks can still catch a violation.
         TimeSpan end = World.Now + TimeSpan.FromSeconds(JoinNetwork.LongestDelay);
         await AwaitAsync(() => World.Now < end ? new Finding("time stands still", "") : null);
         return false;
@@ -116,7 +118,7 @@ internal sealed class JoiningRun : IRun
             return new Finding("after the faults, a removed host is listed", listed.Name);
         }
 
-        // A member cannot confirm its own removal if all the voters that it knows have been removed too.
+        // A removed member must stop, unless all voters that it knows were removed too and so cannot confirm its removal.
         return _site.Leaving.FirstOrDefault(host => host is { IsUp: true, Member: { } member }
             && member.Cluster.Sorted.Any(peer => !peer.IsLearner && _rules.Voters.Contains(peer.Id))) is { } running
             ? new Finding("after the faults, a removed member keeps running", $"{running}")

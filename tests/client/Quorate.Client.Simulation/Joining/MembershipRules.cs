@@ -49,8 +49,8 @@ internal sealed class MembershipRules
     private World World => _site.World;
 
     /// <summary>
-    /// Like <see cref="IsQuorumLost"/>, but takes the list of voters from the surviving member with the longest log. The two
-    /// properties can differ if the only member that knew of the last commit has lost its data.
+    /// Like <see cref="IsQuorumLost"/>, but uses the voters known to the surviving member with the longest log. The results can
+    /// differ if the only member that knew of the last commit has lost its data.
     /// </summary>
     public bool IsQuorumLostForSurvivors => _site.Hosts.Select(host => host.Core).OfType<RaftNode>()
         .Where(core => Voters.Contains(core.Id) && !_lost.Contains(core.Id))

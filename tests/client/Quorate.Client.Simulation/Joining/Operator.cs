@@ -167,8 +167,8 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
             }
             catch (ArgumentException refusal)
             {
-                // After an interruption, two members can have the same name. The error then asks for the id, or names the command
-                // that remains to be run.
+                // After an interrupted replacement, the old and the new member can have the same name. The error message then
+                // asks for the member id, or names the command to run next.
                 World.Write("replace", $"refuses: {refusal.Message}");
                 replacement = replacement with { Member = $"{id:x}" };
                 if (refusal.Message.Contains("start the new member with --join", StringComparison.Ordinal) && !successor.UsesJoin)
@@ -191,7 +191,7 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
         site.Leaving.Add(leaving);
     }
 
-    /// <summary>Runs a command with a new client, as etcdctl does. It may fail or be interrupted.</summary>
+    /// <summary>Runs an operator's command with a new client, as etcdctl does. The command may fail or be interrupted.</summary>
     private async Task CommandAsync(Func<EtcdClient, Task> command, CancellationToken stop)
     {
         try

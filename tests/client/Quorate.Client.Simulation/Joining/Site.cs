@@ -4,7 +4,7 @@ using Quorate.Simulation.Cluster;
 
 namespace Quorate.Client.Simulation.Joining;
 
-/// <summary>The hosts of a run, their command lines, and the parameters that the seed has chosen.</summary>
+/// <summary>The hosts of a simulation run, their command lines, and the run's randomly chosen parameters.</summary>
 internal sealed class Site
 {
     /// <summary>A URL whose host name resolves to all hosts that are in use.</summary>
@@ -53,7 +53,7 @@ internal sealed class Site
     /// </summary>
     public bool UsesCommonUrl { get; }
 
-    /// <summary>The hosts that have a command line and are not turned off permanently.</summary>
+    /// <summary>The hosts that have been added to the run and are not turned off permanently.</summary>
     public IReadOnlyList<Machine> Hosts => [.. _names.Keys.Where(machine => !machine.IsGone)];
 
     /// <summary>The hosts whose members the operator replaces or removes.</summary>
@@ -63,8 +63,8 @@ internal sealed class Site
     public int OpenFoundings { get; set; }
 
     /// <summary>
-    /// Whether "cluster init" may be sent. False after all initial members have lost their data, because it would then create a
-    /// second cluster.
+    /// Whether "cluster init" may be sent. False after all initial members have lost their data, because the command would then
+    /// create a second cluster.
     /// </summary>
     public bool MayFound { get; set; } = true;
 

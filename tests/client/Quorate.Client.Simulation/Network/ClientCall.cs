@@ -73,7 +73,7 @@ internal sealed class ClientCall(World world, string name, Func<TimeSpan> reques
 
     public void Cancel() => End(new Status(StatusCode.Cancelled, "Call canceled by the client."));
 
-    /// <param name="keepsAnswers">Whether the client can still read the answers that have arrived.</param>
+    /// <param name="keepsAnswers">Whether the client can still read the responses that have already arrived.</param>
     public void End(Status status, bool keepsAnswers = false)
     {
         if (!keepsAnswers)
@@ -121,7 +121,7 @@ internal sealed class ClientCall(World world, string name, Func<TimeSpan> reques
         }
     }
 
-    /// <summary>Writes a message to the trace, but only if the trace is printed, because formatting a message is slow.</summary>
+    /// <summary>Writes a message to the trace. Does nothing if tracing is off, because formatting a message is slow.</summary>
     private void Describe(string verb, IMessage message)
     {
         if (world.Trace.IsWritten)

@@ -6,7 +6,7 @@ using Quorate.Simulation.Cluster;
 
 namespace Quorate.Client.Simulation.Network;
 
-/// <summary>The links between all programs and all members.</summary>
+/// <summary>The simulated connections between all client programs and all members.</summary>
 internal sealed class ClientNetwork(World world, Plan plan, Etcd etcd)
 {
     private readonly List<Link[]> _programs = [];

@@ -5,7 +5,7 @@ using Quorate.Simulation.Cluster;
 
 namespace Quorate.Client.Simulation.Network;
 
-/// <summary>The connection from a program to one member. It decides how long each message takes.</summary>
+/// <summary>The simulated connection from a client program to one member. Chooses the delay of each message.</summary>
 internal sealed class Link(World world, Plan plan, Etcd etcd, string program, int member, Random random) : CallInvoker
 {
     /// <summary>The longest delay of a message. It is shorter than the time after which gRPC's pings end a connection.</summary>

@@ -3,8 +3,8 @@ using Quorate.Client.Simulation.Core;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// A client program that uses a cache. Each view of the cache must match the history at its revision, and be as recent as the
-/// called method guarantees.
+/// A client program that uses an EtcdCache. Each view must match the cluster's state at the view's revision, and be as recent as
+/// the cache method that returned it promises.
 /// </summary>
 internal sealed class CacheUser(Scene scene, string name) : ClientProgram(scene, name)
 {

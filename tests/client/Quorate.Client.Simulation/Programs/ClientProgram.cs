@@ -23,7 +23,9 @@ internal abstract class ClientProgram
 
     protected Random Random { get; }
 
-    /// <summary>Runs the program until it is stopped. It may then throw an <see cref="OperationCanceledException"/>.</summary>
+    /// <summary>
+    /// Runs the program until the token is cancelled. May then throw an <see cref="OperationCanceledException"/>.
+    /// </summary>
     public abstract Task RunAsync(CancellationToken stop);
 
     /// <summary>

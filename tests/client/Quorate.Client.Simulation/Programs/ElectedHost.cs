@@ -4,7 +4,9 @@ using Quorate.Client.Simulation.Core;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>A .NET host with an elected worker. It also registers its URL as a service.</summary>
+/// <summary>
+/// A .NET host that runs a background service while it is the elected leader, and registers its URL for service discovery.
+/// </summary>
 internal sealed class ElectedHost(Scene scene, string name) : ClientProgram(scene, name)
 {
     public const string Election = "job";

@@ -31,8 +31,8 @@ internal sealed class Holders
     public int Count { get; private set; }
 
     /// <summary>
-    /// Holds a lock until a task ends. If the lock's key has been deleted by then, waits until the holder is notified of the
-    /// loss.
+    /// Holds a lock until the given task ends or the lock is reported lost. If the lock's key has been deleted, always waits for
+    /// that report.
     /// </summary>
     public async Task HoldAsync(Holding holding, Task work)
     {

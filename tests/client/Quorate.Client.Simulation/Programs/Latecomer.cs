@@ -3,7 +3,8 @@ using Quorate.Client.Simulation.Core;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// Acquires each lock once after the faults have ended. This fails if a session that is still alive has left a lock key behind.
+/// A client program that acquires each lock once after the faults have ended, to detect lock keys that a live session has left
+/// behind.
 /// </summary>
 internal sealed class Latecomer(Scene scene) : ClientProgram(scene, "latecomer")
 {

@@ -6,7 +6,8 @@ namespace Quorate.Client.Simulation.Programs;
 internal sealed class Registrant(Scene scene, string name) : ClientProgram(scene, name)
 {
     /// <summary>
-    /// The values that the key may have: the last one that was written, and those of later updates that failed.
+    /// The values that the registered key may have: the last value written successfully, and the values of later updates that
+    /// returned an error but may have taken effect.
     /// </summary>
     private readonly List<string> _allowed = [];
     private EtcdRegistration? _registration;

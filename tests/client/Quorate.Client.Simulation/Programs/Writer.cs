@@ -4,7 +4,8 @@ using Quorate.Client.Simulation.Core;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// Changes the keys that the watchers, caches and configuration providers observe. After the faults, it writes once more.
+/// A client program that writes the keys observed by watchers, caches and configuration providers. It writes once more after the
+/// faults have ended.
 /// </summary>
 internal sealed class Writer(Scene scene) : ClientProgram(scene, "writer")
 {

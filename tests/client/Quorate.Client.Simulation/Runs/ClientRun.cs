@@ -4,7 +4,9 @@ using Quorate.Client.Simulation.Programs;
 
 namespace Quorate.Client.Simulation.Runs;
 
-/// <summary>One run: programs use a cluster while faults happen. Afterwards everything must work again.</summary>
+/// <summary>
+/// One simulation run: client programs use a cluster while faults are injected. Afterwards, every program must work again.
+/// </summary>
 internal sealed class ClientRun : IRun
 {
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromMilliseconds(500);
@@ -17,7 +19,7 @@ internal sealed class ClientRun : IRun
     private int _running;
 
     /// <summary>Must be called on the only thread of the thread pool.</summary>
-    /// <param name="lines">Receives the trace; null for none.</param>
+    /// <param name="lines">The writer for the trace of the simulation; null turns tracing off.</param>
     public ClientRun(int seed, TextWriter? lines)
     {
         World = new World(seed, lines);
@@ -35,11 +37,11 @@ internal sealed class ClientRun : IRun
     public IEnumerable<(string What, int Count)> Counts => [("acquisitions", _scene.Holders.Count)];
 
     /// <summary>
-    /// The time that programs get to recover after the faults. It is long enough for leases that nobody can revoke to expire.
+    /// The time that client programs get to recover after the faults. Long enough for abandoned leases to expire.
     /// </summary>
     private TimeSpan Recovery => (3 * _scene.Plan.Ttl) + TimeSpan.FromSeconds(90);
 
-    /// <exception cref="Finding">A rule was broken.</exception>
+    /// <exception cref="Finding">A correctness check failed.</exception>
     public async Task RunAsync()
     {
         await AwaitAsync(() => _scene.Etcd.IsServing ? null : new Finding("the cluster does not start", ""));

@@ -25,7 +25,7 @@ internal sealed class Nemesis(Scene scene)
 
     private Etcd Etcd => scene.Etcd;
 
-    /// <summary>Injects faults for the duration of the plan, and then ends them all.</summary>
+    /// <summary>Injects faults for the planned duration of the run, and then ends all faults.</summary>
     public async Task RunAsync()
     {
         for (TimeSpan end = World.Now + scene.Plan.Duration; World.Now < end;)
@@ -157,7 +157,9 @@ internal sealed class Nemesis(Scene scene)
         },
     });
 
-    /// <summary>Returns false if the request has failed. It may still have taken effect.</summary>
+    /// <summary>
+    /// Proposes a request on the leader. Returns false on failure, in which case the request may still have taken effect.
+    /// </summary>
     private async Task<bool> ProposeAsync(InternalRaftRequest request)
     {
         if (Etcd.Machines.FirstOrDefault(machine => machine.IsServing && machine.Member!.IsLeader)?.Member is not { } leader)

@@ -6,7 +6,7 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.CommandLine.Tests.Backups;
 
-/// <summary>Tests the report of a backup restore about users and roles that could not be restored exactly.</summary>
+/// <summary>Tests how a backup restore reports users and roles that could not be restored exactly.</summary>
 public sealed class AdministrationTextTests
 {
     [Fact]

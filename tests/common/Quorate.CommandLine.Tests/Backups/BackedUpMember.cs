@@ -44,7 +44,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
         return member;
     }
 
-    /// <summary>Stops the member, and starts one on another directory.</summary>
+    /// <summary>Stops the member, and starts a new member on another data directory.</summary>
     /// <param name="directory">The data directory; null for an empty one.</param>
     public async Task ReplaceClusterAsync(string? directory = null)
     {
@@ -184,7 +184,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
             .First(record => record is not null)!.Administration;
         bool hasCopied = AdministrationText.AccountsDigest(read) == end.AccountsDigest;
 
-        // Advance the clock, because the backup waits a while before it takes another snapshot.
+        // Advance the clock, because the backup waits a while before taking a snapshot that contains the changed users.
         Clock.Pass(hasCopied ? TimeSpan.Zero : TimeSpan.FromMinutes(1));
         return hasCopied;
     }

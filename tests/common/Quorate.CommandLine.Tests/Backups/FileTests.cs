@@ -125,7 +125,7 @@ public sealed class FileTests
         retention.Apply();
         Assert.Equal([2, 3, 4], Bases());
 
-        // The next run begins a month later.
+        // Simulate restarting the backup a month later.
         member.Clock.Pass(30 * s_day);
         await using var next = new Retention(member.Store, 2.5 * s_day, new BackupClock(member.Clock, member.Catalog), member.Report);
         next.Apply();

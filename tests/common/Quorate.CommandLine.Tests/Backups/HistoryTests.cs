@@ -25,7 +25,7 @@ public sealed class HistoryTests
         await member.SettleAsync();
         await member.StopBackupAsync();
 
-        // The alarm is still active after a restart.
+        // The backup's alarm about the wiped cluster must still be active after the backup restarts.
         await member.StartBackupAsync(s_week);
         await member.StopBackupAsync();
         Assert.Equal(1, member.Report.IsUnexpected.Value);
@@ -42,7 +42,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task A_restore_warns_if_the_only_restorable_backup_history_is_not_the_newest_or_awaits_backup_accept()
+    public async Task A_restore_warns_if_it_uses_an_older_backup_history_or_one_not_yet_confirmed_with_backup_accept()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.PutAsync("precious", "1");
@@ -85,7 +85,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task Verification_detects_a_backup_that_has_mixed_two_clusters_with_the_same_newest_keys()
+    public async Task Verification_detects_a_backup_that_mixes_data_of_two_clusters_whose_latest_writes_were_identical()
     {
         await using var member = await BackedUpMember.StartAsync();
         await WriteAsync("first");
@@ -140,7 +140,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task A_restore_point_token_gives_the_same_data_even_after_the_backup_has_moved_on_to_the_restored_cluster()
+    public async Task Restoring_with_the_point_flag_reproduces_the_first_restore_even_after_the_restored_cluster_was_backed_up()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();

@@ -14,7 +14,7 @@ namespace Quorate.CommandLine.Tests.Backups;
 public sealed class LeasesAndUsersTests
 {
     [Fact]
-    public async Task Restored_leases_keep_their_TTLs_and_an_unknown_TTL_gets_a_long_default_and_a_warning()
+    public async Task A_restore_keeps_lease_TTLs_and_warns_when_it_replaces_an_unknown_TTL_with_a_long_default()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -130,8 +130,7 @@ public sealed class LeasesAndUsersTests
         await member.StopBackupAsync();
         Assert.Equal("", member.Restore(new()).Notes);
 
-        // Write the file that a backup saves if it loses its cluster just after a change of keys, before it has read the users
-        // again.
+        // Simulate a backup that is disconnected from its cluster after saving a key change, but before reading the users again.
         BackupHistory history = member.Catalog.Histories[0];
         var (position, time) = history.ReadEnd();
         var pair = new KeyValue { Key = ByteString.CopyFromUtf8("a"), CreateRevision = 2, ModRevision = 2, Version = 1 };

@@ -10,7 +10,7 @@ public sealed class TimeTests
     private static readonly TimeSpan s_day = TimeSpan.FromDays(1);
 
     [Fact]
-    public async Task While_backup_storage_hangs_the_progress_metric_stalls_and_a_restore_to_a_time_during_the_hang_warns()
+    public async Task A_storage_hang_stalls_the_backup_progress_metric_and_restoring_to_a_time_in_the_hang_prints_a_warning()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -113,7 +113,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_restore_to_a_time_that_the_clock_repeated_or_skipped_is_rejected()
+    public async Task A_restore_is_rejected_if_a_clock_change_repeated_or_skipped_the_requested_time()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();

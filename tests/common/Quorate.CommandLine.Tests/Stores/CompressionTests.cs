@@ -13,7 +13,7 @@ public sealed class CompressionTests
     private CompressedStore Store => new(_files, compresses: true);
 
     [Fact]
-    public void A_stored_file_is_smaller_and_is_ordinary_gzip()
+    public void A_file_is_stored_compressed_in_the_standard_gzip_format()
     {
         Store.Write("h/a", s_text);
         Assert.InRange(Assert.Single(Store.List("")).Length, 1, 200);
@@ -37,7 +37,7 @@ public sealed class CompressionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Files_written_with_another_compression_setting_can_be_read_kept_and_deleted(bool compresses)
+    public void A_file_written_with_another_compression_setting_can_be_read_and_deleted_but_not_overwritten(bool compresses)
     {
         new CompressedStore(_files, !compresses).Write("a", s_text);
         var store = new CompressedStore(_files, compresses);

@@ -3,7 +3,9 @@ namespace Quorate.CommandLine.Tests.Stores;
 /// <summary>Damaged copies of a file.</summary>
 internal static class Damage
 {
-    /// <summary>Returns copies of a file with each bit flipped, truncated to each length, and with one byte appended.</summary>
+    /// <summary>
+    /// Returns damaged copies of a file: one per flipped bit, one per truncated length, and one with a byte appended.
+    /// </summary>
     public static IEnumerable<byte[]> AllKinds(byte[] whole)
     {
         for (int bit = 0; bit < whole.Length * 8; bit++)

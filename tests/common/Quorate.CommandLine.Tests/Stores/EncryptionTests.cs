@@ -56,7 +56,7 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void Chunks_cannot_be_left_out_repeated_or_reordered()
+    public void Missing_repeated_or_reordered_chunks_of_an_encrypted_file_are_detected()
     {
         Store.Write("a", new byte[(2 * FileCipher.ChunkLength) + 10]);
         byte[] header = _files.Files["a.enc"][..FileCipher.HeaderLength];
@@ -66,7 +66,7 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void An_encrypted_file_cannot_be_replaced_by_another_one_unnoticed()
+    public void Replacing_an_encrypted_file_with_another_file_is_detected()
     {
         Store.Write("b", "other"u8);
         AssertDamaged(_files.Files["b.enc"]);

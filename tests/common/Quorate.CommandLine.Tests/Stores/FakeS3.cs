@@ -15,8 +15,8 @@ internal sealed class FakeS3 : HttpMessageHandler
     public Dictionary<string, (string Key, string? UploadId, SortedList<int, byte[]> Parts)> Uploads { get; } = [];
 
     /// <summary>
-    /// A hook that receives each request and a function that executes it. The hook may fail before or after calling that
-    /// function.
+    /// A hook for injecting faults. It receives each request and a function that executes the request, and may fail before or
+    /// after calling that function.
     /// </summary>
     public Func<HttpRequestMessage, Func<HttpResponseMessage>, HttpResponseMessage>? Fault { get; set; }
 

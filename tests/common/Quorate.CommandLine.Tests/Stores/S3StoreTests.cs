@@ -125,7 +125,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void Only_the_abandoned_uploads_of_this_backup_are_aborted()
+    public void Opening_a_store_for_writing_aborts_its_abandoned_multipart_uploads_and_no_others()
     {
         foreach (string key in (string[])["p/history-1/a", "p/other", "p2/history-1/a", "p/inner/history-1/a"])
         {
@@ -199,7 +199,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void A_service_that_has_never_answered_is_tried_three_times()
+    public void A_request_fails_after_three_attempts_if_the_S3_service_has_never_answered()
     {
         using S3Store store = Open();
         int requests = 0;

@@ -35,7 +35,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public async Task After_a_compaction_the_list_begins_with_the_oldest_change_that_can_be_undone()
+    public async Task After_a_compaction_only_changes_after_the_compacted_revision_are_listed()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         await etcd.Client.CompactAsync(await etcd.PutAsync("/p/a=1", "/p/a=2"));

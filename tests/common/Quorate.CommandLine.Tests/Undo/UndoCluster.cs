@@ -16,7 +16,7 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
     public EtcdClient Client => client;
 
     /// <summary>
-    /// Called when the command asks for confirmation, and returns the answer; null to simulate a command without a terminal.
+    /// Supplies the answer when a command asks for confirmation. If null, the command runs as if it had no terminal.
     /// </summary>
     public Func<Task<string>>? Operator { get; set; }
 
@@ -68,7 +68,7 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
     public static string[][] CommandsIn(string output) => [.. output.Split('\n')
         .Where(line => line.StartsWith("  etcdutl ", StringComparison.Ordinal)).Select(line => line.Trim().Split(' ')[1..])];
 
-    /// <summary>Puts pairs such as "key=value", one in each revision, and returns the last revision.</summary>
+    /// <summary>Puts pairs such as "key=value", each in its own revision, and returns the last revision.</summary>
     public async Task<long> PutAsync(params string[] pairs)
     {
         long revision = 0;

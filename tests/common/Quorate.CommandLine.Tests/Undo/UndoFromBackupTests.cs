@@ -6,7 +6,7 @@ using Quorate.CommandLine.Tests.Backups;
 
 namespace Quorate.CommandLine.Tests.Undo;
 
-/// <summary>"etcdutl changes" and "etcdutl undo" with --from.</summary>
+/// <summary>Tests "etcdutl changes" and "etcdutl undo" when they read the history from a backup (--from).</summary>
 public sealed class UndoFromBackupTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-undo-").FullName;
@@ -56,7 +56,7 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     [Fact]
-    public async Task A_backup_of_another_cluster_needs_the_other_cluster_flag_and_its_lease_IDs_are_not_used()
+    public async Task Undo_from_a_backup_of_another_cluster_requires_a_flag_and_does_not_reuse_the_lease_IDs_in_the_backup()
     {
         await using var member = await BackedUpMember.StartAsync();
         await BackUpMistakeAsync(member);
@@ -72,7 +72,7 @@ public sealed class UndoFromBackupTests : IDisposable
     [InlineData("/x=1", false, "it has revision 5, and this cluster is only at 2")]
     [InlineData("/x=1 /x=2 /x=3 /x=4 /x=5", false, "the key \"/q\" at revision 5 is not the same in both")]
     [InlineData("/p/x=1 /x=2 /x=3 /x=4 /x=5", true, "the key \"/p/x\" at revision 4 is not the same in both")]
-    public async Task Undo_detects_from_the_keys_that_a_backup_is_of_another_cluster_even_if_the_cluster_IDs_match(
+    public async Task Undo_compares_keys_to_detect_a_backup_of_another_cluster_with_the_same_cluster_ID(
         string puts, bool compacts, string expected)
     {
         await using var member = await BackedUpMember.StartAsync();
@@ -104,7 +104,7 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     /// <summary>
-    /// Writes the state to restore as revision 4, and deletes the prefix in revision 5. Returns the time of revision 4.
+    /// Writes keys up to revision 4, and deletes their prefix "by mistake" in revision 5. Returns the time of revision 4.
     /// </summary>
     private async Task<DateTimeOffset> BackUpMistakeAsync(BackedUpMember member)
     {

@@ -70,7 +70,7 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
-    public async Task Undo_still_writes_the_other_keys_if_one_key_shares_its_lease_with_keys_that_the_user_may_not_write()
+    public async Task Undo_continues_after_a_put_is_denied_because_its_lease_also_holds_keys_that_the_user_may_not_write()
     {
         await using UndoCluster etcd = await StartAsync();
         await etcd.Client.PutAsync("/q", "theirs", lease: 1);

@@ -117,7 +117,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task A_key_that_fits_into_a_put_but_is_too_large_for_a_transaction_is_reported()
+    public async Task Undo_reports_a_key_that_is_too_large_for_a_transaction_and_restores_the_other_keys()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync(("max-request-bytes", "2000"));
         long good = await etcd.PutAsync($"/p/{new string('k', 1200)}=1", "/p/small=2");
@@ -144,7 +144,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task Binary_keys_are_put_back_and_control_characters_are_printed_as_text()
+    public async Task Undo_restores_binary_keys_and_escapes_control_characters_in_its_output()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         byte[] prefix = [0xff, 0x1b], key = [.. prefix, 0, (byte)'\n'], value = [.. "\u001b[2J\u202e\r"u8, 0xfe];
@@ -168,7 +168,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task A_user_needs_permission_only_for_the_prefix_and_the_password_is_not_printed()
+    public async Task Undo_needs_permission_only_for_the_given_prefix_and_does_not_print_the_password()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         foreach (string name in (string[])["root", "ann"])

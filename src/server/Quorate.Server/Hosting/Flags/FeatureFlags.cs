@@ -17,13 +17,13 @@ internal sealed class FeatureFlags(FlagReader flags)
         "Time between checks in which the leader compares the hashes that the members computed during compaction.");
 
     public Flag<string> DivergenceCheck { get; } = flags.Text("divergence-check", "stop",
-        "What this member does if its data differs from that of members which run Go etcd: 'stop' (stop serving clients if it "
-        + "differs from a majority), 'warn' (only log it) or 'off'. Only Quorate has this flag.",
+        "In a cluster that also has Go etcd members, what this member does if its data differs from theirs: 'stop' (stop serving "
+        + "clients if a majority has different data), 'warn' (only log the difference) or 'off'. Only Quorate has this flag.",
         validate: value => value is "stop" or "warn" or "off" ? null : "must be stop, warn or off");
 
     public Flag<TimeSpan> DivergenceCheckTime { get; } = flags.Duration("divergence-check-time", "10s",
-        "Time between comparisons of this member's data with that of members which run Go etcd. A large database is compared "
-        + "less often. Only Quorate has this flag.");
+        "How often this member compares its data with the cluster's Go etcd members (see --divergence-check). A large database "
+        + "is compared less often. Only Quorate has this flag.");
 
     public Flag<long> CompactionBatchLimit { get; } = flags.Integer("compaction-batch-limit", "0",
         "Maximum number of revisions that a compaction processes in one batch. A batch also ends after 1 MiB.",

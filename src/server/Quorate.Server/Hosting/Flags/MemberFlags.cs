@@ -50,8 +50,8 @@ internal sealed class MemberFlags(FlagReader flags)
         "Lock the process's memory, including the database pages that it has read, so that it is not swapped out. Linux only.");
 
     public Flag<long> QuotaBackendBytes { get; } = flags.Integer("quota-backend-bytes", "0",
-        "Database size in bytes at which the member raises the NOSPACE alarm and rejects writes. 0 means a quarter of the "
-        + "disk, from 2 to 8 GiB. A negative value disables the quota.");
+        "Database size in bytes at which the member raises the NOSPACE alarm and rejects writes. 0 means a quarter of the disk's "
+        + "size, but at least 2 GiB and at most 8 GiB. A negative value disables the quota.");
 
     public Flag<string> BackendFreelistType { get; } = flags.Text("backend-bbolt-freelist-type", "",
         "Has no effect. It is accepted for compatibility with etcd.");

@@ -26,7 +26,8 @@ internal sealed class SecurityFlags(FlagReader flags)
         key: ClientSection + "client-key-file");
 
     public Flag<bool> ClientCertAuth { get; } = flags.Boolean("client-cert-auth", "false",
-        "Require a valid TLS certificate from each client. With authentication enabled, its common name is the user name.",
+        "Require a valid TLS certificate from each client. With authentication enabled, the certificate's common name is the "
+        + "user name.",
         key: ClientSection + "client-cert-auth");
 
     public Flag<string> ClientCrlFile { get; } = flags.Text("client-crl-file", "",
@@ -110,8 +111,7 @@ internal sealed class SecurityFlags(FlagReader flags)
         validate: value => value == "read-only" || GoValues.TryBoolean(value, out _) ? null : "must be true, false or read-only");
 
     public Flag<IReadOnlyList<string>> Cors { get; } = flags.List("cors", "*",
-        "Comma-separated origins, each with its port, whose web pages may send requests to this member (CORS); '*' allows "
-        + "all.",
+        "Comma-separated origins (scheme://host:port) whose web pages may send requests to this member (CORS); '*' allows all.",
         validate: value => value == "*" ? null : FlagValues.GetUrlsError(value));
 
     public Flag<IReadOnlyList<string>> HostWhitelist { get; } = flags.List("host-whitelist", "*",

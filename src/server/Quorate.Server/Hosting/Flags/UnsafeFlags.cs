@@ -4,8 +4,8 @@ namespace Quorate.Server.Hosting.Flags;
 internal sealed class UnsafeFlags(FlagReader flags)
 {
     public Flag<bool> ForceNewCluster { get; } = flags.Boolean("force-new-cluster", "false",
-        "Turn this member into a one-member cluster by removing all others, to recover from a lost quorum. It keeps all "
-        + "entries of its log, including uncommitted ones.");
+        "Recover from a lost quorum by removing all other members, so that this member forms a cluster alone. All entries in its "
+        + "log are kept, including uncommitted ones.");
 
     public Flag<bool> NoFsync { get; } = flags.Boolean("unsafe-no-fsync", "false",
         "Do not sync writes to disk. Acknowledged writes can be lost if the machine crashes.");
