@@ -318,7 +318,10 @@ public static class EtcdErrors
         _ => s_kinds.GetValueOrDefault(text),
     };
 
-    /// <summary>Whether an error is <see cref="LimitExceeded"/> because of a user's rate of writes.</summary>
+    /// <summary>
+    /// Whether a member's answer is <see cref="LimitExceeded"/> because of a user's rate of writes. As for <see cref="KindOf"/>,
+    /// the client has only the text to tell that.
+    /// </summary>
     internal static bool IsRateLimit(EtcdException error) =>
         error.Kind == EtcdErrorKind.LimitExceeded && error.Message.EndsWith(RateUnit, StringComparison.Ordinal);
 

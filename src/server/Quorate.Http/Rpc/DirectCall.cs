@@ -96,6 +96,7 @@ internal sealed class DirectCall : ClientCall
     /// <param name="trailers">Further fields for an error.</param>
     public void End(Status status, Metadata? trailers = null)
     {
+        // This text tells the client that nothing was applied. So it must not follow a write, whichever layer has produced it.
         if (HasWritten && status.Detail == MemoryBudget.ShortageText)
         {
             status = new Status(status.StatusCode, MemoryBudget.LostResponseText);

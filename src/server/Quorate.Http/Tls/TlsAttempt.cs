@@ -49,21 +49,21 @@ internal sealed class TlsAttempt
         }
     }
 
+    /// <summary>Whether the caller closed the connection before the end of the handshake, without being refused.</summary>
+    public bool WasAbandoned => Refusal is null && Failure is { } failure and not OperationCanceledException && IsEof(failure);
+
+    private static bool IsEof(Exception failure) =>
+        failure is IOException || failure.GetBaseException().Message.Contains("unexpected EOF", StringComparison.Ordinal);
+
     /// <summary>Translates a failed handshake. .NET and OpenSSL report the cause only in the text of the exception.</summary>
     private static string Describe(Exception failure)
     {
-        Exception cause = failure;
-        while (cause.InnerException is { } inner)
-        {
-            cause = inner;
-        }
-
-        string message = cause.Message;
-        if (failure is IOException || message.Contains("unexpected EOF", StringComparison.Ordinal))
+        if (IsEof(failure))
         {
             return "EOF";
         }
 
+        string message = failure.GetBaseException().Message;
         if (message.Contains("frame size", StringComparison.Ordinal))
         {
             return "tls: first record does not look like a TLS handshake";

@@ -132,7 +132,6 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
 
     private void LogRejection(TlsAttempt attempt)
     {
-        string reason = attempt.Reason;
         var fields = new List<(string, object?)>
         {
             ("remote-addr", attempt.Caller?.ToString() ?? ""),
@@ -145,9 +144,9 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
             fields.Add(("certificate", certificate.Description));
         }
 
-        fields.Add(("error", reason));
+        fields.Add(("error", attempt.Reason));
 
         // Port scanners and health checks open and close connections without a handshake. Log them at debug level only.
-        log.Write(reason == "EOF" ? LogLevel.Debug : LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
+        log.Write(attempt.WasAbandoned ? LogLevel.Debug : LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
     }
 }

@@ -189,11 +189,15 @@ public sealed class RaftLog
     {
         if (index > Committed)
         {
-            Require(index <= LastIndex,
-                $"tocommit({index}) is out of range [lastIndex({LastIndex})]. Was the raft log corrupted, truncated, or lost?");
-            Committed = index;
+            Committed = index <= LastIndex ? index : throw MissingEntries(index);
         }
     }
+
+    private RaftFatalException MissingEntries(ulong committed) =>
+        new($"tocommit({committed}) is out of range [lastIndex({LastIndex})]. Was the raft log corrupted, truncated, or lost?")
+        {
+            LogLacksEntries = true,
+        };
 
     /// <summary>Records that a commit index is durable. Returns true if it covers a configuration change.</summary>
     public bool CommitIsDurable(ulong index)

@@ -7,4 +7,8 @@ namespace Quorate.Raft;
 /// (spec 08 §17).
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class RaftFatalException(string message) : Exception(message);
+public sealed class RaftFatalException(string message) : Exception(message)
+{
+    /// <summary>Whether the cause is that the log lacks committed entries which this member has acknowledged.</summary>
+    internal bool LogLacksEntries { get; init; }
+}

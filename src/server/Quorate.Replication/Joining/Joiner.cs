@@ -66,10 +66,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// </summary>
     public static ulong DiscardIfSpent(Member stopped)
     {
-        string failure = stopped.Failure is RaftFatalException or BootstrapException ? stopped.Failure.Message : "";
-        bool isSpent = failure.Contains(Refusals.OldLog, StringComparison.Ordinal)
-            || failure == Refusals.AlreadyStarted(stopped.Id, stopped.Options).Message;
-        if (!isSpent || stopped.AppliedIndex > 0)
+        if (!ShowsSpentId(stopped.Failure) || stopped.AppliedIndex > 0)
         {
             return 0;
         }
@@ -84,6 +81,10 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         options.Files.SyncDirectory(options.LogDirectory);
         return stopped.Id;
     }
+
+    /// <summary>Whether a member's failure shows that an earlier member with its id had data which it lacks.</summary>
+    internal static bool ShowsSpentId(Exception? failure) =>
+        failure is RaftFatalException { LogLacksEntries: true } or BootstrapException { HasRunBefore: true };
 
     /// <summary>Says whether a cluster may be founded with this member. Any thread may call it.</summary>
     public WaitingMember Describe() => new(_options.Name, _run, settings.Urls, settings.StaysLearner, _obstacle ?? FindCallers());

@@ -6,13 +6,11 @@ namespace Quorate.Replication.Starting;
 /// <summary>The errors of members that must not run with their flags or their data directory, each with its remedy.</summary>
 internal static class Refusals
 {
-    /// <summary>The start of the error when the leader knows more of this member's log than the log contains.</summary>
-    public const string OldLog = "tocommit(";
-
     /// <summary>The member has no data, but a peer knows that a member with its id has run.</summary>
     public static BootstrapException AlreadyStarted(ulong id, MemberOptions options) =>
         new($"member {id:x} has already been bootstrapped")
         {
+            HasRunBefore = true,
             Advice = $"member {options.Name} has run before, but {options.DataDirectory} lacks its log, so it has forgotten its "
                 + $"votes and acknowledged writes. If its data is elsewhere, correct --data-dir. Otherwise "
                 + $"{Replace(id, options)}. If the other members have no quorum, see `etcdutl recover --help`",

@@ -5,7 +5,7 @@ using System.Runtime.InteropServices;
 using Quorate.Auth;
 using Quorate.Diagnostics.Processes;
 using Quorate.Diagnostics.Systemd;
-using Quorate.Replication.Starting;
+using Quorate.Raft;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
@@ -198,8 +198,15 @@ public static partial class EtcdProgram
     /// <summary>Returns log fields with the reason for an exit, and a remedy if one is known.</summary>
     private static (string, object?)[] Explain(string reason, Exception? error)
     {
-        string? remedy = reason.Contains(Refusals.OldLog, StringComparison.Ordinal) ? Replacement
-            : (error as BootstrapException)?.Advice;
+        string? remedy = error switch
+        {
+            BootstrapException refusal => refusal.Advice,
+            RaftFatalException { LogLacksEntries: true } => Replacement,
+
+            // The member has failed before the end of the start.
+            IOException { InnerException: RaftFatalException { LogLacksEntries: true } } => Replacement,
+            _ => null,
+        };
         return remedy is null ? [("error", reason)] : [("error", reason), ("remedy", remedy)];
     }
 

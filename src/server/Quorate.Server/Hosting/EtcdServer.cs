@@ -331,7 +331,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
                 throw new MemberRemovedException(reason);
             }
 
-            throw Failure as BootstrapException ?? (Exception)new IOException(reason);
+            throw Failure as BootstrapException ?? (Exception)new IOException(reason, Failure);
         }
     }
 

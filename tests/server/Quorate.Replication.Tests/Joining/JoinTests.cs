@@ -1,5 +1,6 @@
 using Quorate.Raft;
 using Quorate.Replication.Joining;
+using Quorate.Replication.Starting;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -274,6 +275,18 @@ public sealed class JoinTests
 
         AssertVoters("a", "b", "c", "d");
         Assert.Equal([first], _cluster[0].Running.Cluster.Removed);
+    }
+
+    [Fact]
+    public void The_cause_of_a_failure_decides_whether_the_log_is_discarded_and_its_text_does_not()
+    {
+        MemberOptions options = _cluster[0].Running.Options;
+        Exception shortLog = Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, []).CommitTo(1));
+
+        Assert.True(Joiner.ShowsSpentId(shortLog));
+        Assert.True(Joiner.ShowsSpentId(Refusals.AlreadyStarted(1, options)));
+        Assert.False(Joiner.ShowsSpentId(new RaftFatalException(shortLog.Message)));
+        Assert.False(Joiner.ShowsSpentId(Refusals.RestoredBesideOldMember(1, options, "http://b:2380")));
     }
 
     [Fact]
