@@ -6,8 +6,6 @@ namespace Quorate.Mvcc;
 /// <summary>Hashes by which members compare their histories (spec 03 §4.5, 05 §9).</summary>
 public sealed partial class Keyspace
 {
-    private const int MaxCompactionHashes = 10;
-
     /// <summary>Raised on the applier thread when the hash for a compaction is complete.</summary>
     public event Action<KeyHash>? CompactionHashed;
 
@@ -93,11 +91,5 @@ public sealed partial class Keyspace
         }
 
         return new KeyHash(hash.Value, at, compacted, current);
-    }
-
-    private void AddCompactionHash(KeyHash hash)
-    {
-        _state.CompactionHashes = [.. _state.CompactionHashes.Append(hash).TakeLast(MaxCompactionHashes)];
-        CompactionHashed?.Invoke(hash);
     }
 }

@@ -1,11 +1,13 @@
 using System.ComponentModel;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
-using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc;
 
-/// <summary>Building of the key index from a database, at the start and after a snapshot has replaced the database.</summary>
+/// <summary>
+/// Building of the key index from a database, at the start and after a snapshot has replaced the database, and storing it for the
+/// next start.
+/// </summary>
 public sealed partial class Keyspace
 {
     /// <summary>Builds the index again after the database was replaced.</summary>
@@ -23,7 +25,7 @@ public sealed partial class Keyspace
         StoreState old = _state;
         BackendView kept = _backend.AcquireView();
         old.Kept = kept;
-        DropCompactions();
+        _compactions.Drop();
         exchange();
         var leaseByKey = new Dictionary<byte[], long>(ByteOrder.Instance);
         StoreState state = Load(leaseByKey);
@@ -32,45 +34,8 @@ public sealed partial class Keyspace
         _leases.Reload(leaseByKey);
         Volatile.Write(ref _state, state);
         kept.Release();
-        ResumeCompaction();
+        _compactions.Resume(state);
         Replaced?.Invoke();
-    }
-
-    /// <summary>
-    /// Returns a consistent set of state, revision, index and rows for a read. It is thread-safe. The caller must release the
-    /// rows.
-    /// </summary>
-    internal StoreReading BeginRead()
-    {
-        var spinner = new SpinWait();
-        while (true)
-        {
-            // The order of these reads matters. Each value can only be newer than the one before it, and readers ignore
-            // everything that is newer than the revision.
-            StoreState state = State;
-            long compacted = state.Compacted;
-            long revision = state.Revision;
-            KeyIndexView root = state.Index.Published;
-            if (state.Kept is { } kept)
-            {
-                if (!state.IsEnding && state.Compacted == compacted && kept.TryAcquire())
-                {
-                    return new StoreReading(state, revision, compacted, root, kept);
-                }
-
-                spinner.SpinOnce();
-                continue;
-            }
-
-            BackendView view = _backend.AcquireView();
-            if (state.Kept is null && state.Compacted == compacted)
-            {
-                // When the view was acquired, the database had not been replaced, and no later compaction had removed anything.
-                return new StoreReading(state, revision, compacted, root, view);
-            }
-
-            view.Release();
-        }
     }
 
     /// <param name="leaseByKey">Receives the lease id of each key that has a lease.</param>
@@ -115,7 +80,7 @@ public sealed partial class Keyspace
             view.Release();
         }
 
-        long finished = DecodeCompaction(MetaKeys.FinishedCompaction), scheduled = DecodeCompaction(MetaKeys.ScheduledCompaction);
+        long finished = _compactions.FinishedInDatabase, scheduled = _compactions.ScheduledInDatabase;
         return new StoreState(loader.Build(stored: stored, compacted: finished, leaseByKey: leaseByKey))
         {
             Revision = IsPlanted(Bug.RevisionFallsAfterCompaction) ? last : Math.Max(last, Math.Max(finished, scheduled)),
@@ -166,11 +131,5 @@ public sealed partial class Keyspace
         }
 
         _backend.Commit();
-    }
-
-    private long DecodeCompaction(byte[] key)
-    {
-        byte[] value = _backend.ReadMeta(key);
-        return value.Length == 0 ? -1 : RevisionKey.Decode(value).Main;
     }
 }

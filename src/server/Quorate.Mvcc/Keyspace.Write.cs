@@ -5,13 +5,31 @@ using Quorate.Protocol;
 namespace Quorate.Mvcc;
 
 /// <summary>
-/// Where every write begins. For the key-value pairs in its response, the applier only notes what is to be read, and at which
-/// moment: reading has no effect on the store, and may take any time and memory. So members without the caller skip it, and the
-/// member with the caller reads afterwards, as for a range.
+/// What all writes share: the revision that they make, and the reads for their response. The operations themselves are in
+/// Keyspace.Put.cs, Keyspace.Delete.cs and Keyspace.Txn.cs.
 /// </summary>
+/// <remarks>
+/// For the key-value pairs in a response, the applier only notes what is to be read, and at which moment: reading has no effect
+/// on the store, and may take any time and memory. So members without the caller skip it, and the member with the caller reads
+/// afterwards, as for a range.
+/// </remarks>
 public sealed partial class Keyspace
 {
     private readonly List<NotedRead> _reads = [];
+    private readonly List<Change> _changes = [];
+
+    /// <summary>The number of changes so far in the revision that is being written.</summary>
+    private int _sub;
+
+    /// <summary>The number of changes in the newest revision.</summary>
+    private int _lastChanges;
+
+    private long NextRevision => _state.Revision + 1;
+
+    /// <summary>
+    /// The revision at which operations of the current request read. After the first change of the request, they see that change.
+    /// </summary>
+    private long ReadRevision => _sub > 0 ? NextRevision : _state.Revision;
 
     /// <summary>Applies a put, a deletion or a transaction. If it throws, nothing has changed.</summary>
     /// <returns>
@@ -42,6 +60,24 @@ public sealed partial class Keyspace
     {
         using var response = written as LazyResponse;
         return response?.ToMessage() ?? (IMessage)written;
+    }
+
+    /// <summary>Completes a revision: makes it visible to readers and notifies watchers.</summary>
+    private void CompleteRevision()
+    {
+        if (_sub == 0)
+        {
+            return;
+        }
+
+        Index.Pack(_sub);
+        (_lastChanges, _sub) = (_sub, 0);
+        long revision = NextRevision;
+        Index.Publish(revision);
+        _state.Revision = revision;
+        Change[] changes = [.. _changes];
+        _changes.Clear();
+        Changed?.Invoke(revision, changes);
     }
 
     /// <param name="changes">The number of changes in the newest revision.</param>

@@ -126,7 +126,7 @@ public sealed class CallMemoryTests : CallTestBase
     {
         await BeginAsync();
         await OpenAsync(1, Deaf);
-        await SendBodyAsync(1, new byte[5000 * CallStream.PrefixLength], isLast: false);
+        await SendBodyAsync(1, new byte[5000 * GrpcStream.PrefixLength], isLast: false);
         await PutAsync(3);
         Assert.InRange(Budget.Used, 5000 * 50, Limit);
         await CancelAsync(1);
@@ -267,15 +267,15 @@ public sealed class CallMemoryTests : CallTestBase
         output.Write([1, 0, 0, 0, 0]);
         using (var gzip = new GZipStream(output, CompressionLevel.Optimal))
         {
-            gzip.Write(frame.AsSpan(CallStream.PrefixLength));
+            gzip.Write(frame.AsSpan(GrpcStream.PrefixLength));
         }
 
         byte[] compressed = output.ToArray();
-        BinaryPrimitives.WriteInt32BigEndian(compressed.AsSpan(1), compressed.Length - CallStream.PrefixLength);
+        BinaryPrimitives.WriteInt32BigEndian(compressed.AsSpan(1), compressed.Length - GrpcStream.PrefixLength);
         return compressed;
     }
 
-    private sealed class FailsInSecondFrame : DirectMethod, IBody
+    private sealed class FailsInSecondFrame : GrpcMethod, IBody
     {
         private int _frames;
 
@@ -287,19 +287,19 @@ public sealed class CallMemoryTests : CallTestBase
 
         public void Restart() => throw new NotSupportedException();
 
-        public override void Start(CallStream stream, ReadOnlySpan<byte> frame) =>
+        public override void Start(GrpcStream stream, ReadOnlySpan<byte> frame) =>
             _ = stream.RespondAsync(this, CancellationToken.None);
 
-        public override void RefuseForMemory(CallStream stream) => throw new NotSupportedException();
+        public override void RefuseForMemory(GrpcStream stream) => throw new NotSupportedException();
 
-        public override void RefuseTooLarge(CallStream stream, long size) => throw new NotSupportedException();
+        public override void RefuseTooLarge(GrpcStream stream, long size) => throw new NotSupportedException();
     }
 
     /// <summary>
     /// A gRPC method that leaves its stream open when a request is refused for lack of memory. This imitates the moment in a
     /// real server after another thread has evicted the request, but before that thread has ended the call.
     /// </summary>
-    private sealed class SlowToRefuse : DirectMethod
+    private sealed class SlowToRefuse : GrpcMethod
     {
         public int Starts { get; private set; }
 
@@ -307,14 +307,14 @@ public sealed class CallMemoryTests : CallTestBase
 
         public override int MaxFrame => Limit;
 
-        public override void Start(CallStream stream, ReadOnlySpan<byte> frame)
+        public override void Start(GrpcStream stream, ReadOnlySpan<byte> frame)
         {
             Starts++;
             stream.End();
         }
 
-        public override void RefuseForMemory(CallStream stream) => Refusals++;
+        public override void RefuseForMemory(GrpcStream stream) => Refusals++;
 
-        public override void RefuseTooLarge(CallStream stream, long size) => throw new NotSupportedException();
+        public override void RefuseTooLarge(GrpcStream stream, long size) => throw new NotSupportedException();
     }
 }

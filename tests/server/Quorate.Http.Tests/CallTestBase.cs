@@ -57,7 +57,7 @@ public abstract class CallTestBase : IAsyncDisposable
     }
 
     /// <summary>Opens a connection.</summary>
-    private protected async Task BeginAsync(uint window = 1 << 20, int unreadLimit = 0, DirectMethod? only = null)
+    private protected async Task BeginAsync(uint window = 1 << 20, int unreadLimit = 0, GrpcMethod? only = null)
     {
         _decoder = new HpackDecoder();
         _connections.Add(new TestConnection(head => head.Find("content-type") is null ? null : only ?? Service.Find(head),

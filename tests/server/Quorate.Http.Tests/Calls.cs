@@ -52,7 +52,7 @@ internal sealed class Calls : CallObserver
             Task.FromResult(Answer(request)), this),
         new MessageMethod<RangeRequest, PutRequest>(Write, RangeRequest.Parser.ParseFrom, (request, call) =>
         {
-            ((DirectCall)call).HasWritten = true;
+            ((GrpcCall)call).HasWritten = true;
             return Task.FromResult(Answer(request));
         }, this),
         new MessageMethod<RangeRequest, PutRequest>(Hang, RangeRequest.Parser.ParseFrom, async (_, call) =>
@@ -86,9 +86,9 @@ internal sealed class Calls : CallObserver
     /// <summary>How often the handler of Get has run.</summary>
     public int Gets => Volatile.Read(ref _gets);
 
-    public DirectMethod Find(RequestHead head) => _dispatcher.Find(head);
+    public GrpcMethod Find(RequestHead head) => _dispatcher.Find(head);
 
-    public override Status Started(DirectCall call)
+    public override Status Started(GrpcCall call)
     {
         lock (_gate)
         {
@@ -98,7 +98,7 @@ internal sealed class Calls : CallObserver
         return Status.DefaultSuccess;
     }
 
-    public override void Ended(DirectCall call, Status status)
+    public override void Ended(GrpcCall call, Status status)
     {
         lock (_gate)
         {
@@ -134,7 +134,7 @@ internal sealed class Calls : CallObserver
     /// <summary>Encodes a message with its gRPC length prefix.</summary>
     public static byte[] Message(IMessage message)
     {
-        byte[] bytes = message.ToByteArray(), prefix = new byte[CallStream.PrefixLength];
+        byte[] bytes = message.ToByteArray(), prefix = new byte[GrpcStream.PrefixLength];
         BinaryPrimitives.WriteInt32BigEndian(prefix.AsSpan(1), bytes.Length);
         return [.. prefix, .. bytes];
     }

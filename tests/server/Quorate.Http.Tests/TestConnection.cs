@@ -21,7 +21,7 @@ internal sealed class TestConnection : IAsyncDisposable
     private readonly Task _running;
 
     /// <param name="unreadLimit">The number of unread bytes at which the server cannot send any more; 0 for no limit.</param>
-    public TestConnection(Func<RequestHead, DirectMethod?>? find = null, Http2Limits? limits = null, Accounts? accounts = null,
+    public TestConnection(Func<RequestHead, GrpcMethod?>? find = null, Http2Limits? limits = null, Accounts? accounts = null,
         int unreadLimit = 0)
     {
         _toClient = new Pipe(new PipeOptions(pauseWriterThreshold: unreadLimit, resumeWriterThreshold: unreadLimit));
@@ -29,7 +29,7 @@ internal sealed class TestConnection : IAsyncDisposable
             new Duplex(_toClient.Reader, _toServer.Writer));
         context.ConnectionClosed.Register(_toServer.Reader.CancelPendingRead);
         Server = new Http2Server(AnswerAsync, find ?? (_ => null),
-            limits ?? new Http2Limits { MaxStreams = 100 }, new Entrance(accounts ?? new Accounts()));
+            limits ?? new Http2Limits { MaxStreams = 100 }, new AccountFinder(accounts ?? new Accounts()));
         _running = RunAsync(context);
     }
 

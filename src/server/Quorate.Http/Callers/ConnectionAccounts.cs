@@ -5,10 +5,10 @@ namespace Quorate.Http.Callers;
 /// <summary>The accounts of the calls of one connection, and the memory that they hold on it. It is thread-safe.</summary>
 /// <param name="certified">The account of the connection's certificate; null if it has none.</param>
 /// <param name="close">Closes the connection; null if that is not possible.</param>
-internal sealed class ConnectionAccounts(Entrance entrance, Account? certified, Action? close)
+internal sealed class ConnectionAccounts(AccountFinder finder, Account? certified, Action? close)
 {
-    private readonly Charges _own = (certified ?? entrance.Accounts.Create()).StartCharges(close);
-    private readonly Charges? _anonymous = certified is null ? entrance.Anonymous.StartCharges(close) : null;
+    private readonly Charges _own = (certified ?? finder.Accounts.Create()).StartCharges(close);
+    private readonly Charges? _anonymous = certified is null ? finder.Anonymous.StartCharges(close) : null;
     private readonly Dictionary<string, Charges> _users = [];
 
     /// <summary>The latest valid token. Most connections use the same one for many calls.</summary>
@@ -17,7 +17,7 @@ internal sealed class ConnectionAccounts(Entrance entrance, Account? certified, 
     /// <summary>The account for calls without a valid token, and for the connection's own buffers.</summary>
     public Account Own => WithoutToken.Account;
 
-    private Charges WithoutToken => _anonymous is not null && entrance.RequiresLogin() ? _anonymous : _own;
+    private Charges WithoutToken => _anonymous is not null && finder.RequiresLogin() ? _anonymous : _own;
 
     /// <summary>Returns what a call is charged to.</summary>
     /// <param name="token">The value of the call's token header; null if it has none.</param>
@@ -33,7 +33,7 @@ internal sealed class ConnectionAccounts(Entrance entrance, Account? certified, 
             return latest.Charges;
         }
 
-        if (entrance.UserOfToken(token) is not { } user)
+        if (finder.UserOfToken(token) is not { } user)
         {
             return WithoutToken;
         }
@@ -42,7 +42,7 @@ internal sealed class ConnectionAccounts(Entrance entrance, Account? certified, 
         {
             if (!_users.TryGetValue(user, out Charges? charges))
             {
-                _users[user] = charges = entrance.Accounts.Of(user).StartCharges(close);
+                _users[user] = charges = finder.Accounts.Of(user).StartCharges(close);
             }
 
             _latest = new Login(token, charges);

@@ -79,7 +79,7 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
         long version = _decoder.Version;
         bool fits = _decoder.Decode(block, _fields);
         var head = new RequestHead(_fields, isTooLarge: !fits);
-        head.Direct = head.IsValid ? server.FindDirect(head) : null;
+        head.GrpcMethod = head.IsValid ? server.FindGrpcMethod(head) : null;
         bool isRepeatable = _decoder.Version == version && fits && block.Length <= Http2Frame.MaxPayload;
         _lastHead = isRepeatable ? head : null;
         _lastBlock = isRepeatable ? block.ToArray() : [];

@@ -35,7 +35,7 @@ internal sealed class Http2Connection
     {
         Context = context;
         Server = server;
-        Accounts = server.Entrance.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, Abort);
+        Accounts = server.AccountFinder.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, Abort);
         var windows = new ReceiveWindows(_writer);
         _keepAlive = new KeepAliveTimer(server.Limits);
         _reader = new FrameReader(channel, _keepAlive);
@@ -354,7 +354,7 @@ internal sealed class Http2Connection
 
         foreach (Http2Stream stream in streams)
         {
-            stream.Head.Direct?.Shutdown(stream);
+            stream.Head.GrpcMethod?.Shutdown(stream);
         }
     }
 

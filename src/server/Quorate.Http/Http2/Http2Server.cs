@@ -10,9 +10,9 @@ namespace Quorate.Http.Http2;
 
 /// <summary>State that all HTTP/2 connections of a listener share.</summary>
 /// <param name="handler">Handles all requests that are not gRPC calls.</param>
-/// <param name="findDirect">Returns the gRPC method for a request; null if the request is not a gRPC call.</param>
+/// <param name="findGrpcMethod">Returns the gRPC method for a request; null if the request is not a gRPC call.</param>
 internal sealed class Http2Server(
-    RequestDelegate handler, Func<RequestHead, DirectMethod?> findDirect, Http2Limits limits, Entrance entrance)
+    RequestDelegate handler, Func<RequestHead, GrpcMethod?> findGrpcMethod, Http2Limits limits, AccountFinder finder)
 {
     private readonly ConcurrentDictionary<Http2Connection, bool> _connections = [];
 
@@ -20,9 +20,9 @@ internal sealed class Http2Server(
 
     public Http2Limits Limits => limits;
 
-    public Entrance Entrance => entrance;
+    public AccountFinder AccountFinder => finder;
 
-    public DirectMethod? FindDirect(RequestHead head) => findDirect(head);
+    public GrpcMethod? FindGrpcMethod(RequestHead head) => findGrpcMethod(head);
 
     /// <summary>Whether calls are in progress, or clients are still reading their responses.</summary>
     /// <param name="patience">The time after which a client that reads nothing no longer counts.</param>

@@ -6,7 +6,7 @@ namespace Quorate.Http.Http2;
 
 /// <summary>A stream of an HTTP/2 connection: one request and its response (RFC 9113 §5.1).</summary>
 internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHead head, long sendWindow)
-    : CallStream(head, connection.Accounts.ChargesOf(head.Token))
+    : GrpcStream(head, connection.Accounts.ChargesOf(head.Token))
 {
     /// <summary>Created on first use, by the call or by its abort. A compare-and-swap decides whose source counts.</summary>
     private CancellationTokenSource? _aborted;
@@ -55,7 +55,7 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     /// begun may last for any time.
     /// </summary>
     public bool IsInProgress => IsStarted && Pending is null
-        && !(Head.Direct is { } method ? method.IsEndless || (method.IsStream && IsBegun) : IsBegun);
+        && !(Head.GrpcMethod is { } method ? method.IsEndless || (method.IsStream && IsBegun) : IsBegun);
 
     /// <summary>The ASP.NET side of a request that is not a gRPC call; otherwise null.</summary>
     public HttpExchange? Exchange { get; set; }

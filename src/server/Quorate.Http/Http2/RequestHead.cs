@@ -60,7 +60,7 @@ internal sealed class RequestHead
             ? path is null && scheme is null && Authority.Length > 0
             : Scheme.Length > 0 && Path.Length > 0;
         IsValid &= Method.Length > 0 && hasTarget;
-        foreach (string name in Entrance.TokenHeaders)
+        foreach (string name in AccountFinder.TokenHeaders)
         {
             Token ??= Find(name);
         }
@@ -94,7 +94,7 @@ internal sealed class RequestHead
     public ReadOnlySpan<HeaderField> Fields => _fields;
 
     /// <summary>The gRPC method for the request; null if it is not a gRPC call.</summary>
-    public DirectMethod? Direct { get; set; }
+    public GrpcMethod? GrpcMethod { get; set; }
 
     /// <summary>
     /// Values that the handler has derived from the headers. They are computed only once for all requests that share these

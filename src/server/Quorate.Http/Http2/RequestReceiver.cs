@@ -163,8 +163,8 @@ internal sealed class RequestReceiver(
     private void Begin(Http2Stream stream)
     {
         stream.HasEnded = _headers.EndsStream;
-        int size = stream.Head.Direct is { IsStream: false, IsEndless: false } ? CallSize : LongCallSize;
-        bool isLasting = stream.Head.Direct is { IsStream: true } or { IsEndless: true };
+        int size = stream.Head.GrpcMethod is { IsStream: false, IsEndless: false } ? CallSize : LongCallSize;
+        bool isLasting = stream.Head.GrpcMethod is { IsStream: true } or { IsEndless: true };
         if (!stream.TryCharge(size + stream.Head.Size, isLasting))
         {
             RefuseForMemory(stream);
@@ -177,7 +177,7 @@ internal sealed class RequestReceiver(
             connection.Responses.SendFields(stream, Continue, [], isLast: false);
         }
 
-        if (stream.Head.Direct is not { } method)
+        if (stream.Head.GrpcMethod is not { } method)
         {
             stream.Exchange = new HttpExchange(stream, connection.Server.Handler);
             stream.Exchange.Start();
@@ -195,7 +195,7 @@ internal sealed class RequestReceiver(
 
     private static void RefuseForMemory(Http2Stream stream)
     {
-        if (stream.Head.Direct is { } method)
+        if (stream.Head.GrpcMethod is { } method)
         {
             method.RefuseForMemory(stream);
             return;
@@ -242,7 +242,7 @@ internal sealed class RequestReceiver(
         }
         else
         {
-            stream.Receive(stream.Head.Direct!, piece, isLast);
+            stream.Receive(stream.Head.GrpcMethod!, piece, isLast);
         }
     }
 

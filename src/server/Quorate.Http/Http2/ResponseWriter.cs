@@ -9,7 +9,7 @@ namespace Quorate.Http.Http2;
 internal sealed class ResponseWriter(
     Lock gate, FrameWriter writer, StreamTable streams, ResponseScheduler scheduler, FrameSender sender)
 {
-    /// <inheritdoc cref="CallStream.TryRespond"/>
+    /// <inheritdoc cref="GrpcStream.TryRespond"/>
     public bool TryRespond(Http2Stream stream, ReadOnlySpan<byte> message)
     {
         lock (gate)
@@ -34,7 +34,7 @@ internal sealed class ResponseWriter(
         return true;
     }
 
-    /// <inheritdoc cref="CallStream.TrySend"/>
+    /// <inheritdoc cref="GrpcStream.TrySend"/>
     public bool TrySend(Http2Stream stream, ReadOnlySpan<byte> message, bool hasMore)
     {
         lock (gate)
@@ -184,7 +184,7 @@ internal sealed class ResponseWriter(
     {
         lock (gate)
         {
-            if (stream is { Head.Direct.IsStream: false, IsTorn: false, Pending: null or { HasBegun: false } })
+            if (stream is { Head.GrpcMethod.IsStream: false, IsTorn: false, Pending: null or { HasBegun: false } })
             {
                 stream.IsEvicted = true;
                 stream.Pending?.Done!.TrySetException(Shortage.Error());

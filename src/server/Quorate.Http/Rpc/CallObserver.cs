@@ -16,10 +16,10 @@ internal abstract class CallObserver
     public virtual Status? StoppedStatus => null;
 
     /// <summary>Called when a call starts. An error status refuses the call.</summary>
-    public virtual Status Started(DirectCall call) => Status.DefaultSuccess;
+    public virtual Status Started(GrpcCall call) => Status.DefaultSuccess;
 
     /// <summary>Starts the trace span of a call; null if the call is not traced.</summary>
-    public virtual Activity? Trace(DirectCall call) => null;
+    public virtual Activity? Trace(GrpcCall call) => null;
 
     /// <param name="size">The size of a request message in bytes, without its prefix.</param>
     public virtual void Received(int size)
@@ -39,12 +39,12 @@ internal abstract class CallObserver
     }
 
     /// <summary>Called with the response of a unary call, before it is sent.</summary>
-    public virtual void Answered(DirectCall call, object response)
+    public virtual void Answered(GrpcCall call, object response)
     {
     }
 
     /// <summary>Called when a call has ended. Its response may not have been sent completely yet.</summary>
-    public virtual void Ended(DirectCall call, Status status)
+    public virtual void Ended(GrpcCall call, Status status)
     {
     }
 

@@ -17,13 +17,13 @@ internal sealed class CompressedBody : IBody, IDisposable
     /// <summary>The memory of a compressor in bytes, with its window and its tables.</summary>
     private const int StateSize = 384 * 1024;
 
-    private readonly DirectCall _call;
+    private readonly GrpcCall _call;
     private readonly CountedBuffer _bytes;
     private readonly byte[] _prefix = new byte[MessagePrefix.Length];
     private volatile bool _isComplete;
     private int _sent;
 
-    private CompressedBody(DirectCall call)
+    private CompressedBody(GrpcCall call)
     {
         _call = call;
         _bytes = new CountedBuffer(call.Account, Lost);
@@ -32,7 +32,7 @@ internal sealed class CompressedBody : IBody, IDisposable
     public long Size => MessagePrefix.Length + _bytes.Length;
 
     /// <summary>Compresses a message with its prefix. If memory is short, returns null, and the message starts again.</summary>
-    public static async Task<CompressedBody?> TryCreateAsync(IBody message, DirectCall call)
+    public static async Task<CompressedBody?> TryCreateAsync(IBody message, GrpcCall call)
     {
         Job? job = message.Size > StepSize ? call.Account.StartJob() : null;
         if (job is not null)

@@ -15,7 +15,7 @@ internal sealed class GrpcDispatcher(IReadOnlyDictionary<string, RpcMethod> meth
     private readonly FrozenDictionary<string, RpcMethod> _methods = methods.ToFrozenDictionary(StringComparer.Ordinal);
 
     /// <summary>Returns the method that handles a call. For an invalid call, it is one that sends an error.</summary>
-    public DirectMethod Find(RequestHead head)
+    public GrpcMethod Find(RequestHead head)
     {
         string? contentType = head.Find("content-type");
         if (!CallHead.IsGrpc(contentType))
@@ -55,7 +55,8 @@ internal sealed class GrpcDispatcher(IReadOnlyDictionary<string, RpcMethod> meth
         params KeyValuePair<string, string>[] fields) => new(new Status(code, text), httpStatus, fields);
 
     /// <summary>Handles a call that arrived through ASP.NET.</summary>
-    public Task HandleAsync(HttpContext http, Entrance entrance) => HttpCallStream.RunAsync(http, entrance.ChargesOf(http), Find);
+    public Task HandleAsync(HttpContext http, AccountFinder finder) =>
+        AspNetGrpcStream.RunAsync(http, finder.ChargesOf(http), Find);
 
     private string UnknownText(string path)
     {

@@ -31,7 +31,7 @@ internal static class MessageCompression
     /// <exception cref="RpcException">
     /// The message is malformed, or exceeds the limit in bytes after decompression, or memory is short.
     /// </exception>
-    public static async Task<ArraySegment<byte>> DecompressAsync(ArraySegment<byte> message, int limit, DirectCall call, Job job)
+    public static async Task<ArraySegment<byte>> DecompressAsync(ArraySegment<byte> message, int limit, GrpcCall call, Job job)
     {
         call.Stream.Charge(StateSize);
         var input = new MemoryStream(message.Array!, message.Offset, message.Count);

@@ -14,7 +14,7 @@ internal class MessageMethod<TRequest, TResponse>(string path, MessageReader<TRe
     /// <summary>Responses above this size in bytes are encoded in a turn of the caller.</summary>
     private const int LargeSize = 64 * 1024;
 
-    protected override async ValueTask AnswerAsync(TRequest request, DirectCall call)
+    protected override async ValueTask AnswerAsync(TRequest request, GrpcCall call)
     {
         if (Answer(call, await handler(request, call).ConfigureAwait(false)) is { } rest)
         {
@@ -23,7 +23,7 @@ internal class MessageMethod<TRequest, TResponse>(string path, MessageReader<TRe
     }
 
     /// <summary>Writes the response. Returns null if that is finished, or a task if the rest must wait for the client.</summary>
-    protected virtual Task? Answer(DirectCall call, TResponse response)
+    protected virtual Task? Answer(GrpcCall call, TResponse response)
     {
         var message = (IMessage)response;
         int size = message.CalculateSize();
@@ -39,7 +39,7 @@ internal class MessageMethod<TRequest, TResponse>(string path, MessageReader<TRe
     }
 
     /// <summary>Returns the task of sending, so that the message is garbage while its bytes wait for the client.</summary>
-    private static async Task<Task> EncodeInTurnAsync(DirectCall call, IMessage message, int size)
+    private static async Task<Task> EncodeInTurnAsync(GrpcCall call, IMessage message, int size)
     {
         await call.Job.TurnAsync();
         call.ThrowIfCancelled();
@@ -54,7 +54,7 @@ internal class MessageMethod<TRequest, TResponse>(string path, MessageReader<TRe
         return new ArrayBody(frame);
     }
 
-    private static bool TryAnswer(DirectCall call, IMessage response, int size)
+    private static bool TryAnswer(GrpcCall call, IMessage response, int size)
     {
         Span<byte> frame = stackalloc byte[MessagePrefix.Length + SmallSize];
         frame = frame[..(MessagePrefix.Length + size)];

@@ -35,9 +35,9 @@ internal sealed class MethodTable(Func<IMethod, CallObserver?> observe) : Servic
                 }
 
                 // Leave the thread that reads the connection, because a streaming method can take long.
-                var direct = (DirectCall)call;
-                await direct.Job.TurnAsync();
-                direct.ThrowIfCancelled();
+                var grpc = (GrpcCall)call;
+                await grpc.Job.TurnAsync();
+                grpc.ThrowIfCancelled();
                 await handler!(requests.Current, responses, call).ConfigureAwait(false);
             }, observer));
         }

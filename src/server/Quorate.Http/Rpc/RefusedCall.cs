@@ -7,33 +7,33 @@ namespace Quorate.Http.Rpc;
 /// <summary>Answers an invalid call, or a call of an unknown method, with an error, without waiting for the request.</summary>
 /// <param name="httpStatus">The HTTP status code. It is not 200 if the request is already invalid at the level of HTTP.</param>
 internal sealed class RefusedCall(Status status, int httpStatus = 200, params KeyValuePair<string, string>[] fields)
-    : DirectMethod
+    : GrpcMethod
 {
     public override int MaxFrame => int.MaxValue;
 
     public override bool IsStream => true;
 
-    public override void Start(CallStream stream, ReadOnlySpan<byte> frame) => stream.End(httpStatus,
+    public override void Start(GrpcStream stream, ReadOnlySpan<byte> frame) => stream.End(httpStatus,
     [
         new("content-type", CallHead.ResponseType(stream.Head.Find("content-type"))),
         new("grpc-status", ((int)status.StatusCode).ToString(CultureInfo.InvariantCulture)),
-        new("grpc-message", DirectCall.PercentEncode(status.Detail)),
+        new("grpc-message", GrpcCall.PercentEncode(status.Detail)),
         .. fields,
     ]);
 
-    public override void Receive(CallStream stream, ArraySegment<byte> frame, int unread)
+    public override void Receive(GrpcStream stream, ArraySegment<byte> frame, int unread)
     {
         // Ignore the rest of the request: the error was already sent.
     }
 
-    public override void EndRequests(CallStream stream, bool isWhole)
+    public override void EndRequests(GrpcStream stream, bool isWhole)
     {
         // Ignore the rest of the request: the error was already sent.
     }
 
-    public override void RefuseForMemory(CallStream stream) => Start(stream, default);
+    public override void RefuseForMemory(GrpcStream stream) => Start(stream, default);
 
-    public override void RefuseTooLarge(CallStream stream, long size)
+    public override void RefuseTooLarge(GrpcStream stream, long size)
     {
         // Ignore the rest of the request: the error was already sent.
     }

@@ -22,20 +22,20 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
     /// <summary>
     /// Parses a message with its prefix. Returns null if it is large, so that it needs <see cref="ParseAsync"/>.
     /// </summary>
-    public T? TryParse(ReadOnlySpan<byte> frame, DirectCall call, out int size)
+    public T? TryParse(ReadOnlySpan<byte> frame, GrpcCall call, out int size)
     {
         ReadOnlySpan<byte> message = MessagePrefix.Open(frame, observer.MaxReceiveBytes, call.IsCompressed);
         size = message.Length;
         if (frame[0] == 0)
         {
-            return size <= CallStream.SmallRequest && PartsOf(message) <= FewParts ? Parse(message, call) : null;
+            return size <= GrpcStream.SmallRequest && PartsOf(message) <= FewParts ? Parse(message, call) : null;
         }
 
         return size <= MessageCompression.StepSize ? TryParseCompressed(message, call, out size) : null;
     }
 
     /// <summary>Parses a message with its prefix. Returns the request, and its size after decompression in bytes.</summary>
-    public async Task<(T Request, int Size)> ParseAsync(ArraySegment<byte> frame, DirectCall call, Job job)
+    public async Task<(T Request, int Size)> ParseAsync(ArraySegment<byte> frame, GrpcCall call, Job job)
     {
         int length = MessagePrefix.Open(frame, observer.MaxReceiveBytes, call.IsCompressed).Length;
         ArraySegment<byte> message = frame.Slice(MessagePrefix.Length, length);
@@ -52,7 +52,7 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
         return (request, message.Count);
     }
 
-    private T? TryParseCompressed(ReadOnlySpan<byte> message, DirectCall call, out int size)
+    private T? TryParseCompressed(ReadOnlySpan<byte> message, GrpcCall call, out int size)
     {
         Span<byte> space = stackalloc byte[MessageCompression.StepSize];
         size = MessageCompression.TryDecompress(message, space);
@@ -63,7 +63,7 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
 
     private static int PartsOf(ReadOnlySpan<byte> message) => typeof(T) == typeof(TxnRequest) ? TxnParts.Count(message) : 0;
 
-    private T Parse(ReadOnlySpan<byte> message, DirectCall call)
+    private T Parse(ReadOnlySpan<byte> message, GrpcCall call)
     {
         observer.Received(message.Length);
         if (PartsOf(message) is > 0 and int parts)

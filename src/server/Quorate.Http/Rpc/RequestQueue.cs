@@ -9,7 +9,7 @@ namespace Quorate.Http.Rpc;
 /// Received requests of a stream that the handler has not read yet. They count as memory of the call, and are parsed when they
 /// are read. Reading a request reopens the client's window.
 /// </summary>
-internal sealed class RequestQueue<T>(DirectCall call, RequestParser<T> parser) : IAsyncStreamReader<T>
+internal sealed class RequestQueue<T>(GrpcCall call, RequestParser<T> parser) : IAsyncStreamReader<T>
     where T : class
 {
     /// <summary>The memory of a queued request in bytes, apart from its content.</summary>

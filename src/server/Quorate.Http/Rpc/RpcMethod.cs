@@ -9,7 +9,7 @@ namespace Quorate.Http.Rpc;
 internal delegate T MessageReader<out T>(ReadOnlySpan<byte> bytes);
 
 /// <summary>A gRPC method that reads requests from HTTP/2 frames and writes responses into them directly.</summary>
-internal abstract class RpcMethod(string path, CallObserver observer) : DirectMethod
+internal abstract class RpcMethod(string path, CallObserver observer) : GrpcMethod
 {
     public override int MaxFrame => MessagePrefix.Length + observer.MaxReceiveBytes;
 
@@ -19,21 +19,21 @@ internal abstract class RpcMethod(string path, CallObserver observer) : DirectMe
 
     protected CallObserver Observer => observer;
 
-    public sealed override void RefuseTooLarge(CallStream stream, long size) =>
+    public sealed override void RefuseTooLarge(GrpcStream stream, long size) =>
         Refuse(stream, MessagePrefix.TooLarge(size, observer.MaxReceiveBytes));
 
-    public sealed override void RefuseForMemory(CallStream stream) => Refuse(stream, Shortage.Status);
+    public sealed override void RefuseForMemory(GrpcStream stream) => Refuse(stream, Shortage.Status);
 
     /// <summary>Ends a call that has not started with an error.</summary>
-    protected virtual void Refuse(CallStream stream, Status error)
+    protected virtual void Refuse(GrpcStream stream, Status error)
     {
-        var call = new DirectCall(stream, path, observer);
+        var call = new GrpcCall(stream, path, observer);
         Status status = call.Begin();
         call.End(status.StatusCode == StatusCode.OK ? error : status);
     }
 
     /// <summary>Runs an action as part of a call's trace span, and restores the thread's previous span.</summary>
-    protected static void Within(DirectCall call, Action run)
+    protected static void Within(GrpcCall call, Action run)
     {
         Activity? before = Activity.Current;
         Activity.Current = call.Span;

@@ -23,9 +23,9 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
 
     public override bool IsStream => true;
 
-    public override void Start(CallStream stream, ReadOnlySpan<byte> frame)
+    public override void Start(GrpcStream stream, ReadOnlySpan<byte> frame)
     {
-        var call = new DirectCall(stream, Path, Observer);
+        var call = new GrpcCall(stream, Path, Observer);
         var requests = new RequestQueue<TRequest>(call, _parser);
         stream.State = requests;
         Status status = call.Begin();
@@ -43,13 +43,13 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
         }
     }
 
-    public override void Receive(CallStream stream, ArraySegment<byte> frame, int unread) =>
+    public override void Receive(GrpcStream stream, ArraySegment<byte> frame, int unread) =>
         ((RequestQueue<TRequest>)stream.State!).Add(frame, unread);
 
-    public override void EndRequests(CallStream stream, bool isWhole) => ((RequestQueue<TRequest>)stream.State!).End(
+    public override void EndRequests(GrpcStream stream, bool isWhole) => ((RequestQueue<TRequest>)stream.State!).End(
         isWhole ? null : new RpcException(new Status(StatusCode.Internal, "unexpected EOF")));
 
-    public override void Shutdown(CallStream stream)
+    public override void Shutdown(GrpcStream stream)
     {
         if (Observer.StoppedStatus is { } status)
         {
@@ -57,7 +57,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
         }
     }
 
-    protected override void Refuse(CallStream stream, Status error)
+    protected override void Refuse(GrpcStream stream, Status error)
     {
         if (stream.State is RequestQueue<TRequest> requests)
         {
@@ -69,7 +69,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
         }
     }
 
-    private async Task RunAsync(RequestQueue<TRequest> requests, DirectCall call)
+    private async Task RunAsync(RequestQueue<TRequest> requests, GrpcCall call)
     {
         try
         {
@@ -83,7 +83,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
         }
     }
 
-    private Task WriteAsync(DirectCall call, TResponse response, bool hasMore, CancellationToken cancellation)
+    private Task WriteAsync(GrpcCall call, TResponse response, bool hasMore, CancellationToken cancellation)
     {
         int size = sizeOf(response);
         Observer.Sent(size);
@@ -101,7 +101,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
             return Task.CompletedTask;
         }
 
-        if (size > CallStream.SmallResponse && response is IBody body)
+        if (size > GrpcStream.SmallResponse && response is IBody body)
         {
             OutputBuffer.Return(frame);
             return call.SendAsync(body, cancellation);
@@ -117,7 +117,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
         }
     }
 
-    private sealed class ResponseStream(StreamMethod<TRequest, TResponse> method, DirectCall call)
+    private sealed class ResponseStream(StreamMethod<TRequest, TResponse> method, GrpcCall call)
         : IServerStreamWriter<TResponse>, IResumableWriter
     {
         /// <summary>

@@ -17,7 +17,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
 
     private readonly RequestParser<TRequest> _parser = new(reader, observer, "error unmarshalling request");
 
-    public override void Start(CallStream stream, ReadOnlySpan<byte> frame)
+    public override void Start(GrpcStream stream, ReadOnlySpan<byte> frame)
     {
         if (StartIfSmall(stream, frame) is { } call)
         {
@@ -25,7 +25,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
         }
     }
 
-    public override void StartAssembled(CallStream stream, ArraySegment<byte> frame)
+    public override void StartAssembled(GrpcStream stream, ArraySegment<byte> frame)
     {
         if (StartIfSmall(stream, frame) is { } call)
         {
@@ -38,17 +38,17 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
     }
 
     /// <summary>Starts the handler.</summary>
-    protected virtual void Begin(TRequest request, DirectCall call) => _ = RunAsync(request, call);
+    protected virtual void Begin(TRequest request, GrpcCall call) => _ = RunAsync(request, call);
 
     /// <summary>Handles the request and writes the response.</summary>
-    protected abstract ValueTask AnswerAsync(TRequest request, DirectCall call);
+    protected abstract ValueTask AnswerAsync(TRequest request, GrpcCall call);
 
     /// <summary>
     /// Starts or refuses a call. Returns it if its request is so large that it is not parsed yet; otherwise null.
     /// </summary>
-    private DirectCall? StartIfSmall(CallStream stream, ReadOnlySpan<byte> frame)
+    private GrpcCall? StartIfSmall(GrpcStream stream, ReadOnlySpan<byte> frame)
     {
-        var call = new DirectCall(stream, Path, Observer);
+        var call = new GrpcCall(stream, Path, Observer);
         Status status = call.Begin();
         if (status.StatusCode != StatusCode.OK)
         {
@@ -77,7 +77,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
         return null;
     }
 
-    private async Task StartLargeAsync(DirectCall call, ArraySegment<byte> frame)
+    private async Task StartLargeAsync(GrpcCall call, ArraySegment<byte> frame)
     {
         TRequest request;
         try
@@ -95,7 +95,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
         BeginParsed(request, call);
     }
 
-    private void BeginParsed(TRequest request, DirectCall call)
+    private void BeginParsed(TRequest request, GrpcCall call)
     {
         call.Request = request;
         if (call.Span is null)
@@ -110,9 +110,9 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
 
     // This method is separate because a lambda makes the compiler allocate an object at the start of its method. Most calls do
     // not get here, so they avoid that.
-    private void BeginTraced(TRequest request, DirectCall call) => Within(call, () => Begin(request, call));
+    private void BeginTraced(TRequest request, GrpcCall call) => Within(call, () => Begin(request, call));
 
-    private async Task RunAsync(TRequest request, DirectCall call)
+    private async Task RunAsync(TRequest request, GrpcCall call)
     {
         try
         {

@@ -95,12 +95,12 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     /// <summary>Invalidates the files that would miss a change once a row is removed.</summary>
     public void RemoveRow(long main)
     {
-        if (main > _revision && !IsPlanted(Bug.CheckpointOutlivesCompaction))
+        if (main > _revision && !IsPlanted(Bug.StoredIndexOutlivesCompaction))
         {
             _id = 0;
         }
 
-        if (Volatile.Read(ref _draft) is { } draft && main > draft.Revision && !IsPlanted(Bug.CheckpointOutlivesCompaction))
+        if (Volatile.Read(ref _draft) is { } draft && main > draft.Revision && !IsPlanted(Bug.StoredIndexOutlivesCompaction))
         {
             draft.IsGivenUp = true;
         }

@@ -30,10 +30,10 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts)
         ResponseMemory memory = ResponseMemory.Current = new ResponseMemory(AccountOf(context), context.CancellationToken);
         try
         {
-            (context as DirectCall)?.Prepay(memory);
+            (context as GrpcCall)?.Prepay(memory);
             T response = await client.CallAsync((calls, options) => call(calls, options.WithHeaders(headers)), isRead,
                 memory.Token, limit).ConfigureAwait(false);
-            (context as DirectCall)?.HasWritten |= !isRead;
+            (context as GrpcCall)?.HasWritten |= !isRead;
             return response;
         }
         catch (Exception) when (memory.WasEvicted)

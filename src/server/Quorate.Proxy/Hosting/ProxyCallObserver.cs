@@ -17,13 +17,13 @@ internal sealed class ProxyCallObserver(IMethod method, int maxReceiveBytes, Etc
     /// <summary>Whether a call may last for any time: streams, and calls that wait for a lock or an election.</summary>
     public override bool IsEndless => method.Type != MethodType.Unary || method.Name is "Lock" or "Campaign";
 
-    public override Status Started(DirectCall call)
+    public override Status Started(GrpcCall call)
     {
         log?.Info("started call", Describe(call));
         return Status.DefaultSuccess;
     }
 
-    public override void Ended(DirectCall call, Status status) => log?.Info("finished call",
+    public override void Ended(GrpcCall call, Status status) => log?.Info("finished call",
     [
         .. Describe(call),
         ("grpc.code", status.StatusCode.ToString()),
@@ -39,7 +39,7 @@ internal sealed class ProxyCallObserver(IMethod method, int maxReceiveBytes, Etc
         _ => new Status(StatusCode.Unknown, error.Message),
     };
 
-    private (string, object?)[] Describe(DirectCall call) =>
+    private (string, object?)[] Describe(GrpcCall call) =>
     [
         ("protocol", "grpc"), ("grpc.component", "server"), ("grpc.service", method.ServiceName), ("grpc.method", method.Name),
         ("grpc.method_type", NameOf(method.Type)), ("peer.address", call.Peer),

@@ -59,7 +59,7 @@ internal sealed class ProxyServer : IAsyncDisposable
             TimeSpan.FromSeconds(flags.Integer("resolver-ttl")), log);
         var calls = new GrpcDispatcher(MakeMethods(flags.Boolean("experimental-enable-grpc-logging") ? log : null).Methods);
         _http2 = new Http2Server(_http.HandleAsync, head => CallHead.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
-            clients.Limits, new Entrance(_accounts));
+            clients.Limits, new AccountFinder(_accounts));
         BudgetMetrics.Register(_metrics.Registry, _accounts.Budget);
     }
 

@@ -95,7 +95,7 @@ internal static class Planted
         IndexIsCommittedApart,
         IndexOfSnapshotIsForgotten,
         IndexStaysWithoutKeys,
-        CheckpointOutlivesCompaction,
+        StoredIndexOutlivesCompaction,
         PagesAreReusedTooEarly,
         MetaIsWrittenBeforePages,
 

@@ -53,7 +53,7 @@ internal sealed partial class Applier : Worker
     private bool _hasReportedV2Keys;
     private volatile bool _isApplying;
 
-    public Applier(MemberContext local, ReplicatedState stores, Committer committer, Bootstrapped start)
+    public Applier(MemberContext local, ReplicatedState stores, DatabaseCommitter committer, Bootstrapped start)
         : base("applier")
     {
         ReplicatedState = stores;
@@ -92,7 +92,7 @@ internal sealed partial class Applier : Worker
     /// </summary>
     public bool IsApplying => _isApplying;
 
-    private Committer Committer { get; }
+    private DatabaseCommitter Committer { get; }
 
     private Inbox Inbox { get; }
 

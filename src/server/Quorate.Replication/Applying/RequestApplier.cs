@@ -122,8 +122,8 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
     {
         if (request.ClusterMemberAttrSet is { } attributes)
         {
-            cluster.SetAttributes(attributes.MemberID, attributes.MemberAttributes?.Name
-                ?? "", [.. attributes.MemberAttributes?.ClientUrls ?? []]);
+            cluster.SetAttributes(attributes.MemberID, attributes.MemberAttributes?.Name ?? "",
+                [.. attributes.MemberAttributes?.ClientUrls ?? []]);
             return s_done;
         }
 

@@ -7,7 +7,7 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Takes snapshots of the database for clients, and defragments it, while the member keeps serving.</summary>
-internal sealed class DatabaseMaintenance(MemberContext local, Backend backend, Applier applier, Committer committer)
+internal sealed class DatabaseMaintenance(MemberContext local, Backend backend, Applier applier, DatabaseCommitter committer)
 {
     private readonly TimeProvider _time = local.Options.Time;
     private readonly MemberLog _log = local.Log;

@@ -79,7 +79,7 @@ internal static class MemberFactory
             Inbox = local.Inbox,
             Metrics = options.Metrics,
         };
-        var committer = new Committer(stores.Backend, stores.Keyspace, start.Snapshots, options, local.Log);
+        var committer = new DatabaseCommitter(stores.Backend, stores.Keyspace, start.Snapshots, options, local.Log);
         var applier = new Applier(local, stores, committer, start);
 
         var batcher = new ReadIndexBatcher(node, ids, local.Queues.Waiters, options.Time) { Log = local.Log };

@@ -8,7 +8,8 @@ using Quorate.Storage;
 namespace Quorate.Replication.Running;
 
 /// <summary>Starts, steps and stops the four loops of a member.</summary>
-internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWriter writer, Applier applier, Committer committer)
+internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWriter writer, Applier applier,
+    DatabaseCommitter committer)
 {
     /// <summary>Shorter steps are slow, not stalled; a disk in trouble often answers after a second or two.</summary>
     private const int StalledElections = 5;

@@ -37,7 +37,7 @@ public sealed class EtcdApi
     {
         _context = context;
         _services = new GrpcServices(context);
-        _dispatcher = new GrpcDispatcher(MemberMethods.Make(_services, context, metrics).Methods);
+        _dispatcher = new GrpcDispatcher(GrpcMethodTableFactory.Make(_services, context, metrics).Methods);
         _http = new HttpEndpoints(context.Member, metrics);
         context.Member.Keyspace.SlowReads.Reported += (age, isEnded) => context.Log(LogLevel.Warn, isEnded
             ? "ended a response whose client receives nothing: it kept the database from reusing free pages"
@@ -64,9 +64,9 @@ public sealed class EtcdApi
     {
         Task HandleAsync(HttpContext context) => content switch
         {
-            ListenerContent.Grpc => _dispatcher.HandleAsync(context, _context.Entrance),
+            ListenerContent.Grpc => _dispatcher.HandleAsync(context, _context.AccountFinder),
             ListenerContent.Http => HandleHttpAsync(context),
-            _ => IsForGrpc(context) ? _dispatcher.HandleAsync(context, _context.Entrance) : HandleHttpAsync(context),
+            _ => IsForGrpc(context) ? _dispatcher.HandleAsync(context, _context.AccountFinder) : HandleHttpAsync(context),
         };
 
         application.UseWebSockets();
@@ -75,12 +75,16 @@ public sealed class EtcdApi
         {
             _http2 = new Http2Server(application.Build(),
                 head => mayAnswerDirectly && CallHead.IsGrpc(head.Find("content-type")) ? _dispatcher.Find(head) : null,
-                _context.Options.Http2, _context.Entrance);
+                _context.Options.Http2, _context.AccountFinder);
         }
     }
 
     /// <summary>Creates the JSON gateway, which the first calls do not need, before a request has to wait for it.</summary>
-    public void Complete() => _ = _gateway?.Value;
+    internal void PrepareGateway() => _ = _gateway?.Value;
+
+    /// <summary>The former name of <see cref="PrepareGateway"/>.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public void Complete() => PrepareGateway();
 
     /// <summary>Reports to clients that watch the server's health that it is stopping.</summary>
     internal void Leave() => _services.Health.Close();
@@ -124,7 +128,7 @@ public sealed class EtcdApi
         if (!IsProbe(path))
         {
             // Metrics and the console's data take far longer than a small call.
-            await _context.Entrance.ChargesOf(context).Account.StartJob().TurnAsync();
+            await _context.AccountFinder.ChargesOf(context).Account.StartJob().TurnAsync();
             context.RequestAborted.ThrowIfCancellationRequested();
         }
 

@@ -316,7 +316,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
         await WaitUnlessStoppedAsync(_member.Ready, cancellation).ConfigureAwait(false);
         await waiting.DisposeAsync().ConfigureAwait(false);
         await serveClients().ConfigureAwait(false);
-        _ = Task.Run(_api.Complete, CancellationToken.None);
+        _ = Task.Run(_api.PrepareGateway, CancellationToken.None);
     }
 
     /// <summary>Waits for a part of the start. Throws the reason if the member ends meanwhile.</summary>

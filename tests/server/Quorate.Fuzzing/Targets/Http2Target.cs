@@ -41,7 +41,7 @@ internal sealed class Http2Target : Target
         _server = new Http2Server(
             http => http.Response.WriteAsync("hello"),
             head => CallHead.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
-            new Http2Limits { MaxStreams = 100 }, new Entrance(new Accounts(1 << 20)));
+            new Http2Limits { MaxStreams = 100 }, new AccountFinder(new Accounts(1 << 20)));
     }
 
     public override string Name => "http2";
@@ -84,7 +84,7 @@ internal sealed class Http2Target : Target
             new Duplex(toClient.Reader, toServer.Writer));
         Expect(_server.RunAsync(context).Wait(s_timeout), "the connection does not end");
         Expect(SpinWait.SpinUntil(() => _observer.Running == 0, s_timeout), "a call does not end");
-        Expect(SpinWait.SpinUntil(() => _server.Entrance.Accounts.Budget.Used == 0, s_timeout), "memory is still counted");
+        Expect(SpinWait.SpinUntil(() => _server.AccountFinder.Accounts.Budget.Used == 0, s_timeout), "memory is still counted");
         toClient.Writer.Complete();
         return toClient.Reader.TryRead(out ReadResult read) ? Outcome(read.Buffer) : "";
     }
@@ -125,13 +125,13 @@ internal sealed class Http2Target : Target
 
         public override int MaxReceiveBytes => 1 << 20;
 
-        public override Status Started(DirectCall call)
+        public override Status Started(GrpcCall call)
         {
             Interlocked.Increment(ref _running);
             return Status.DefaultSuccess;
         }
 
-        public override void Ended(DirectCall call, Status status) => Interlocked.Decrement(ref _running);
+        public override void Ended(GrpcCall call, Status status) => Interlocked.Decrement(ref _running);
 
         public override Status Translate(Exception error, ServerCallContext call) => new(StatusCode.Unknown, error.Message);
     }

@@ -21,7 +21,7 @@ public sealed class PublicTypeTests
         Assert.Equal(
             [
                 "BootstrapException", "EmbeddedEtcd", "EtcdServer", "EtcdServerOptions", "EtcdServerServices", "FileUrlException",
-                "FlagException", "MemberFailedException", "OptionsException", "StartException",
+                "FlagException", "OptionsException", "StartException",
             ],
             offered.Order(StringComparer.Ordinal));
     }

@@ -87,7 +87,7 @@ internal sealed record KnownBug(Bug Bug, string Rows, string Text, bool NeedsBar
         new(Bug.IndexIsCommittedApart, "B-21", "the applied index is committed in a transaction of its own, before the effects"),
         new(Bug.IndexOfSnapshotIsForgotten, "B-25", "the old applied index remains after a snapshot is installed"),
         new(Bug.IndexStaysWithoutKeys, "B-26", "entries that change no key do not advance the applied index"),
-        new(Bug.CheckpointOutlivesCompaction, "",
+        new(Bug.StoredIndexOutlivesCompaction, "",
             "the stored key index is used although a compaction has removed changes that it lacks"),
         new(Bug.PagesAreReusedTooEarly, "", "pages are overwritten while a reader uses them"),
         new(Bug.MetaIsWrittenBeforePages, "", "a commit refers to pages that are not on disk yet"),

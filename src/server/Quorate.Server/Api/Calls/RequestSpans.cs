@@ -19,7 +19,7 @@ internal static class RequestSpans
     public static bool IsTraced => Activity.Current?.Source.Name == Source;
 
     /// <summary>Starts the span of a client's call; returns null if tracing is off or this call is not sampled.</summary>
-    public static Activity? BeginCall(DirectCall call)
+    public static Activity? BeginCall(GrpcCall call)
     {
         if (!s_source.HasListeners())
         {
@@ -35,7 +35,7 @@ internal static class RequestSpans
     }
 
     /// <summary>Records the outcome of a call in its span.</summary>
-    public static void EndCall(Activity span, DirectCall call, Status status)
+    public static void EndCall(Activity span, GrpcCall call, Status status)
     {
         string method = call.Method.TrimStart('/');
         int slash = method.IndexOf('/', StringComparison.Ordinal);

@@ -38,10 +38,10 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     public ApiOptions Options => options;
 
     /// <summary>What the callers use of the server's time and memory.</summary>
-    internal Accounts Accounts => Entrance.Accounts;
+    internal Accounts Accounts => AccountFinder.Accounts;
 
     /// <summary>Finds the account of each call.</summary>
-    internal Entrance Entrance { get; } = new(options.Accounts ?? new Accounts(BudgetOf(member)))
+    internal AccountFinder AccountFinder { get; } = new(options.Accounts ?? new Accounts(BudgetOf(member)))
     {
         RequiresLogin = () => member.Auth.IsEnabled,
         UserOfToken = token => member.Auth.UserOfToken(WithoutScheme(token)),
@@ -138,10 +138,10 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
         call is ClientCall client ? client.MetadataOf(name) : call.RequestHeaders.GetValue(name);
 
     public static HttpContext HttpOf(ServerCallContext call) =>
-        call is DirectCall direct ? direct.Http : (HttpContext)call.UserState["__HttpContext"];
+        call is GrpcCall grpc ? grpc.Http : (HttpContext)call.UserState["__HttpContext"];
 
     private static X509Certificate2? CertificateOf(ServerCallContext call) =>
-        call is DirectCall direct ? direct.Stream.Tls?.ClientCertificate : HttpOf(call).Connection.ClientCertificate;
+        call is GrpcCall grpc ? grpc.Stream.Tls?.ClientCertificate : HttpOf(call).Connection.ClientCertificate;
 
     public void Log(LogLevel level, string message, params (string Key, object? Value)[] fields) =>
         member.Options.Log?.Invoke(level, message, fields);
@@ -308,7 +308,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     internal void CountEndless(int change) => Interlocked.Add(ref _endlessCalls, change);
 
     /// <summary>Logs a call if it was slow, or if all calls are to be logged (spec 06 §12.6).</summary>
-    internal void LogIfSlow(DirectCall call)
+    internal void LogIfSlow(GrpcCall call)
     {
         TimeSpan took = Stopwatch.GetElapsedTime(call.Start);
         if (took <= options.SlowCall && !options.LogsCalls)

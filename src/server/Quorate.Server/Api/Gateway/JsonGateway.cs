@@ -92,7 +92,7 @@ internal sealed class JsonGateway
 
             using WorkCounter.Call? work = method.Metrics.IsUnary && method.Method.Name is not ("Lock" or "Campaign")
                 ? _context.GatewayWork.Begin() : null;
-            Charges charges = _context.Entrance.ChargesOf(http);
+            Charges charges = _context.AccountFinder.ChargesOf(http);
             using var call = new GatewayCall(http, method.Method, charges, deadline, http.RequestAborted) { Work = work };
             await method.CallAsync(http, call, new GatewayLimits(_context.MaxReceiveBytes, _context.Options.MaxTxnOperations));
             code = call.Status.StatusCode;

@@ -15,7 +15,7 @@ internal static class LazySender
     private const int QuickSize = 16 * 1024;
 
     /// <summary>Sends a planned response at the client's pace, and disposes it.</summary>
-    public static async ValueTask SendAsync(DirectCall call, LazyResponse response, CallObserver observer)
+    public static async ValueTask SendAsync(GrpcCall call, LazyResponse response, CallObserver observer)
     {
         using (response)
         {
@@ -49,7 +49,7 @@ internal static class LazySender
         }
     }
 
-    private static bool TrySendSmall(DirectCall call, LazyBody body)
+    private static bool TrySendSmall(GrpcCall call, LazyBody body)
     {
         Span<byte> frame = stackalloc byte[SmallSize];
         frame = frame[..(int)body.Size];

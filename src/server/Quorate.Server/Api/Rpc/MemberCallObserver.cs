@@ -23,7 +23,7 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
 
     public override Status? StoppedStatus => s_stopped;
 
-    public override Status Started(DirectCall call)
+    public override Status Started(GrpcCall call)
     {
         string? version = call.MetadataOf(ClientVersion.Header);
         _metrics.Started.Add();
@@ -37,7 +37,7 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
             : new Status(EtcdErrors.InvalidClientApiVersion.Code, EtcdErrors.InvalidClientApiVersion.Message);
     }
 
-    public override Activity? Trace(DirectCall call) => RequestSpans.BeginCall(call);
+    public override Activity? Trace(GrpcCall call) => RequestSpans.BeginCall(call);
 
     public override void Received(int size)
     {
@@ -54,10 +54,10 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
     }
 
     /// <summary>Keeps the responses that the log of slow calls describes.</summary>
-    public override void Answered(DirectCall call, object response) =>
+    public override void Answered(GrpcCall call, object response) =>
         call.Response = response is TxnResponse or DeleteRangeResponse ? response : null;
 
-    public override void Ended(DirectCall call, Status status)
+    public override void Ended(GrpcCall call, Status status)
     {
         _metrics.End(status.StatusCode, call.Start);
         if (call.Span is { } span)
@@ -83,7 +83,7 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
     /// Removes a stream from the count that the stopping server waits for. That happens when its client has received everything,
     /// or after a time limit if it receives nothing.
     /// </summary>
-    private async Task CountEndWhenSentAsync(DirectCall call)
+    private async Task CountEndWhenSentAsync(GrpcCall call)
     {
         Task sent = call.Stream.WaitUntilSentAsync();
         if (!sent.IsCompleted)

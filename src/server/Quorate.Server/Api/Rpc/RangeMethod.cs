@@ -11,7 +11,7 @@ namespace Quorate.Server.Api.Rpc;
 internal sealed class RangeMethod(string path, KvService service, CallObserver observer)
     : UnaryMethod<RangeRequest>(path, RangeRequest.Parser.ParseFrom, observer)
 {
-    protected override async ValueTask AnswerAsync(RangeRequest request, DirectCall call)
+    protected override async ValueTask AnswerAsync(RangeRequest request, GrpcCall call)
     {
         using Activity? span = call.Span is null ? null : RequestSpans.Begin(request);
         LazyResponse response = await service.ReadAsync(request, call).ConfigureAwait(false);

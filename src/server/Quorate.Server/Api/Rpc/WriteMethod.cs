@@ -19,7 +19,7 @@ internal sealed class WriteMethod<TRequest>(
     : MessageMethod<TRequest, object>(path, reader, WithinSpan(handler), observer)
     where TRequest : class, IMessage
 {
-    protected override void Begin(TRequest request, DirectCall call)
+    protected override void Begin(TRequest request, GrpcCall call)
     {
         if (call.Span is not null)
         {
@@ -41,13 +41,13 @@ internal sealed class WriteMethod<TRequest>(
         }
     }
 
-    protected override Task? Answer(DirectCall call, object response) =>
+    protected override Task? Answer(GrpcCall call, object response) =>
         response is LazyResponse lazy ? LazySender.SendAsync(call, lazy, Observer).AsTask() : base.Answer(call, response);
 
     private static UnaryServerMethod<TRequest, object> WithinSpan(WriteHandler<TRequest> handler) =>
         (request, call) => RequestSpans.AroundAsync(request, () => handler(request, call, callback: null)!);
 
-    private async Task RespondAsync(DirectCall call, Task<object> response)
+    private async Task RespondAsync(GrpcCall call, Task<object> response)
     {
         try
         {
@@ -59,11 +59,11 @@ internal sealed class WriteMethod<TRequest>(
         }
     }
 
-    private async Task PlanAndSendAsync(DirectCall call, LazyResponse response) =>
+    private async Task PlanAndSendAsync(GrpcCall call, LazyResponse response) =>
         await LazySender.SendAsync(call, await context.PlanAsync(response, call).ConfigureAwait(false), Observer)
             .ConfigureAwait(false);
 
-    private void Respond(DirectCall call, object response)
+    private void Respond(GrpcCall call, object response)
     {
         if (Answer(call, response) is { } rest)
         {
@@ -75,7 +75,7 @@ internal sealed class WriteMethod<TRequest>(
         }
     }
 
-    private static async Task EndAfterAsync(Task rest, DirectCall call)
+    private static async Task EndAfterAsync(Task rest, GrpcCall call)
     {
         try
         {
@@ -88,10 +88,10 @@ internal sealed class WriteMethod<TRequest>(
         }
     }
 
-    private sealed class Callback(WriteMethod<TRequest> method, DirectCall call, ServiceContext context)
+    private sealed class Callback(WriteMethod<TRequest> method, GrpcCall call, ServiceContext context)
         : WriteCallback(context, call)
     {
-        private readonly DirectCall _call = call;
+        private readonly GrpcCall _call = call;
 
         protected override void Respond(IMessage response) => method.Respond(_call, response);
 

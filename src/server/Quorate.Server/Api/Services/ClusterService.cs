@@ -8,9 +8,9 @@ namespace Quorate.Server.Api.Services;
 /// <summary>The Cluster service: membership (spec 03 §3). Its response headers contain no revision.</summary>
 internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterBase
 {
-    public override Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context) =>
-        RunAsync(context, async () =>
+    public override async Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context)
     {
+        services.CheckCall(context);
         string[] urls = [.. request.PeerURLs.Select(EtcdUrl.Normalize).Order(StringComparer.Ordinal)];
         if (urls.Length == 0 || urls.Any(url => EtcdUrl.GetValidationError(url) is not null))
         {
@@ -23,21 +23,21 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
         var response = new MemberAddResponse { Header = services.Header(0), Member = Message(added) };
         response.Members.AddRange(All());
         return response;
-    });
+    }
 
-    public override Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context) =>
-        RunAsync(context, async () =>
+    public override async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context)
     {
+        services.CheckCall(context);
         await services.CheckAdminAsync(context).ConfigureAwait(false);
         await services.Member.RemoveMemberAsync(request.ID, context.CancellationToken).ConfigureAwait(false);
         var response = new MemberRemoveResponse { Header = services.Header(0) };
         response.Members.AddRange(All());
         return response;
-    });
+    }
 
-    public override Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context) =>
-        RunAsync(context, async () =>
+    public override async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context)
     {
+        services.CheckCall(context);
         await services.CheckAdminAsync(context).ConfigureAwait(false);
         if (services.Member.Cluster.Members.ContainsKey(request.ID)
             && (request.PeerURLs.Count == 0 || request.PeerURLs.Any(url => EtcdUrl.GetValidationError(url) is not null)))
@@ -51,7 +51,7 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
         var response = new MemberUpdateResponse { Header = services.Header(0) };
         response.Members.AddRange(All());
         return response;
-    });
+    }
 
     public override async Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context)
     {
@@ -67,16 +67,16 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
         return response;
     }
 
-    public override Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context) =>
-        RunAsync(context, async () =>
+    public override async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context)
     {
+        services.CheckCall(context);
         await services.CheckAdminAsync(context).ConfigureAwait(false);
         await services.Member.PromoteMemberAsync(request.ID, ServiceContext.TokenOf(context), context.CancellationToken)
             .ConfigureAwait(false);
         var response = new MemberPromoteResponse { Header = services.Header(0) };
         response.Members.AddRange(All());
         return response;
-    });
+    }
 
     private IEnumerable<Member> All() => services.Member.Cluster.Sorted.Select(Message);
 
@@ -86,11 +86,5 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
         message.PeerURLs.AddRange(member.PeerUrls);
         message.ClientURLs.AddRange(member.ClientUrls);
         return message;
-    }
-
-    private async Task<T> RunAsync<T>(ServerCallContext context, Func<Task<T>> call)
-    {
-        services.CheckCall(context);
-        return await call().ConfigureAwait(false);
     }
 }

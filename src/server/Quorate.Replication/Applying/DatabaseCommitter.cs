@@ -11,7 +11,7 @@ namespace Quorate.Replication.Applying;
 /// Commits the database while the applier continues. Between commits it does the other work that waits for the disk: it reads the
 /// history for compactions, stores the key index, checks pages, shrinks the database file and deletes old files.
 /// </summary>
-internal sealed class Committer : Worker
+internal sealed class DatabaseCommitter : Worker
 {
     /// <summary>
     /// Pages of 4 KiB that one background step moves to shrink the file. Ten steps a second move at most 2.5 MiB.
@@ -52,7 +52,7 @@ internal sealed class Committer : Worker
     private long _awaitedCompaction;
     private long _committedCompaction = -1;
 
-    public Committer(Backend backend, Keyspace keyspace, SnapshotFiles snapshots, MemberOptions options, MemberLog log)
+    public DatabaseCommitter(Backend backend, Keyspace keyspace, SnapshotFiles snapshots, MemberOptions options, MemberLog log)
         : base("committer")
     {
         _backend = backend;

@@ -10,7 +10,7 @@ using Quorate.Http.Http2;
 namespace Quorate.Http.Rpc;
 
 /// <summary>The context of a gRPC call for the services. It creates expensive parts only when they are used.</summary>
-internal sealed class DirectCall : ClientCall
+internal sealed class GrpcCall : ClientCall
 {
     private readonly string _path;
     private readonly CallObserver _observer;
@@ -20,7 +20,7 @@ internal sealed class DirectCall : ClientCall
     private Dictionary<object, object>? _state;
     private Metadata? _headers;
 
-    public DirectCall(CallStream stream, string path, CallObserver observer)
+    public GrpcCall(GrpcStream stream, string path, CallObserver observer)
         : base(stream.Account, CallHead.Of(stream.Head).Timeout)
     {
         Stream = stream;
@@ -31,7 +31,7 @@ internal sealed class DirectCall : ClientCall
         stream.ResponseHead = _head.ResponseFields;
     }
 
-    public CallStream Stream { get; }
+    public GrpcStream Stream { get; }
 
     /// <summary>The request and the response message, for the log; null until they exist.</summary>
     public object? Request { get; set; }

@@ -12,9 +12,9 @@ namespace Quorate.Http.Tests;
 /// <summary>
 /// Tests which account a call is charged to. An account is a caller's share of the server's memory and processor time.
 /// </summary>
-public sealed class EntranceTests
+public sealed class AccountFinderTests
 {
-    private readonly Entrance _entrance = new(new Accounts()) { UserOfToken = token => token == "valid" ? "ann" : null };
+    private readonly AccountFinder _finder = new(new Accounts()) { UserOfToken = token => token == "valid" ? "ann" : null };
 
     [Theory]
     [InlineData("token")]
@@ -23,8 +23,8 @@ public sealed class EntranceTests
     public void All_calls_of_a_user_share_one_resource_account_across_connections_and_protocols(string header)
     {
         var head = new RequestHead([new(header, "valid")]);
-        Assert.Same(_entrance.Accounts.Of("ann"), _entrance.Connect(null, null).ChargesOf(head.Token).Account);
-        Assert.Same(_entrance.Accounts.Of("ann"), AccountOf(new DefaultConnectionContext(), header, "valid"));
+        Assert.Same(_finder.Accounts.Of("ann"), _finder.Connect(null, null).ChargesOf(head.Token).Account);
+        Assert.Same(_finder.Accounts.Of("ann"), AccountOf(new DefaultConnectionContext(), header, "valid"));
     }
 
     [Fact]
@@ -41,18 +41,18 @@ public sealed class EntranceTests
     public void While_auth_is_enabled_all_unauthenticated_connections_share_one_resource_account()
     {
         bool isOn = false;
-        var entrance = new Entrance(new Accounts()) { RequiresLogin = () => isOn };
-        ConnectionAccounts first = entrance.Connect(null, null), second = entrance.Connect(null, null);
+        var finder = new AccountFinder(new Accounts()) { RequiresLogin = () => isOn };
+        ConnectionAccounts first = finder.Connect(null, null), second = finder.Connect(null, null);
         Assert.NotSame(first.Own, second.Own);
 
         isOn = true;
         using X509Certificate2 certificate = Certificate();
         Assert.Same(first.ChargesOf(null).Account, second.ChargesOf("forged").Account);
-        Assert.NotSame(first.Own, entrance.Connect(certificate, null).Own);
+        Assert.NotSame(first.Own, finder.Connect(certificate, null).Own);
 
         // A login on a new connection is served although the other connections have used up the memory budget.
-        Assert.True(first.Own.Reserve(evict: null).TryAdd(entrance.Accounts.Budget.Limit));
-        Assert.True(entrance.Connect(null, null).ChargesOf(null).TryAdd(10_000));
+        Assert.True(first.Own.Reserve(evict: null).TryAdd(finder.Accounts.Budget.Limit));
+        Assert.True(finder.Connect(null, null).ChargesOf(null).TryAdd(10_000));
     }
 
     [Fact]
@@ -60,8 +60,8 @@ public sealed class EntranceTests
     public void Connections_with_the_same_certificate_share_a_resource_account()
     {
         using X509Certificate2 first = Certificate(), second = Certificate();
-        Assert.Same(_entrance.Connect(first, null).Own, _entrance.Connect(first, null).Own);
-        Assert.NotSame(_entrance.Connect(first, null).Own, _entrance.Connect(second, null).Own);
+        Assert.Same(_finder.Connect(first, null).Own, _finder.Connect(first, null).Own);
+        Assert.NotSame(_finder.Connect(first, null).Own, _finder.Connect(second, null).Own);
     }
 
     private static X509Certificate2 Certificate()
@@ -76,6 +76,6 @@ public sealed class EntranceTests
         var http = new DefaultHttpContext();
         http.Features.Set<IConnectionItemsFeature>(connection);
         http.Request.Headers[header] = value;
-        return _entrance.ChargesOf(http).Account;
+        return _finder.ChargesOf(http).Account;
     }
 }

@@ -10,7 +10,7 @@ namespace Quorate.Http.Callers;
 /// certificate, else that of its connection. While logins are required, all calls without a user or a certificate share one
 /// account, so that many connections cannot crowd out a user. This grants no permissions. It is thread-safe.
 /// </summary>
-internal sealed class Entrance(Accounts accounts)
+internal sealed class AccountFinder(Accounts accounts)
 {
     /// <summary>The headers in which gRPC and the JSON gateway pass a token, in the order in which they count.</summary>
     public static readonly string[] TokenHeaders =

@@ -11,7 +11,7 @@ namespace Quorate.Http.Http2;
 /// A request and its response, as the gRPC method that handles it sees them. The thread that reads the connection delivers the
 /// request. Any thread may write the response, but only one at a time.
 /// </summary>
-internal abstract class CallStream(RequestHead head, Charges charges) : CallMemory(charges)
+internal abstract class GrpcStream(RequestHead head, Charges charges) : CallMemory(charges)
 {
     /// <summary>The size of the prefix before each gRPC message in bytes: a compression flag and the length.</summary>
     public const int PrefixLength = 5;
@@ -125,7 +125,7 @@ internal abstract class CallStream(RequestHead head, Charges charges) : CallMemo
     }
 
     /// <summary>Processes a piece of the request body, and passes complete messages to the method.</summary>
-    public void Receive(DirectMethod method, ReadOnlySpan<byte> piece, bool isLast)
+    public void Receive(GrpcMethod method, ReadOnlySpan<byte> piece, bool isLast)
     {
         if (method.IsStream)
         {
@@ -163,7 +163,7 @@ internal abstract class CallStream(RequestHead head, Charges charges) : CallMemo
     private static long LengthOf(ReadOnlySpan<byte> frame) =>
         PrefixLength + (long)BinaryPrimitives.ReadUInt32BigEndian(frame[1..]);
 
-    private void ReceiveMessages(DirectMethod method, ReadOnlySpan<byte> piece)
+    private void ReceiveMessages(GrpcMethod method, ReadOnlySpan<byte> piece)
     {
         for (int count; !piece.IsEmpty; piece = piece[count..])
         {
@@ -196,7 +196,7 @@ internal abstract class CallStream(RequestHead head, Charges charges) : CallMemo
     }
 
     /// <summary>Appends to the part of a message. Returns false if the request is refused, now or earlier.</summary>
-    private bool TryKeep(DirectMethod method, ReadOnlySpan<byte> piece)
+    private bool TryKeep(GrpcMethod method, ReadOnlySpan<byte> piece)
     {
         CountedBuffer part = _part ?? BeginPart(method);
         if (!part.TryAppend(piece))
@@ -219,7 +219,7 @@ internal abstract class CallStream(RequestHead head, Charges charges) : CallMemo
         return size <= method.MaxFrame;
     }
 
-    private CountedBuffer BeginPart(DirectMethod method)
+    private CountedBuffer BeginPart(GrpcMethod method)
     {
         var part = new CountedBuffer(Account, lost: () => method.RefuseForMemory(this));
         Interlocked.Exchange(ref _part, part);

@@ -9,7 +9,7 @@ using Quorate.Http.Http2;
 namespace Quorate.Http.Rpc;
 
 /// <summary>A gRPC call that arrived through ASP.NET. This happens if a program hosts a member in its own web server.</summary>
-internal sealed class HttpCallStream : CallStream
+internal sealed class AspNetGrpcStream : GrpcStream
 {
     private const int PieceSize = 16 * 1024;
 
@@ -22,7 +22,7 @@ internal sealed class HttpCallStream : CallStream
     /// Copies the values that may be needed after the call has ended, because ASP.NET then reuses the context for another
     /// request.
     /// </summary>
-    private HttpCallStream(HttpContext http, RequestHead head, Charges charges)
+    private AspNetGrpcStream(HttpContext http, RequestHead head, Charges charges)
         : base(head, charges)
     {
         _http = http;
@@ -43,7 +43,7 @@ internal sealed class HttpCallStream : CallStream
     public override ITlsConnectionFeature? Tls { get; }
 
     /// <summary>Handles a call with the method that <paramref name="find"/> returns for its headers.</summary>
-    public static async Task RunAsync(HttpContext http, Charges charges, Func<RequestHead, DirectMethod> find)
+    public static async Task RunAsync(HttpContext http, Charges charges, Func<RequestHead, GrpcMethod> find)
     {
         var head = new RequestHead(
         [
@@ -54,8 +54,8 @@ internal sealed class HttpCallStream : CallStream
             .. http.Request.Headers.SelectMany(
                 field => field.Value.Select(value => new HeaderField(field.Key.ToLowerInvariant(), value ?? ""))),
         ]);
-        var stream = new HttpCallStream(http, head, charges);
-        DirectMethod method = find(head);
+        var stream = new AspNetGrpcStream(http, head, charges);
+        GrpcMethod method = find(head);
         if (method.IsStream)
         {
             method.Start(stream, default);
@@ -166,7 +166,7 @@ internal sealed class HttpCallStream : CallStream
         }
     }
 
-    private async Task ReceiveAsync(DirectMethod method)
+    private async Task ReceiveAsync(GrpcMethod method)
     {
         PipeReader body = _http.Request.BodyReader;
         try

@@ -1,0 +1,174 @@
+using System.Diagnostics;
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Indexing;
+using Quorate.Protocol;
+using Quorate.Storage.Schema;
+
+namespace Quorate.Mvcc;
+
+/// <summary>
+/// The running and the waiting compactions of a keyspace (spec 02 §6, 05 §8). Old revisions become unreadable at once. Then, in
+/// small steps between other changes, a <see cref="CompactionScan"/> finds their rows, the applier deletes these, and finally it
+/// removes them from the key index. Only the applier calls the methods.
+/// </summary>
+/// <param name="hashed">Called when the hash for a compaction is complete.</param>
+internal sealed class Compactions(Backend backend, Action<KeyHash> hashed)
+{
+    private const int MaxHashes = 10;
+
+    /// <summary>Beyond this number of waiting compactions the oldest is skipped: the later ones remove its rows too.</summary>
+    private const int MaxWaitingCompactions = 4;
+
+    private readonly Queue<(long Revision, long Previous)> _waitingCompactions = [];
+    private readonly Queue<(long Revision, TaskCompletionSource Done)> _physicalWaiters = [];
+    private volatile CompactionScan? _scan;
+    private IEnumerator<KeyHistory>? _keysToCompact;
+    private long _compactedRows;
+
+    /// <summary>The number of rows that compactions have removed since the start.</summary>
+    public long CompactedRows => Volatile.Read(ref _compactedRows);
+
+    /// <summary>The time that the last <see cref="RemoveSome"/> spent on the key index.</summary>
+    public TimeSpan LastIndexStep { get; private set; }
+
+    /// <summary>The scan of the running compaction; null if none runs. Any thread may read it.</summary>
+    public CompactionScan? Scan => _scan;
+
+    /// <summary>The revision of the last compaction whose begin is committed; -1 if there is none.</summary>
+    public long ScheduledInDatabase => ReadRevision(MetaKeys.ScheduledCompaction);
+
+    /// <summary>The revision of the last compaction whose end is committed; -1 if there is none. It is thread-safe.</summary>
+    public long FinishedInDatabase => ReadRevision(MetaKeys.FinishedCompaction);
+
+    /// <summary>Makes the revisions before the given one unreadable, and queues the removal of their rows.</summary>
+    public void Schedule(StoreState state, long revision)
+    {
+        if (revision <= state.Compacted)
+        {
+            throw EtcdErrors.Compacted;
+        }
+
+        if (revision > state.Revision)
+        {
+            throw EtcdErrors.FutureRevision;
+        }
+
+        if (_waitingCompactions.Count == MaxWaitingCompactions)
+        {
+            _waitingCompactions.Dequeue();
+        }
+
+        backend.Put(Buckets.Meta, MetaKeys.ScheduledCompaction, RevisionKey.Encode(revision, 0, false));
+        _waitingCompactions.Enqueue((revision, state.Compacted));
+        state.Compacted = revision;
+        _scan ??= NextScan(state);
+    }
+
+    /// <summary>Returns a task that completes when the compactions requested so far have removed all their rows.</summary>
+    public Task WhenRemoved(StoreState state)
+    {
+        if (_scan is null)
+        {
+            return Task.CompletedTask;
+        }
+
+        var waiter = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _physicalWaiters.Enqueue((state.Compacted, waiter));
+        return waiter.Task;
+    }
+
+    /// <inheritdoc cref="Keyspace.RemoveCompacted"/>
+    public long? RemoveSome(StoreState state, int keys)
+    {
+        LastIndexStep = TimeSpan.Zero;
+        if (_scan is not { } scan)
+        {
+            return null;
+        }
+
+        // Read this before the queue, which is final only once the scan is complete.
+        bool isScanned = scan.IsComplete;
+        while (scan.Obsolete.TryDequeue(out List<Revision>? rows))
+        {
+            rows.ForEach(row => backend.Delete(Buckets.Key, RevisionKey.Encode(row.Main, row.Sub, row.IsTombstone)));
+        }
+
+        if (!isScanned || CompactIndex(state, scan.Revision, keys))
+        {
+            return null;
+        }
+
+        if (scan.Hash is { } hash)
+        {
+            state.CompactionHashes = [.. state.CompactionHashes.Append(hash).TakeLast(MaxHashes)];
+            hashed(hash);
+        }
+
+        state.Index.ExpectPacking();
+        backend.Put(Buckets.Meta, MetaKeys.FinishedCompaction, RevisionKey.Encode(scan.Revision, 0, false));
+        _scan = NextScan(state);
+        EndPhysicalWaits(scan.Revision);
+        return scan.Revision;
+    }
+
+    /// <summary>Forgets the compactions of a store that a snapshot replaces.</summary>
+    public void Drop()
+    {
+        _waitingCompactions.Clear();
+        _scan = null;
+        _keysToCompact = null;
+    }
+
+    /// <summary>Continues a compaction that the database records as unfinished.</summary>
+    public void Resume(StoreState state)
+    {
+        if (state.Compacted > FinishedInDatabase)
+        {
+            _scan = new CompactionScan(state, state.Compacted, previous: null);
+        }
+        else
+        {
+            EndPhysicalWaits(long.MaxValue);
+        }
+    }
+
+    /// <summary>Removes the old revisions of some more keys from the index. Returns false after the last key.</summary>
+    private bool CompactIndex(StoreState state, long revision, int keys)
+    {
+        // A published view never changes, so it can be enumerated over many steps. Keys that are added later have no history
+        // before the compaction.
+        _keysToCompact ??= state.Index.Published.Histories().GetEnumerator();
+        long start = Stopwatch.GetTimestamp();
+        var removed = new List<Revision>();
+        int count = 0;
+        for (; count < keys && _keysToCompact.MoveNext(); count++)
+        {
+            state.Index.Compact(_keysToCompact.Current.Key, revision, removed);
+        }
+
+        _keysToCompact = count < keys ? null : _keysToCompact;
+        state.Index.Publish(state.Revision);
+        LastIndexStep = Stopwatch.GetElapsedTime(start);
+        Volatile.Write(ref _compactedRows, _compactedRows + removed.Count);
+        return _keysToCompact is not null;
+    }
+
+    private CompactionScan? NextScan(StoreState state) =>
+        _waitingCompactions.TryDequeue(out (long Revision, long Previous) next)
+            ? new CompactionScan(state, next.Revision, next.Previous)
+            : null;
+
+    private void EndPhysicalWaits(long through)
+    {
+        while (_physicalWaiters.Count > 0 && _physicalWaiters.Peek().Revision <= through)
+        {
+            _physicalWaiters.Dequeue().Done.SetResult();
+        }
+    }
+
+    private long ReadRevision(byte[] key)
+    {
+        byte[] value = backend.ReadMeta(key);
+        return value.Length == 0 ? -1 : RevisionKey.Decode(value).Main;
+    }
+}

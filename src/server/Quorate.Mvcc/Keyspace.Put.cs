@@ -1,0 +1,96 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Indexing;
+using Quorate.Mvcc.Reading;
+using Quorate.Protocol;
+
+namespace Quorate.Mvcc;
+
+/// <summary>Puts, alone and inside transactions (spec 02 §4).</summary>
+public sealed partial class Keyspace
+{
+    /// <summary>
+    /// Applies a put request. Throws, without a change, if its lease does not exist or if it needs a previous value that does not
+    /// exist.
+    /// </summary>
+    public PutResponse Put(PutRequest request) => (PutResponse)Complete(Write(request, hasCaller: true));
+
+    private PutResponse ApplyPut(PutRequest request)
+    {
+        CheckPut(request);
+        PutResponse response = PutCore(request);
+        CompleteRevision();
+        response.Header = new ResponseHeader { Revision = _state.Revision };
+        return response;
+    }
+
+    /// <summary>Throws if the put is not valid in the present state (spec 02 §4).</summary>
+    private void CheckPut(PutRequest request)
+    {
+        if (request.Lease != 0 && !_leases.Exists(request.Lease))
+        {
+            throw EtcdErrors.LeaseNotFound;
+        }
+
+        if ((request.IgnoreValue || request.IgnoreLease) && Index.Find(request.Key.Span) is not { IsLive: true })
+        {
+            throw EtcdErrors.KeyNotFound;
+        }
+    }
+
+    private PutResponse PutCore(PutRequest request)
+    {
+        KeyHistory history = Index.GetOrAdd(request.Key.Span);
+        var response = new PutResponse();
+        ReadOnlySpan<byte> value = request.Value.Span;
+        long lease = request.Lease, oldLease = _leases.LeaseOf(history.Key);
+        if (request.PrevKv && history.IsLive)
+        {
+            NoteRead(response, new RangeRequest { Key = request.Key });
+        }
+
+        if (request.IgnoreValue && history.IsLive)
+        {
+            value = RowCodec.Decode(WorkingRow(history.Newest).Span).Value;
+        }
+
+        if (request.IgnoreLease)
+        {
+            lease = oldLease;
+        }
+
+        long main = NextRevision;
+        bool isLive = history.IsLive;
+        long created = isLive ? history.Created : main;
+        long version = isLive ? history.Version + 1 : 1;
+        byte[] row = RowCodec.Encode(history.Key, created, main, version, value, lease);
+        _backend.PutRow(main, _sub, isTombstone: false, row);
+        history.Add(new Revision(main, _sub, false), created, version);
+        if (!isLive)
+        {
+            Index.CountLive(history, 1);
+        }
+
+        _sub++;
+        _changes.Add(new Change(history.Key, row, created));
+        if (lease != oldLease)
+        {
+            _leases.Attach(history.Key, lease);
+        }
+
+        return response;
+    }
+
+    /// <summary>Returns a copy of a row, including rows of the revision that is not yet complete.</summary>
+    private Row WorkingRow(Revision revision)
+    {
+        BackendView view = _backend.AcquireView();
+        try
+        {
+            return new Row(RowFetcher.Fetch(view, revision).Span.ToArray());
+        }
+        finally
+        {
+            view.Release();
+        }
+    }
+}
