@@ -71,7 +71,7 @@ public sealed partial class ReferenceTests
     [GeneratedRegex(@"[^\w\- ]")]
     private static partial Regex NoAnchor();
 
-    /// <summary>Matches the name of a class or folder, as in `Raft/RaftNode`, or of a file, as in `MemberLoop.Time.cs`.</summary>
+    /// <summary>Matches the name of a class or folder, as in `Raft/RaftNode`, or of a file, as in `RaftNode.Steps.cs`.</summary>
     [GeneratedRegex(@"`([A-Z]\w+(?:/\w+)+|\w+(?:\.\w+)*\.cs)`")]
     private static partial Regex Place();
 

@@ -31,6 +31,8 @@ public sealed record ConfState
 
     public bool Contains(ulong id) => Voters.Contains(id) || Learners.Contains(id) || VotersOutgoing.Contains(id);
 
+    internal bool IsOnlyVoter(ulong id) => Voters.Count == 1 && VotersOutgoing.Count == 0 && Voters[0] == id;
+
     public override string ToString() =>
         $"voters=({Hex(Voters)})"
         + (VotersOutgoing.Count > 0 ? $"&&({Hex(VotersOutgoing)})" : "")

@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Queues;
@@ -12,67 +10,56 @@ namespace Quorate.Replication.Loop;
 /// sent, written and applied. It never waits for a disk or a socket. Other threads only add to its <see cref="Inbox"/> and to
 /// its waiting reads; everything else belongs to the loop.
 /// </summary>
-internal sealed partial class MemberLoop : Worker
+internal sealed class MemberLoop : Worker
 {
     private const int MaxMessagesInStep = 1024;
-    private const int MaxEntriesInProposal = 4096;
-    private const int MaxForwardedBytes = 512 * 1024;
-    private const int MaxProposedBytes = 16 * 1024 * 1024;
 
-    private readonly ConcurrentQueue<PendingProposal> _proposals;
-    private readonly ProposalQueue _waiting;
-    private readonly WorkQueue<PendingProposal> _configurationProposals;
-    private readonly ConcurrentQueue<Message> _messages;
     private readonly Inbox _inbox;
-    private readonly ILoopOwner _owner;
-    private readonly List<Entry> _batch = [];
-    private readonly List<PendingCall> _finished = [];
-    private readonly List<PendingProposal> _configurationsApplied = [];
-    private readonly RaftNode _node;
-    private readonly ReadIndexBatcher _reads;
-    private readonly WalWriter _writer;
-    private readonly Applier _applier;
-    private readonly SnapshotSender _snapshots;
-    private readonly LogRetention _retention;
-    private readonly MemberContext _local;
     private readonly MemberOptions _options;
     private readonly MemberState _state;
     private readonly IPeerTransport _transport;
-    private readonly ProposalTable _table;
-    private readonly Completions _completions;
-    private readonly MemberLog _log;
     private readonly TimeProvider _time;
+    private readonly ILoopOwner _owner;
+    private readonly RaftNode _node;
+    private readonly WalWriter _writer;
+    private readonly Applier _applier;
+    private readonly ReadIndexBatcher _reads;
+    private readonly WaitingCalls _calls;
+    private readonly LocalProposals _proposals;
+    private readonly ConfigurationChanges _changes;
+    private readonly ForwardedProposals _forwarded;
+    private readonly Leadership _leadership;
+    private readonly EarlyElections _elections;
+    private readonly SnapshotSender _snapshots;
+    private readonly LogRetention _retention;
+    private long _lastTick;
+    private long _caughtUp;
     private bool _isStopped;
 
     public MemberLoop(MemberContext local, RaftNode node, ILoopOwner owner, ReadIndexBatcher reads, WalWriter writer,
         Applier applier)
         : base("member")
     {
-        _local = local;
-        _node = node;
-        _owner = owner;
-        _reads = reads;
-        _writer = writer;
-        _applier = applier;
-        _lessor = applier.ReplicatedState.Leases;
-        _snapshots = new SnapshotSender(local, node, applier);
-        _retention = new LogRetention(local, node, _snapshots, applier.ReplicatedState.Backend);
         _inbox = local.Inbox;
-        _inbox.Reader = this;
-        _messages = _inbox.Messages;
-        _proposals = _inbox.Proposals;
-        _waiting = new ProposalQueue(local.Options, MayPropose);
-        _configurationProposals = _inbox.ConfigurationProposals;
-        _table = local.Queues.Proposals;
-        _waiters = local.Queues.Waiters;
-        _completions = local.Queues.Completions;
         _options = local.Options;
         _state = local.State;
         _transport = local.Transport;
-        _log = local.Log;
         _time = _options.Time;
+        _owner = owner;
+        _node = node;
+        _writer = writer;
+        _applier = applier;
+        _reads = reads;
+        _calls = new WaitingCalls(local, node, reads);
+        _proposals = new LocalProposals(local, node, owner, _calls);
+        _changes = new ConfigurationChanges(local, node, owner, _calls);
+        _forwarded = new ForwardedProposals(local, node, _proposals, _changes);
+        _leadership = new Leadership(local, node, owner, applier.ReplicatedState.Leases, reads, _proposals.Queue);
+        _elections = new EarlyElections(local, node);
+        _snapshots = new SnapshotSender(local, node, applier);
+        _retention = new LogRetention(local, node, _snapshots, applier.ReplicatedState.Backend);
+        _inbox.Reader = this;
         _lastTick = _caughtUp = _time.GetTimestamp();
-        _isNewCluster = !local.IsRestart && !_options.JoinsExisting;
         _state.Term = node.Term;
         _state.Committed = node.LogEntries.Committed;
         node.SnapshotSource = _snapshots.Describe;
@@ -94,25 +81,25 @@ internal sealed partial class MemberLoop : Worker
             BeginStep();
             HandleEvents();
             HandleMessages();
-            ReportStoppedLeader();
-            ProposeHeld();
+            _elections.ReportStoppedLeader();
+            _forwarded.ProposeHeld();
             HandleTicks();
-            CampaignIfOnlyVoter();
-            CampaignIfFirst();
-            HandleProposals();
-            ProposeConfiguration();
+            _elections.CampaignIfOnlyVoter();
+            _elections.CampaignIfFirst();
+            _proposals.Propose();
+            _changes.ProposeNext();
             _reads.Start();
             HandleReady();
 
             // Reads that arrived during a round that was just answered must not wait for whatever wakes the loop next.
             _reads.Start();
             HandleReady();
-            _inbox.AwaitsApplied = _waiting.HasWaiting
+            _inbox.AwaitsApplied = _proposals.Queue.HasWaiting
                 || _node.LogEntries.Applying < Math.Min(_node.LogEntries.Committed, _node.LogEntries.Durable);
         }
-        while (_inbox.HasEvents || !_messages.IsEmpty || !_proposals.IsEmpty);
+        while (_inbox.HasEvents || !_inbox.Messages.IsEmpty || !_inbox.Proposals.IsEmpty);
 
-        _completions.Release(_finished);
+        _calls.Release();
     }
 
     private void HandleEvents()
@@ -128,7 +115,8 @@ internal sealed partial class MemberLoop : Worker
                     HandleApplied(next.Number, next.Payload as AppliedBatch);
                     break;
                 case LoopEventKind.ConfigurationApplied:
-                    HandleConfiguration((ConfigurationApplied)next.Payload!);
+                    _changes.Apply((ConfigurationApplied)next.Payload!);
+                    _leadership.NoteConfiguration();
                     break;
                 case LoopEventKind.LeaderEntryApplied:
                     HandleLeaderEntry(next.Number);
@@ -148,8 +136,8 @@ internal sealed partial class MemberLoop : Worker
                 case LoopEventKind.Unreachable:
                     _node.ReportUnreachable(next.Number);
                     break;
-                case LoopEventKind.Stopped when next.Number == _node.Leader:
-                    _stoppedLeader = next.Number;
+                case LoopEventKind.Stopped:
+                    _elections.NoteStopped(next.Number);
                     break;
                 case LoopEventKind.SnapshotSent:
                     _snapshots.End(next.Number, failed: false);
@@ -169,9 +157,9 @@ internal sealed partial class MemberLoop : Worker
 
     private void HandleMessages()
     {
-        for (int count = 0; count < MaxMessagesInStep && _messages.TryDequeue(out Message? message); count++)
+        for (int count = 0; count < MaxMessagesInStep && _inbox.Messages.TryDequeue(out Message? message); count++)
         {
-            if (message.Type == MessageType.Prop ? !TryHold(message) : HasRoomFor(message))
+            if (message.Type == MessageType.Prop ? !_forwarded.TryHold(message) : HasRoomFor(message))
             {
                 _node.Step(message);
             }
@@ -186,69 +174,31 @@ internal sealed partial class MemberLoop : Worker
     private bool HasRoomFor(Message message) => message is not { Type: MessageType.App, Entries.Count: > 0 }
         || _node.LogEntries.Bytes <= _options.MaxBacklogBytes || _node.LogEntries.Applied >= _node.LogEntries.Committed;
 
-    /// <summary>
-    /// Whether the core accepts proposals and there is room for them: a leader keeps everything in memory that it has proposed
-    /// and not applied. A newcomer proposes nothing, so that it cannot publish itself.
-    /// </summary>
-    private bool TakesProposals => _node.TakesProposals && !_owner.IsNewcomer
-        && (_node.Role != RaftRole.Leader || _node.UncommittedSize < (ulong)_options.MaxEntryBytes / 2);
-
-    /// <summary>
-    /// Proposes the requests whose turn it is, in as few appends as possible. Without a leader they keep waiting (spec 04 §11).
-    /// </summary>
-    private void HandleProposals()
+    private void HandleTicks()
     {
-        for (int count = 0; count < MaxEntriesInProposal && _proposals.TryDequeue(out PendingProposal? arrived); count++)
+        if (_time.GetElapsedTime(_lastTick) < _options.HeartbeatInterval)
         {
-            _waiting.Add(arrived);
+            return;
         }
 
-        _waiting.Room = _state.BatchRoom;
-        while (!_waiting.IsEmpty && TakesProposals)
-        {
-            long bytes = 0, most = _node.Role == RaftRole.Leader ? MaxProposedBytes : MaxForwardedBytes;
-            long now = _time.GetTimestamp();
-            bool isBoundToTerm = CanBindToTerm;
-            while (_batch.Count < MaxEntriesInProposal && bytes < most && _waiting.Take(now) is { } next)
-            {
-                next.WasProposed = true;
-                next.ProposedInTerm = _node.Term;
-                next.IsBoundToTerm = isBoundToTerm;
-                bytes += next.Data.Length;
-                _batch.Add(new Entry(0, 0, EntryType.Normal, next.Data));
-            }
-
-            // If the core drops a batch, none of it can be committed. The callers get an error when their time limit ends.
-            bool isProposed = _batch.Count > 0 && _node.TryPropose(_batch.ToArray(), isBoundToTerm);
-            _batch.Clear();
-            if (!isProposed)
-            {
-                return;
-            }
-        }
+        // Missed ticks are not repeated: otherwise every pause of the process would start an election.
+        _lastTick = _time.GetTimestamp();
+        _node.Tick();
+        _reads.Retry(now: false);
+        _calls.Expire();
+        _proposals.Queue.Tick(_node.LogEntries.Applied, _node.LogEntries.LastIndex);
+        MeasureBacklog();
+        _retention.Tick(_lastTick);
+        _writer.WakeIfWaiting();
+        _owner.HandleTick(_node);
     }
 
-    /// <summary>Whether a proposal may go to the core now. If not, its call is ended.</summary>
-    private bool MayPropose(PendingProposal proposal)
+    /// <summary>Publishes a backlog of the applier once it has lasted. A burst of commits causes one for a moment.</summary>
+    private void MeasureBacklog()
     {
-        if (proposal.OnlyInTerm != 0 && (_node.Role != RaftRole.Leader || _node.Term != proposal.OnlyInTerm))
-        {
-            Fail(proposal, EtcdErrors.LeaderChanged);
-        }
-        else if (!proposal.IsFinished && proposal.IsCancelled)
-        {
-            Fail(proposal, new OperationCanceledException(proposal.Cancellation));
-        }
-
-        return !proposal.IsFinished;
-    }
-
-    private void Fail(PendingProposal proposal, Exception error)
-    {
-        if (_table.Remove(proposal) && proposal.TryFinish(null, error))
-        {
-            _finished.Add(proposal);
-        }
+        ulong backlog = _node.LogEntries.Committed - _node.LogEntries.Applied;
+        _caughtUp = backlog <= MemberState.MaxBacklog ? _lastTick : _caughtUp;
+        _state.LastingBacklog = _time.GetElapsedTime(_caughtUp) >= _options.ElectionTimeout ? backlog : 0;
     }
 
     private void HandleReady()
@@ -258,7 +208,7 @@ internal sealed partial class MemberLoop : Worker
             Ready ready = _node.DequeueReady();
             if (ready.SoftStateChanged)
             {
-                HandleRoleChange();
+                _leadership.HandleRoleChange();
             }
 
             _state.Term = _node.Term;
@@ -295,7 +245,7 @@ internal sealed partial class MemberLoop : Worker
 
         if (_state.Leads)
         {
-            WarnOfLateHeartbeats(messages);
+            _leadership.Heartbeats.NoteSent(messages);
         }
 
         if (!hasSnapshot)
@@ -318,7 +268,7 @@ internal sealed partial class MemberLoop : Worker
         {
             // Queue it before the entries that follow it.
             _applier.Install(snapshot);
-            ForbidRepeats();
+            _proposals.ForbidRepeats();
         }
     }
 
@@ -326,34 +276,29 @@ internal sealed partial class MemberLoop : Worker
     {
         if (batch is not null)
         {
-            _waiting.Applied(batch);
+            _proposals.Queue.Applied(batch);
         }
 
         if (index > _node.LogEntries.Applied)
         {
             _node.Applied(index);
-            UpdateCanReadLocally();
+            _leadership.UpdateCanReadLocally();
         }
 
-        foreach (PendingProposal proposal in _configurationsApplied)
-        {
-            _finished.Add(proposal);
-        }
-
-        _configurationsApplied.Clear();
+        _changes.FinishApplied();
         _retention.Compact();
     }
 
-    private void HandleConfiguration(ConfigurationApplied applied)
+    private void HandleLeaderEntry(ulong term)
     {
-        _node.ApplyConfChange(applied.Change);
-        if (applied.Proposal is { } proposal)
+        _reads.Retry(now: true);
+        if (_calls.NoteLeaderEntry(term))
         {
-            // The caller may continue only when the core accepts the next change.
-            _configurationsApplied.Add(proposal);
+            _proposals.RepeatLost(term);
         }
 
-        NoteConfiguration();
+        _changes.ProposeAgain();
+        _leadership.HandleLeaderEntry(term);
     }
 
     /// <summary>Ends all waiting calls with an error, after the loop has ended.</summary>
@@ -365,14 +310,7 @@ internal sealed partial class MemberLoop : Worker
         }
 
         _isStopped = true;
-        foreach (PendingProposal proposal in _table.All)
-        {
-            Fail(proposal, EtcdErrors.ServerStopped);
-        }
-
-        _finished.AddRange(_configurationsApplied);
-        _reads.Fail(() => EtcdErrors.ServerStopped, _finished);
-        _waiters.Expire(_ => EtcdErrors.ServerStopped, _finished);
-        _completions.Release(_finished);
+        _changes.FinishApplied();
+        _calls.FailAll();
     }
 }

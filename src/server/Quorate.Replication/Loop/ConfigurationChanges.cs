@@ -1,0 +1,131 @@
+using Quorate.Raft;
+using Quorate.Replication.Queues;
+
+namespace Quorate.Replication.Loop;
+
+/// <summary>
+/// Proposes this member's changes of the cluster's members, and passes applied changes to the core. Only the member loop uses
+/// this class.
+/// </summary>
+internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, ILoopOwner owner, WaitingCalls calls)
+{
+    private const int MaxAttempts = 4;
+
+    private readonly WorkQueue<PendingProposal> _waiting = local.Inbox.ConfigurationProposals;
+    private readonly List<PendingProposal> _applied = [];
+    private PendingProposal? _underWay;
+    private int _attempts;
+    private ulong _transferTerm;
+
+    /// <summary>
+    /// Proposes one configuration change at a time: the core would silently replace a second one by an empty entry (spec 03 §3).
+    /// </summary>
+    public void ProposeNext()
+    {
+        if (_underWay is { IsFinished: false } || !node.TakesProposals || node.IsChangingConfiguration)
+        {
+            return;
+        }
+
+        while (_waiting.TryPeek(out PendingProposal? next))
+        {
+            if (calls.MayPropose(next) && MustTransferFirst(next.Data))
+            {
+                return;
+            }
+
+            _waiting.TryDequeue(out _);
+            if (!next.IsFinished && !EndIfRefused(next))
+            {
+                next.WasProposed = true;
+                _attempts = 1;
+                _underWay = next;
+                node.TryPropose([new Entry(0, 0, next.Type, next.Data)]);
+                return;
+            }
+        }
+    }
+
+    /// <summary>
+    /// Called when an empty entry was applied. It is either the first entry of a leader's term, or it replaces a configuration
+    /// change that the leader refused: etcd's leaders do so while another change is not applied, Quorate's also when the members
+    /// have changed since the request. Either way, this member's pending change may be lost. So it is proposed again, or refused
+    /// here, where its caller waits. If the log then contains it twice, the second one has no effect, except for an update of
+    /// URLs.
+    /// </summary>
+    public void ProposeAgain()
+    {
+        if (_underWay is { IsFinished: false } change && node.Role == RaftRole.Follower && node.TakesProposals
+            && RaftWire.DecodeConfChange(change.Data).Type != ConfChangeType.UpdateNode
+            && !EndIfRefused(change) && _attempts++ < MaxAttempts)
+        {
+            node.TryPropose([new Entry(0, 0, change.Type, change.Data)]);
+        }
+    }
+
+    /// <summary>Tells the core of a change that the applier has applied.</summary>
+    public void Apply(ConfigurationApplied applied)
+    {
+        node.ApplyConfChange(applied.Change);
+        if (applied.Proposal is { } proposal)
+        {
+            _applied.Add(proposal);
+        }
+    }
+
+    /// <summary>
+    /// Lets the callers of applied changes continue. This waits until the core knows the applied index, because only then does it
+    /// accept their next change.
+    /// </summary>
+    public void FinishApplied()
+    {
+        foreach (PendingProposal proposal in _applied)
+        {
+            calls.AddFinished(proposal);
+        }
+
+        _applied.Clear();
+    }
+
+    /// <summary>
+    /// Transfers leadership before a leader proposes its own removal: a removed leader accepts no proposals, and the others would
+    /// replace it only after an election timeout. Returns true while the removal has to wait. It tries once per term; if no
+    /// member takes over, the removal proceeds.
+    /// </summary>
+    public bool MustTransferFirst(ReadOnlyMemory<byte> data)
+    {
+        if (node.Role != RaftRole.Leader || _transferTerm == node.Term
+            || RaftWire.DecodeConfChange(data) is not { Type: ConfChangeType.RemoveNode } change || change.NodeId != node.Id)
+        {
+            return false;
+        }
+
+        _transferTerm = node.Term;
+        ulong successor = node.Status().Progress
+            .Where(member => member.Key != node.Id && member.Value is { IsLearner: false, RecentActive: true })
+            .OrderByDescending(member => member.Value.Match)
+            .Select(member => member.Key)
+            .FirstOrDefault();
+        if (successor == 0)
+        {
+            return false;
+        }
+
+        node.TransferLeadership(successor);
+        return node.Transferee != 0;
+    }
+
+    /// <summary>
+    /// Ends a membership change with an error if the current members no longer allow it. Returns true if it did.
+    /// </summary>
+    private bool EndIfRefused(PendingProposal change)
+    {
+        if (owner.CheckChange(node, RaftWire.DecodeConfChange(change.Data).ToV2()) is not { } refusal)
+        {
+            return false;
+        }
+
+        calls.Fail(change, refusal);
+        return true;
+    }
+}

@@ -1,0 +1,68 @@
+using Quorate.Raft;
+
+namespace Quorate.Replication.Loop;
+
+/// <summary>Starts an election where waiting for the election timeout serves no purpose. Only the member loop uses it.</summary>
+internal sealed class EarlyElections(MemberContext local, RaftNode node)
+{
+    /// <summary>Whether this is the first start of one of a cluster's initial members, and no leader is known yet.</summary>
+    private bool _isNewCluster = !local.IsRestart && !local.Options.JoinsExisting;
+
+    /// <summary>The leader whose end is still to be reported to the core; 0 for none.</summary>
+    private ulong _stoppedLeader;
+
+    /// <summary>Notes that the process of a member seems to have ended.</summary>
+    public void NoteStopped(ulong member)
+    {
+        if (member == node.Leader)
+        {
+            _stoppedLeader = member;
+        }
+    }
+
+    /// <summary>Waits for the leader's last messages, because each of them would make the core trust it again.</summary>
+    public void ReportStoppedLeader()
+    {
+        if (_stoppedLeader != 0 && local.Inbox.Messages.IsEmpty)
+        {
+            node.ReportStopped(_stoppedLeader);
+            _stoppedLeader = 0;
+        }
+    }
+
+    /// <summary>
+    /// Starts an election at once if this member is the only voter and there is no leader: the election timeout would serve no
+    /// purpose. All committed entries must be applied first, because one of them may add another voter.
+    /// </summary>
+    public void CampaignIfOnlyVoter()
+    {
+        if (node.Role == RaftRole.Follower && node.Leader == 0 && node.LogEntries.Applied == node.LogEntries.Committed
+            && node.ConfState.IsOnlyVoter(node.Id))
+        {
+            node.Campaign();
+        }
+    }
+
+    /// <summary>
+    /// A new cluster has no leader whose heartbeats its members could wait for. So the voter with the lowest id starts an
+    /// election as soon as it is connected to a majority, without waiting for the election timeout.
+    /// </summary>
+    public void CampaignIfFirst()
+    {
+        if (!_isNewCluster || node.LogEntries.Applied != node.LogEntries.Committed
+            || node.ConfState.Voters is not { Count: > 1 } voters)
+        {
+            return;
+        }
+
+        if (node.Leader != 0 || node.Term > 1 || voters.Min() != node.Id)
+        {
+            _isNewCluster = false;
+        }
+        else if (voters.Count(voter => voter == node.Id || local.Transport.ActiveSince(voter) is not null) > voters.Count / 2)
+        {
+            _isNewCluster = false;
+            node.Campaign();
+        }
+    }
+}

@@ -1,0 +1,88 @@
+using Quorate.Raft;
+
+namespace Quorate.Replication.Loop;
+
+/// <summary>
+/// Holds the proposals of other members while the core would drop them: while leadership is moving, while there is no leader, and
+/// while a configuration change is not applied yet. The core does not report a dropped proposal, so its caller would wait for the
+/// timeout (spec 08 §11). Only the member loop uses this class.
+/// </summary>
+internal sealed class ForwardedProposals(MemberContext local, RaftNode node, LocalProposals proposals,
+    ConfigurationChanges changes)
+{
+    private const int MaxHeld = 4096;
+
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly Queue<(Message Message, long Since)> _held = new();
+    private long _heldBytes;
+
+    /// <summary>
+    /// Holds a proposal that another member has forwarded until the core accepts it, or drops it if too many are held. Returns
+    /// false if the core accepts it now.
+    /// </summary>
+    public bool TryHold(Message message)
+    {
+        if (!MustWait(message.Entries))
+        {
+            return false;
+        }
+
+        if (_held.Count < MaxHeld && _heldBytes < local.Options.MaxEntryBytes / 4)
+        {
+            _heldBytes += SizeOf(message);
+            _held.Enqueue((message, _time.GetTimestamp()));
+        }
+
+        return true;
+    }
+
+    /// <summary>Passes on what the core accepts now, and drops what has waited for two election timeouts.</summary>
+    public void ProposeHeld()
+    {
+        for (int count = _held.Count; count > 0; count--)
+        {
+            (Message message, long since) = _held.Dequeue();
+            bool mustWait = MustWait(message.Entries);
+            if (mustWait && _time.GetElapsedTime(since) < 2 * local.Options.ElectionTimeout)
+            {
+                _held.Enqueue((message, since));
+                continue;
+            }
+
+            _heldBytes -= SizeOf(message);
+            if (!mustWait)
+            {
+                node.Step(message);
+            }
+        }
+    }
+
+    private static long SizeOf(Message message)
+    {
+        long size = 0;
+        foreach (Entry entry in message.Entries)
+        {
+            size += entry.Data.Length;
+        }
+
+        return size;
+    }
+
+    private bool MustWait(IReadOnlyList<Entry> entries)
+    {
+        if (!proposals.TakesProposals)
+        {
+            return true;
+        }
+
+        foreach (Entry entry in entries)
+        {
+            if (entry.Type == EntryType.ConfChange && (node.IsChangingConfiguration || changes.MustTransferFirst(entry.Data)))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+}
