@@ -217,7 +217,10 @@ public sealed partial class RaftNode
                 StepFollower(message);
                 break;
             case MessageType.VoteResp when Role == RaftRole.Candidate:
-            case MessageType.PreVoteResp when Role == RaftRole.PreCandidate:
+                CountVote(message);
+                break;
+            case MessageType.PreVoteResp when Role == RaftRole.PreCandidate && (message.Reject || message.Term == _term + 1):
+                // A grant names the term that was asked for. One for an earlier term says nothing about a leader elected since.
                 CountVote(message);
                 break;
         }
