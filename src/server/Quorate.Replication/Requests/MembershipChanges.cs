@@ -62,47 +62,54 @@ internal sealed class MembershipChanges(MemberContext local, ClusterStore cluste
 
     public async Task PromoteAsync(ulong id, string? token, CancellationToken cancellation)
     {
-        if (local.IsLeader)
+        long started = _time.GetTimestamp();
+        bool wasLearner = local.Cluster.Members.TryGetValue(id, out ClusterMember? member) && member.IsLearner;
+        bool isRepeat = false;
+        try
+        {
+            while (!await TryPromoteAsync(id, token, started, cancellation).ConfigureAwait(false))
+            {
+                isRepeat = true;
+            }
+        }
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.MemberNotLearner && wasLearner && isRepeat)
+        {
+            // An earlier attempt has succeeded, and only its answer was lost.
+        }
+    }
+
+    /// <summary>Asks the leader for a promotion. Returns false if no answer came and there is time to ask again.</summary>
+    private async Task<bool> TryPromoteAsync(ulong id, string? token, long started, CancellationToken cancellation)
+    {
+        if (await _leader.WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
         {
             await PromoteLocalAsync(id, cancellation).ConfigureAwait(false);
-            return;
+            return true;
         }
 
-        long started = _time.GetTimestamp();
-        while (true)
+        CancellationToken nextLeader = local.NextLeader;
+        if (local.LeaderId != leader.Id)
         {
-            if (await _leader.WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
-            {
-                await PromoteLocalAsync(id, cancellation).ConfigureAwait(false);
-                return;
-            }
+            return false;
+        }
 
-            CancellationToken nextLeader = local.NextLeader;
-            if (local.LeaderId != leader.Id)
-            {
-                continue;
-            }
-
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, nextLeader);
-            try
-            {
-                await local.Transport.PromoteAsync(leader, id, token, either.Token).ConfigureAwait(false);
-                return;
-            }
-            catch (OperationCanceledException) when (nextLeader.IsCancellationRequested && !cancellation.IsCancellationRequested)
-            {
-                // A leader that has fallen silent would keep the call waiting, so the next one is asked.
-                if (_time.GetElapsedTime(started) >= _options.RequestTimeout)
-                {
-                    throw EtcdErrors.TimedOut;
-                }
-            }
-            catch (EtcdException error) when (error.Kind == EtcdErrorKind.TimedOut
-                && _time.GetElapsedTime(started) < _options.RequestTimeout)
-            {
-                // The leader could not be reached. There may be a new one soon.
-                await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
-            }
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, nextLeader);
+        try
+        {
+            await local.Transport.PromoteAsync(leader, id, token, either.Token).ConfigureAwait(false);
+            return true;
+        }
+        catch (OperationCanceledException) when (nextLeader.IsCancellationRequested && !cancellation.IsCancellationRequested)
+        {
+            // A leader that has fallen silent would keep the call waiting, so the next one is asked.
+            return _time.GetElapsedTime(started) < _options.RequestTimeout ? false : throw EtcdErrors.TimedOut;
+        }
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.TimedOut
+            && _time.GetElapsedTime(started) < _options.RequestTimeout)
+        {
+            // The leader could not be reached. There may be a new one soon.
+            await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
+            return false;
         }
     }
 

@@ -238,8 +238,15 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         return LeaseInternal.EncodeResponse(await running.LocalLeaseTimeToLiveAsync(wanted.ID, wanted.Keys, cancellation));
     }
 
-    public Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation) =>
-        cluster.Find(leader.Id)!.Running.PromoteLocalAsync(id, cancellation);
+    public async Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)
+    {
+        VirtualMember asked = cluster.Find(leader.Id);
+        await asked.Running.PromoteLocalAsync(id, cancellation).ConfigureAwait(false);
+        if (asked.LosesPromotionResponses)
+        {
+            await new TaskCompletionSource().Task.WaitAsync(cancellation).ConfigureAwait(false);
+        }
+    }
 
     public Task<Mvcc.KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation)
     {
@@ -254,6 +261,9 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
             return Task.FromResult<Mvcc.KeyHash?>(null);
         }
     }
+
+    /// <summary>Whether this member's responses to the learner promotions that it has carried out never arrive.</summary>
+    public bool LosesPromotionResponses { get; set; }
 
     public Task StopAsync() => Task.CompletedTask;
 
