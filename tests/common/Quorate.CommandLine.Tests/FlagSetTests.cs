@@ -65,7 +65,8 @@ public sealed class FlagSetTests
     [InlineData("--limit=x", "invalid argument \"x\" for \"--limit\" flag: strconv.ParseInt: parsing \"x\": invalid syntax")]
     [InlineData("--limit=0x", "invalid argument \"0x\" for \"--limit\" flag: strconv.ParseInt: parsing \"0x\": invalid syntax")]
     [InlineData("--limit=9223372036854775808",
-        "invalid argument \"9223372036854775808\" for \"--limit\" flag: strconv.ParseInt: parsing \"9223372036854775808\": value out of range")]
+        "invalid argument \"9223372036854775808\" for \"--limit\" flag: "
+        + "strconv.ParseInt: parsing \"9223372036854775808\": value out of range")]
     [InlineData("--prev-kv=yes",
         "invalid argument \"yes\" for \"--prev-kv\" flag: strconv.ParseBool: parsing \"yes\": invalid syntax")]
     [InlineData("--timeout=5", "invalid argument \"5\" for \"--timeout\" flag: time: missing unit in duration \"5\"")]
@@ -73,7 +74,8 @@ public sealed class FlagSetTests
     "invalid argument \"1m5x\" for \"--timeout\" flag: time: unknown unit \"x\" in duration \"1m5x\"")]
     [InlineData("--timeout=abc", "invalid argument \"abc\" for \"--timeout\" flag: time: invalid duration \"abc\"")]
     [InlineData("--endpoints=a,\"b",
-        "invalid argument \"a,\\\"b\" for \"--endpoints\" flag: parse error on line 1, column 5: extraneous or missing \" in quoted-field")]
+        "invalid argument \"a,\\\"b\" for \"--endpoints\" flag: "
+        + "parse error on line 1, column 5: extraneous or missing \" in quoted-field")]
     [InlineData("--endpoints=a\"b",
         "invalid argument \"a\\\"b\" for \"--endpoints\" flag: parse error on line 1, column 2: bare \" in non-quoted field")]
     public void Invalid_flags_cause_the_same_error_messages_as_in_Go(string argument, string text)

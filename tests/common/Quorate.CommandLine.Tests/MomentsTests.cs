@@ -34,13 +34,16 @@ public sealed class MomentsTests
     [InlineData("2026-12-23 10:00", "says no zone")]
     [InlineData("Wed Dec 23 10:00:00 CST 2026", "CST is not this host's zone")]
     public void An_ambiguous_or_malformed_time_is_rejected(string text, string error) => Assert.Contains(error,
-        Assert.Throws<CommandException>(() => Moments.Parse("time", text, new CentralEurope())).Message, StringComparison.Ordinal);
+        Assert.Throws<CommandException>(() => Moments.Parse("time", text, new CentralEurope())).Message,
+        StringComparison.Ordinal);
 
     private sealed class CentralEurope : TimeProvider
     {
-        public override TimeZoneInfo LocalTimeZone { get; } = TimeZoneInfo.CreateCustomTimeZone("test", TimeSpan.FromHours(1), "", "CET", "CEST",
+        public override TimeZoneInfo LocalTimeZone { get; } = TimeZoneInfo.CreateCustomTimeZone("test",
+        TimeSpan.FromHours(1), "", "CET", "CEST",
         [
-            TimeZoneInfo.AdjustmentRule.CreateAdjustmentRule(DateTime.MinValue.Date, DateTime.MaxValue.Date, TimeSpan.FromHours(1),
+            TimeZoneInfo.AdjustmentRule.CreateAdjustmentRule(DateTime.MinValue.Date, DateTime.MaxValue.Date,
+                TimeSpan.FromHours(1),
                 LastSunday(month: 3, hour: 2), LastSunday(month: 10, hour: 3)),
         ]);
 

@@ -1,0 +1,25 @@
+using Grpc.Core;
+using Quorate.Protocol;
+using Quorate.Protocol.Tenants;
+
+namespace Quorate.Tools.Tests;
+
+/// <summary>
+/// A fake Limits service that echoes the requested limits with a fixed usage. An empty list request fails with Unimplemented,
+/// as on Go etcd, which has no such service.
+/// </summary>
+public sealed class FakeLimits : Limits.LimitsBase
+{
+    public override Task<LimitResponse> LimitSet(LimitRequest request, ServerCallContext context) => Echo(request);
+
+    public override Task<LimitResponse> LimitDelete(LimitRequest request, ServerCallContext context) => Echo(request);
+
+    public override Task<LimitResponse> LimitList(LimitRequest request, ServerCallContext context) =>
+        request.Limits.Count > 0 ? Echo(request) : base.LimitList(request, context);
+
+    private static Task<LimitResponse> Echo(LimitRequest request) => Task.FromResult(new LimitResponse
+    {
+        Header = new ResponseHeader { MemberId = 1 },
+        Limits = { request.Limits.Select(limit => new Limit(limit) { Used = 5, Refusals = 2 }) },
+    });
+}

@@ -1,0 +1,97 @@
+using System.Collections.Concurrent;
+using Grpc.Core;
+using Quorate.Client.Tests;
+using Quorate.Etcdctl;
+using Quorate.Protocol;
+using Quorate.Protocol.Locks;
+using Lock = Quorate.Protocol.Locks.Lock;
+using Status = Grpc.Core.Status;
+
+namespace Quorate.Tools.Tests;
+
+/// <summary>What "etcdctl lock" sends when a member fails.</summary>
+[Collection("console")]
+public sealed class LockCommandTests
+{
+    private static RpcException NoAnswer => new(new Status(StatusCode.Unavailable, "etcdserver: request timed out"));
+
+    /// <summary>
+    /// Retrying a call to etcd's Lock service would be unsafe: the member that received the first call could later delete the
+    /// lock key that the retry created.
+    /// </summary>
+    [Fact]
+    public async Task Etcdctl_lock_retries_with_a_conditional_put_and_never_calls_the_lock_service()
+    {
+        (Keys keys, Locks locks) = (new(), new());
+        await using FakeServer server = await FakeServer.StartAsync(keys, locks, new Leases());
+        string[] command = OperatingSystem.IsWindows()
+            ? ["cmd", "/c", "if not %ETCD_LOCK_KEY%-%ETCD_LOCK_REV%==door/ff-9 exit 1"]
+            : ["sh", "-c", "test $ETCD_LOCK_KEY,$ETCD_LOCK_REV = door/ff,9"];
+        string[] words = [$"--endpoints={server.Endpoint}", "lock", "door", "--", .. command];
+        int code = await CtlProgram.RunAsync(words, new Dictionary<string, string>()).WaitAsync(TimeSpan.FromSeconds(60));
+        Assert.Equal((0, 0, "door/ff"), (code, locks.Calls, keys.Deleted));
+        Assert.Equal(["door/ff", "door/ff"], keys.Transactions.Select(put => Assert.Single(put.Compare).Key.ToStringUtf8()));
+    }
+
+    [Fact]
+    public async Task The_lease_grant_is_retried_after_a_timeout_and_a_TTL_of_zero_means_one_minute()
+    {
+        var leases = new Leases { FailsOnce = true };
+        await using FakeServer server = await FakeServer.StartAsync(new Keys(), leases);
+        string[] words =
+            [$"--endpoints={server.Endpoint}", "lock", "--ttl=0", "door", OperatingSystem.IsWindows() ? "hostname" : "true"];
+        int code = await CtlProgram.RunAsync(words, new Dictionary<string, string>()).WaitAsync(TimeSpan.FromSeconds(60));
+        Assert.Equal(0, code);
+        Assert.Equal([60, 60], leases.AskedTtls);
+    }
+
+    private sealed class Keys : KV.KVBase
+    {
+        public ConcurrentQueue<TxnRequest> Transactions { get; } = [];
+
+        public string? Deleted { get; private set; }
+
+        public override Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
+        {
+            Transactions.Enqueue(request);
+            return Transactions.Count == 1 ? throw NoAnswer : Task.FromResult(new TxnResponse
+            {
+                Header = new ResponseHeader { Revision = 9 },
+                Succeeded = true,
+                Responses = { new ResponseOp { ResponsePut = new() }, new ResponseOp { ResponseRange = new() { Count = 1 } } },
+            });
+        }
+
+        public override Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
+        {
+            Deleted = request.Key.ToStringUtf8();
+            return Task.FromResult(new DeleteRangeResponse());
+        }
+    }
+
+    private sealed class Locks : Lock.LockBase
+    {
+        public int Calls { get; private set; }
+
+        public override Task<LockResponse> Lock(LockRequest request, ServerCallContext context)
+        {
+            Calls++;
+            throw NoAnswer;
+        }
+    }
+
+    private sealed class Leases : Lease.LeaseBase
+    {
+        public bool FailsOnce { get; init; }
+
+        public ConcurrentQueue<long> AskedTtls { get; } = [];
+
+        public override Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
+        {
+            AskedTtls.Enqueue(request.TTL);
+            return FailsOnce && AskedTtls.Count == 1
+                ? throw NoAnswer
+                : Task.FromResult(new LeaseGrantResponse { ID = 255, TTL = 3600 });
+        }
+    }
+}

@@ -1,0 +1,202 @@
+using System.Text;
+using Grpc.Core;
+using Quorate.Client.Tests;
+using Quorate.Etcdctl;
+using Quorate.Etcdctl.Output;
+using Quorate.Protocol;
+
+namespace Quorate.Tools.Tests;
+
+/// <summary>
+/// Tests member names as arguments, "member status", and the output of "member replace". Only the member m1 responds.
+/// </summary>
+[Collection("console")]
+public sealed class MemberCommandTests : IAsyncLifetime
+{
+    private static readonly ResponseHeader s_header = new() { ClusterId = 7, MemberId = 0xa1 };
+
+    private readonly List<Member> _members = [];
+    private readonly StatusResponse _status = new() { Header = s_header, Leader = 0xa1, Version = "3.5.30", DbSize = 20_000 };
+    private FakeServer _server = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        _server = await FakeServer.StartAsync(new Members(_members), new Statuses(_status));
+        Add(0xa1, "m1");
+    }
+
+    public ValueTask DisposeAsync() => _server.DisposeAsync();
+
+    [Theory]
+    [InlineData("member remove m1", "a1 removed")]
+    [InlineData("member remove db1", "b2 removed")]
+    [InlineData("member remove b2", "b2 removed")]
+    [InlineData("member remove 77", "77 removed")]
+    [InlineData("member update db1 --peer-urls=http://a:1", "b2 updated")]
+    [InlineData("member promote twin", "e5 promoted")]
+    [InlineData("move-leader db1", "from a1 to b2")]
+    public async Task A_member_can_be_given_by_name_unless_the_name_is_also_the_id_of_a_member(string line, string printed)
+    {
+        AddNamed();
+
+        Assert.Contains(printed, (await RunAsync(line)).Output, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("member remove twin")]
+    [InlineData("member update twin --peer-urls=http://a:1")]
+    [InlineData("member replace twin --wait=60s")]
+    [InlineData("move-leader twin")]
+    public async Task A_name_that_two_members_share_is_rejected_with_both_ids(string line)
+    {
+        AddNamed();
+
+        Assert.Equal((128, "", "Error: 2 members are named twin, so give the ID of one: d4 at http://d4:2380, "
+            + "e5 at http://e5:2380\n"), await RunAsync(line));
+    }
+
+    [Theory]
+    [InlineData("simple", """
+        NAME  ID  ROLE    STATE    LAST CONTACT  LAG  DB SIZE  VERSION
+        m1    a1  leader  running  now           0    20 kB    3.5.30
+
+        The cluster cannot lose a member.
+
+        """)]
+    [InlineData("json", """
+        {"summary":"cannot lose a member","failureTolerance":0,"members":[{"ID":161,"name":"m1","role":"leader","state":"running","lastContactMs":0,"lag":0,"dbSize":20000,"version":"3.5.30"}],"concerns":[]}
+
+        """)]
+    [InlineData("fields", """
+        "Summary" : "cannot lose a member"
+        "FailureTolerance" : 0
+
+        "ID" : 161
+        "Name" : "m1"
+        "Role" : "leader"
+        "State" : "running"
+        "LastContactMs" : 0
+        "Lag" : 0
+        "DBSize" : 20000
+        "Version" : "3.5.30"
+
+        """)]
+    public async Task Member_status_exits_with_code_0_for_a_healthy_cluster(string format, string output) =>
+        Assert.Equal((0, output, ""), await RunAsync($"member status -w {format}"));
+
+    [Fact]
+    public async Task Member_status_has_different_exit_codes_for_a_faulty_member_and_a_lost_quorum()
+    {
+        _status.Errors.Add("memberID:161 alarm:NOSPACE ");
+        (int code, string output, _) = await RunAsync("member status -w table");
+        Assert.Equal(7, code);
+        Assert.EndsWith("and then end it: etcdctl alarm disarm\n", output, StringComparison.Ordinal);
+
+        AddNamed();
+        _status.Leader = 0;
+        (code, output, _) = await RunAsync("member status");
+        Assert.Equal(8, code);
+        Assert.Contains("The cluster has no quorum.\n- The cluster needs 3 of its 4 voters", output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Member_replace_prints_two_ways_to_start_the_new_member_and_gives_up_after_the_wait_time()
+    {
+        _members.Add(new Member { ID = 0xb2, IsLearner = true, PeerURLs = { "http://b2:2380" } });
+        _members[0].Name = "$m1";
+
+        // On a slow machine, the command can time out before it prints anything. Retry with a longer limit in that case.
+        (int Code, string Output, string Error) result = (0, "", "");
+        for (int limit = 50; limit < 60_000 && result.Output.Length == 0; limit *= 4)
+        {
+            result = await RunAsync($"member replace $m1 --name=it's --peer-urls=http://b2:2380 --wait={limit}ms");
+        }
+
+        Assert.Equal(5, result.Code);
+        Assert.Equal($"""
+
+            Start the new member with an empty data directory, and with its own flags for TLS and listening:
+
+            etcd --name 'it'\''s' --initial-advertise-peer-urls http://b2:2380 --join {_server.Endpoint}.a1
+
+            Or with these variables, which Go etcd also has:
+
+            ETCD_NAME="it's"
+            ETCD_INITIAL_CLUSTER='$m1=http://a1:2380,it'\''s=http://b2:2380'
+            ETCD_INITIAL_ADVERTISE_PEER_URLS="http://b2:2380"
+            ETCD_INITIAL_CLUSTER_STATE="existing"
+
+            Waiting for it's to start
+
+            """, result.Output);
+    }
+
+    [Fact]
+    public async Task Replacing_a_member_with_itself_reports_that_nothing_was_changed() => Assert.Equal(
+        (0, "Nothing was changed: m1 (a1) is a voter at http://a1:2380\n", ""),
+        await RunAsync("member replace m1 --peer-urls=http://a1:2380"));
+
+    private void AddNamed()
+    {
+        Add(0xb2, "db1");
+        Add(0xc3, "b2");
+        Add(0xd4, "twin");
+        Add(0xe5, "twin").IsLearner = true;
+    }
+
+    /// <summary>Adds an unreachable member: its client URL is a socket that does not exist.</summary>
+    private Member Add(ulong id, string name)
+    {
+        _members.Add(new Member
+        {
+            ID = id,
+            Name = name,
+            PeerURLs = { $"http://{id:x}:2380" },
+            ClientURLs = { $"{_server.Endpoint}.{id:x}" },
+        });
+        return _members[^1];
+    }
+
+    private async Task<(int Code, string Output, string Error)> RunAsync(string line)
+    {
+        using var output = new MemoryStream();
+        using var error = new StringWriter { NewLine = "\n" };
+        (Stream realOutput, TextWriter realError) = (Printer.Output, Console.Error);
+        try
+        {
+            Printer.Output = output;
+            Console.SetError(error);
+            int code = await CtlProgram.RunAsync([$"--endpoints={_server.Endpoint}", "--command-timeout=60s", .. line.Split(' ')],
+                new Dictionary<string, string>());
+            return (code, Encoding.UTF8.GetString(output.ToArray()), error.ToString());
+        }
+        finally
+        {
+            Console.SetError(realError);
+            Printer.Output = realOutput;
+        }
+    }
+
+    public sealed class Members(List<Member> members) : Cluster.ClusterBase
+    {
+        public override Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context) =>
+            Task.FromResult(new MemberListResponse { Header = s_header, Members = { members } });
+
+        public override Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context) =>
+            Task.FromResult(new MemberRemoveResponse { Header = s_header });
+
+        public override Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context) =>
+            Task.FromResult(new MemberUpdateResponse { Header = s_header });
+
+        public override Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context) =>
+            Task.FromResult(new MemberPromoteResponse { Header = s_header });
+    }
+
+    public sealed class Statuses(StatusResponse status) : Maintenance.MaintenanceBase
+    {
+        public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context) => Task.FromResult(status);
+
+        public override Task<MoveLeaderResponse> MoveLeader(MoveLeaderRequest request, ServerCallContext context) =>
+            Task.FromResult(new MoveLeaderResponse());
+    }
+}

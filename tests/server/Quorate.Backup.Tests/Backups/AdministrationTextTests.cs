@@ -1,0 +1,37 @@
+using Google.Protobuf;
+using Quorate.Backup.Archive;
+using Quorate.Backup.Archive.Records;
+using Quorate.Protocol;
+using Quorate.Protocol.Authentication;
+
+namespace Quorate.Backup.Tests.Backups;
+
+/// <summary>Tests how a backup restore reports users and roles that could not be restored exactly.</summary>
+public sealed class AdministrationTextTests
+{
+    [Fact]
+    public void Each_changed_user_or_role_is_reported_once_with_special_characters_escaped()
+    {
+        var all = new Permission { Key = ByteString.CopyFromUtf8("a\n"), RangeEnd = ByteString.CopyFrom(0) };
+        var before = new Administration { AuthRevision = 5 };
+        before.Lines.AddRange([
+            AdministrationText.Describe(new Member { ID = 0xab, Name = "m1", PeerURLs = { "http://10.0.0.1:2380" } }),
+            AdministrationText.DescribeUser("bob", ["app"]), AdministrationText.DescribeRole("app", [])]);
+        var after = new Administration { AuthRevision = 9 };
+        after.Lines.AddRange([AdministrationText.DescribeUser("bob", []), AdministrationText.DescribeUser("eve: \t\"", ["app"]),
+            AdministrationText.DescribeRole("app", [all])]);
+        Assert.Equal(
+        [
+            "user \"eve: \\t\\\"\" was added (roles: \"app\")",
+            "user \"bob\" was changed from (roles: \"app\") to (no role)",
+            "role \"app\" was changed from (no permission) to (permissions: read from \"a\\n\")",
+            "a user may also have got a new password, which does not show",
+        ], AdministrationText.Compare(before, after));
+
+        // A password change is visible only as a higher auth revision.
+        Assert.Contains("new password",
+            Assert.Single(AdministrationText.Compare(before, new Administration(before) { AuthRevision = 6 })),
+            StringComparison.Ordinal);
+        Assert.Empty(AdministrationText.Compare(before, before));
+    }
+}

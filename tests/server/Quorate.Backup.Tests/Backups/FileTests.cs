@@ -1,0 +1,203 @@
+using Google.Protobuf;
+using Quorate.Backup.Archive;
+using Quorate.Backup.Archive.Records;
+using Quorate.Backup.Capture;
+using Quorate.Backup.Stores;
+using Quorate.Backup.Tests.Stores;
+using Quorate.Protocol.KeyValues;
+
+namespace Quorate.Backup.Tests.Backups;
+
+/// <summary>The files of a backup: how they are written, when they expire, and what happens when some are lost.</summary>
+public sealed class FileTests
+{
+    private static readonly TimeSpan s_day = TimeSpan.FromDays(1);
+    private static readonly Stamp s_start = new(1_000_000, 1_000_000);
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(8 << 20)]
+    public void A_partly_received_revision_is_not_saved(int valueSize)
+    {
+        var store = new MemoryStore();
+        using SegmentWriter writer = NewWriter(store);
+
+        // Revision 3 is spread over three watch fragments. The connection is lost before revision 4 is complete.
+        writer.Add(Puts((2, "a"), (3, "a")), isWhole: false, s_start, 0);
+        writer.Add(Puts((3, "b")), isWhole: false, s_start, 0);
+        writer.Add(Puts((3, "c"), (4, "d")), isWhole: false, s_start, 0);
+        writer.Add(Puts((4, "e")), isWhole: false, s_start, 0);
+        writer.DropPartialRevision();
+        writer.Save(s_start);
+        Assert.Equal(["c", "b", "a"], writer.Position.Sample.Keys.Select(sampled => sampled.Key.ToStringUtf8()));
+        Assert.Throws<HistoryLostException>(() => writer.Add(Puts((5, "f")), isWhole: true, s_start, 0));
+        writer.Add(Puts((4, "d")), isWhole: true, s_start, 0);
+        writer.Save(s_start);
+
+        BackupHistory history = BackupCatalog.Load(store).Histories[0];
+        Assert.Equal(["2a 3a 3b 3c", "4d"], history.Segments.Select(segment => string.Join(' ', history.Read(segment.Name)
+            .SelectMany(record => record.Changes?.Events ?? [])
+            .Select(change => $"{change.Kv.ModRevision}{change.Kv.Key.ToStringUtf8()}"))));
+
+        Event[] Puts(params (long Revision, string Key)[] puts) => [.. puts.Select(put => new Event
+        {
+            Kv = new KeyValue
+            {
+                Key = ByteString.CopyFromUtf8(put.Key),
+                ModRevision = put.Revision,
+                Value = ByteString.CopyFrom(new byte[valueSize]),
+            },
+        })];
+    }
+
+    [Fact]
+    public async Task Each_change_is_saved_once_and_no_file_is_deleted_unless_a_retention_time_is_set()
+    {
+        await using var member = await BackedUpMember.StartAsync();
+        await member.StartBackupAsync();
+        int deletions = 0;
+        member.Store.Before = (operation, _) => deletions += operation == "delete" ? 1 : 0;
+        await member.Client.PutAsync("large", new string('x', 1_000_000));
+        for (int put = 0; put < 3; put++)
+        {
+            await member.SettleAsync();
+            await member.Client.PutAsync("small", "x");
+        }
+
+        Assert.Equal((0, 1), (deletions, member.Store.Files.Count(file => file.Value.Length > 1_000_000)));
+    }
+
+    [Fact]
+    public async Task Verification_reports_each_missing_file_that_a_restore_needs_and_each_damaged_file()
+    {
+        await using BackedUpMember member = await StartWithBasesAsync(2, keep: null);
+        await member.StopBackupAsync();
+        BackupHistory history = member.Catalog.Histories[0];
+        Segment[] needed = [.. history.Segments.Where(segment => segment.Number >= history.Bases[0].Number)];
+        foreach (string name in ((Segment[])[needed[0], needed[1], needed.First(each => each.Through > each.After), needed[^1]])
+            .Select(segment => segment.Name).Concat(history.Bases.SelectMany(file => (string[])[file.Name, file.InfoName]))
+            .Select(name => $"{history.Name}/{name}"))
+        {
+            member.Store.Files.Remove(name, out byte[]? content);
+            Assert.True(member.Verify().Faults.Contains("missing", StringComparison.Ordinal), name);
+            member.Store.Files[name] = content!;
+            content![content.Length / 2] ^= 1;
+            Assert.Contains(name, member.Verify().Faults, StringComparison.Ordinal);
+            content[content.Length / 2] ^= 1;
+        }
+
+        member.Store.Delete("README");
+        Assert.Empty(member.Verify().Faults);
+    }
+
+    [Fact]
+    public async Task Unrelated_files_in_the_store_are_not_listed_and_not_treated_as_part_of_the_backup()
+    {
+        await using var member = await BackedUpMember.StartAsync();
+        member.LoadOldFormat();
+        member.Store.Files["other/history-0001/changes.enc"] = [1];
+        member.Store.Before = (action, name) => Assert.False(action == "list" && name.Length == 0);
+        Assert.Single(BackupCatalog.Load(new EncryptedStore(member.Store, key: null)).Restorable);
+    }
+
+    [Fact]
+    public async Task A_damaged_file_affects_only_the_restores_that_need_it()
+    {
+        await using BackedUpMember member = await StartWithBasesAsync(3, keep: null);
+        await member.StopBackupAsync();
+        BackupHistory history = member.Catalog.Histories[0];
+        Damage(history.Bases[2].Name);
+        Assert.Contains("the one before it", member.Restore(new()).Notes, StringComparison.Ordinal);
+
+        // This change file ends at the revision of the second base snapshot.
+        Damage(history.Segments.First(segment => segment.Through == 3).Name);
+        Assert.Equal(3, member.Restore(new() { Revision = 3 }).Revision);
+        Assert.Equal("day=3", member.KeysAt(new()));
+        Damage(history.Bases[1].Name);
+        Assert.Contains("2 can be restored", Assert.Throws<DamagedBackupException>(() => member.Restore(new())).Message,
+            StringComparison.Ordinal);
+
+        void Damage(string name) => member.Store.Files[$"{history.Name}/{name}"][^40] ^= 1;
+    }
+
+    [Fact]
+    public async Task Time_while_the_backup_was_stopped_does_not_count_towards_the_expiry_of_files()
+    {
+        await using BackedUpMember member = await StartWithBasesAsync(3, 2.5 * s_day);
+        await member.StopBackupAsync();
+        var clock = new BackupClock(member.Clock, member.Catalog);
+        await using var retention = new Retention(member.Store, 2.5 * s_day, clock, member.Report);
+        member.Clock.Jump(100 * s_day);
+        retention.Apply();
+        Assert.Equal([2, 3, 4], Bases());
+
+        // Simulate restarting the backup a month later.
+        member.Clock.Pass(30 * s_day);
+        await using var next =
+            new Retention(member.Store, 2.5 * s_day, new BackupClock(member.Clock, member.Catalog), member.Report);
+        next.Apply();
+        Assert.Equal([2, 3, 4], Bases());
+        member.Clock.Pass(2 * s_day);
+        next.Apply();
+        Assert.Equal([3, 4], Bases());
+        member.Clock.Pass(100 * s_day);
+        next.Apply();
+        Assert.Equal([4], Bases());
+        Assert.Equal(("day=3", ""), (member.KeysAt(new()), member.Verify().Faults));
+
+        long[] Bases() => [.. member.Catalog.Histories[0].Bases.Select(file => file.Revision)];
+    }
+
+    [Fact]
+    public async Task A_slow_copy_of_a_backup_is_valid_even_if_files_expire_and_are_deleted_during_the_copy()
+    {
+        await using BackedUpMember member = await StartWithBasesAsync(3, keep: null);
+        await member.StopBackupAsync();
+        await using var retention =
+            new Retention(member.Store, s_day / 2, new BackupClock(member.Clock, member.Catalog), member.Report);
+
+        // A copy job that listed the files before they expired can still read all of them an hour later.
+        string[] listed = [.. member.Store.Files.Keys];
+        retention.Apply();
+        member.Clock.Pass(TimeSpan.FromHours(1));
+        retention.Apply();
+        Assert.Subset(member.Store.Files.Keys.ToHashSet(), listed.ToHashSet());
+
+        // A copy job that lists the files after they have expired may get any subset of them.
+        Dictionary<string, byte[]> before = new(member.Store.Files);
+        member.Clock.Pass(TimeSpan.FromHours(6));
+        retention.Apply();
+        string[] deleted = [.. before.Keys.Except(member.Store.Files.Keys).Order(StringComparer.Ordinal)];
+        Assert.Contains(deleted, name => name.EndsWith(".db", StringComparison.Ordinal));
+        foreach (string name in deleted.Where((_, index) => index % 2 == 0))
+        {
+            member.Store.Files[name] = before[name];
+        }
+
+        Assert.Equal(("day=2", ""), (member.KeysAt(new() { Revision = 3 }), member.Verify().Faults));
+    }
+
+    private static SegmentWriter NewWriter(MemoryStore store) =>
+        new(store, "history-0001", new FileHead(), new Position { Revision = 1, Sample = new Sample() }, 0, s_start);
+
+    /// <summary>
+    /// Takes one base snapshot per day. In each snapshot, the key "day" holds the number of the day. The first snapshot has
+    /// revision 2.
+    /// </summary>
+    private static async Task<BackedUpMember> StartWithBasesAsync(int days, TimeSpan? keep)
+    {
+        var member = await BackedUpMember.StartAsync();
+        await member.Client.PutAsync("day", "1");
+        await member.StartBackupAsync(keep);
+        for (int day = 2; day <= days; day++)
+        {
+            await member.Client.PutAsync("day", $"{day}");
+            await member.SettleAsync();
+            member.Clock.Pass(s_day);
+            await member.UntilAsync(() => member.Catalog.Histories[0].Bases.Count == day);
+            await member.SettleAsync();
+        }
+
+        return member;
+    }
+}

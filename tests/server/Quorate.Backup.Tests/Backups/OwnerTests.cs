@@ -1,0 +1,61 @@
+using System.Diagnostics;
+using Quorate.Backup.Restore;
+
+namespace Quorate.Backup.Tests.Backups;
+
+/// <summary>Tests file ownership after root restores into a directory that belongs to another user.</summary>
+[LinuxOnly]
+public sealed class OwnerTests : IDisposable
+{
+    private readonly string _folder = Directory.CreateTempSubdirectory("quorate-owner-").FullName;
+
+    public void Dispose() => Directory.Delete(_folder, recursive: true);
+
+    [Theory]
+    [InlineData("home/new/data/", null, "")]
+    [InlineData("home/empty", "home/wal", "")]
+    [InlineData("home/data", "home/empty", "")]
+    [InlineData("home/data", "home/data/member/log", "")]
+    [InlineData("home/data", "wal", " wal wal/log")]
+    public void Restored_files_get_the_same_owner_as_the_directory_in_which_they_are_created(
+        string data, string? wal, string ofRoot)
+    {
+        using RestoreTarget target = Restore(data, wal);
+        target.Complete();
+        Assert.Equal($"home/old other other/file{ofRoot}", FilesOfRoot());
+    }
+
+    [Theory]
+    [InlineData("rm -r home/empty; ln -s ../other home/empty; chown -h 4242 home/empty")]
+    [InlineData("ln other/file home/empty/link")]
+    [InlineData("rm -r home/data/*/wal; ln -s $PWD/other $(echo home/data/*)/wal")]
+    public void Changing_the_owner_does_not_follow_a_link_into_another_directory(string change)
+    {
+        using RestoreTarget target = Restore("home/data", change.Contains("empty") ? "home/empty" : null);
+        Shell(change);
+        target.Complete();
+        Assert.EndsWith("home/old other other/file", FilesOfRoot());
+    }
+
+    private RestoreTarget Restore(string data, string? wal)
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can change an owner");
+        Shell("mkdir -p home/empty other; chown -R 4242 home; touch home/old other/file");
+        var target = RestoreTarget.Claim($"{_folder}/{data}", wal is null ? null : $"{_folder}/{wal}");
+        File.WriteAllText($"{Directory.CreateDirectory(target.SnapshotDirectory).FullName}/db", "");
+        File.WriteAllText($"{Directory.CreateDirectory(target.WalDirectory).FullName}/log", "");
+        return target;
+    }
+
+    private string FilesOfRoot() => Shell("find * -uid 0 | LC_ALL=C sort | xargs").Trim();
+
+    private string Shell(string commands)
+    {
+        using Process shell = Process.Start(
+            new ProcessStartInfo("sh", ["-ec", commands]) { WorkingDirectory = _folder, RedirectStandardOutput = true })!;
+        string output = shell.StandardOutput.ReadToEnd();
+        shell.WaitForExit();
+        Assert.Equal(0, shell.ExitCode);
+        return output;
+    }
+}

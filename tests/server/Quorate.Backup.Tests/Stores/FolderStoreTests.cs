@@ -1,0 +1,99 @@
+using Quorate.Backup.Stores;
+
+namespace Quorate.Backup.Tests.Stores;
+
+public sealed class FolderStoreTests : IDisposable
+{
+    private readonly string _root = Directory.CreateTempSubdirectory("quorate-store-").FullName;
+
+    private string Folder => $"{_root}/backup";
+
+    public void Dispose() => Directory.Delete(_root, recursive: true);
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    public void A_folder_store_passes_the_checks_common_to_all_stores(bool compresses, bool encrypts)
+    {
+        File.WriteAllText($"{_root}/key", new string('k', 32));
+        var options = new StoreOptions(Folder) { Compresses = compresses, KeyFile = encrypts ? $"{_root}/key" : null };
+        using IBackupStore store = options.Open();
+        Assert.Equal(encrypts ? null : Folder, store.ScratchFolder);
+        StoreContract.Check(store, largeLength: 200_000);
+        Assert.Equal(["README", "history-0001", "lock"],
+            Directory.GetFileSystemEntries(Folder).Select(Path.GetFileName).Order(StringComparer.Ordinal));
+    }
+
+    [Fact]
+    public void The_in_memory_store_passes_the_checks_common_to_all_stores() =>
+        StoreContract.Check(new MemoryStore(), largeLength: 1000);
+
+    [Fact]
+    public void A_second_writer_is_refused_until_the_first_one_ends()
+    {
+        using FolderStore first = new(Folder), second = new(Folder);
+        using (first.Claim())
+        {
+            Assert.Contains("another `etcdutl backup run`", Assert.Throws<BackupException>(second.Claim).Message);
+            first.Write("a", "1"u8);
+        }
+
+        using IDisposable claim = second.Claim();
+        second.Write("b", "2"u8);
+        Assert.Equal(["a", "b"], first.Names());
+    }
+
+    [Fact]
+    public void Opening_a_folder_for_writing_removes_the_unfinished_files_of_a_killed_writer()
+    {
+        Directory.CreateDirectory($"{Folder}/.unfinished-1");
+        File.WriteAllText($"{Folder}/.unfinished-1/x", "half");
+        using var store = new FolderStore(Folder);
+        Assert.Empty(store.Names());
+        store.Claim().Dispose();
+        Assert.Equal(["lock"], Directory.GetFileSystemEntries(Folder).Select(Path.GetFileName));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    [NotOnWindows]
+    public void A_folder_that_disappears_is_not_recreated_and_is_used_again_when_it_returns(bool leavesMountPoint)
+    {
+        using var store = new FolderStore(Folder);
+        using IDisposable claim = store.Claim();
+        store.Write("h/a", "1"u8);
+        using NewFile begun = store.Create("h/b");
+        Directory.Move(Folder, $"{_root}/share");
+        if (leavesMountPoint)
+        {
+            Directory.CreateDirectory(Folder);
+        }
+
+        Action[] uses =
+        [
+            begun.Complete, () => store.Create("h/c"), () => store.Open("h/a"), () => store.Delete("h/a"), () => store.List(""),
+            () => store.ListTop(),
+        ];
+        Assert.All(uses, use => Assert.Contains("unmounted", Assert.Throws<IOException>(use).Message));
+        Assert.Equal(leavesMountPoint, Directory.Exists(Folder));
+        if (leavesMountPoint)
+        {
+            Directory.Delete(Folder, recursive: false);
+        }
+
+        Directory.Move($"{_root}/share", Folder);
+        store.Write("h/c", "3"u8);
+        Assert.Equal(["h/a", "h/c"], store.Names());
+    }
+
+    [Fact]
+    public void Reading_a_missing_folder_is_an_error_and_does_not_create_it()
+    {
+        using IBackupStore store = new StoreOptions(Folder).Open();
+        Assert.Equal($"{Folder}: no such directory", Assert.Throws<IOException>(() => store.List("")).Message);
+        Assert.False(Directory.Exists(Folder));
+    }
+}

@@ -1,0 +1,73 @@
+using System.Text;
+using Quorate.Backup.Stores;
+
+namespace Quorate.Backup.Tests.Stores;
+
+public sealed class S3ClaimTests : S3Fixture
+{
+    [Fact]
+    public void A_second_writer_is_refused_until_the_first_one_ends()
+    {
+        using S3Store first = Open(), second = Open();
+        using (first.Claim())
+        {
+            Assert.Contains($"writes to s3://b/p: process {Environment.ProcessId} on ",
+                Assert.Throws<BackupException>(second.Claim).Message);
+            first.Write("a", "1"u8);
+        }
+
+        DateTimeOffset released = Time.GetUtcNow();
+        second.Claim();
+        Assert.Equal(released, Time.GetUtcNow());
+    }
+
+    [Theory]
+    [InlineData("another host", 30)]
+    [InlineData("ended", 0)]
+    [InlineData("same process ID", 0)]
+    [InlineData("copied folder", 0)]
+    public void A_new_writer_takes_over_the_lock_of_a_dead_writer(string holder, int seconds)
+    {
+        LockHolder earlier = LockHolder.ForThisProcess() with { Run = Guid.NewGuid() };
+        Service.Objects["p/lock"] = (Encoding.UTF8.GetBytes(holder switch
+        {
+            "another host" => (earlier with { Host = "another host" }).Format(),
+            "ended" => (earlier with { ProcessId = int.MaxValue }).Format(),
+            "same process ID" => earlier.Format(),
+            _ => "",
+        }), null);
+        using S3Store store = OpenClaimed();
+        Assert.Equal(Time.Start.AddSeconds(seconds), Time.GetUtcNow());
+        store.Write("a", "1"u8);
+    }
+
+    [Fact]
+    public void A_writer_whose_lock_was_taken_over_cannot_change_anything()
+    {
+        S3Store first = OpenClaimed();
+        first.Write("a", "1"u8);
+
+        // Drop the requests with which the first writer renews its lock.
+        Service.Fault = (request, answer) => request.Method == HttpMethod.Put && Time.GetUtcNow() <= Time.Start.AddSeconds(30)
+            && !request.Content!.ReadAsStringAsync().Result.Contains(" 0 ", StringComparison.Ordinal)
+            ? FakeS3.Error(500, "InternalError") : answer();
+        using S3Store second = OpenClaimed();
+        Time.Advance(TimeSpan.FromSeconds(1));
+        Assert.Throws<BackupException>(() => first.Delete("a"));
+        Assert.Throws<BackupException>(() => first.Write("b", "2"u8));
+        Time.Advance(S3Claim.Expiry);
+        first.Dispose();
+        second.Write("c", "3"u8);
+        Assert.Equal(["a", "c"], second.Names());
+    }
+
+    [Fact]
+    public void A_writer_stops_writing_if_its_S3_prefix_was_emptied()
+    {
+        using S3Store store = OpenClaimed();
+        Service.Objects.Clear();
+        Time.Advance(S3Claim.Expiry);
+        Assert.Contains("was emptied", Assert.Throws<IOException>(() => store.Write("a", "1"u8)).Message);
+        Assert.Empty(Service.Objects);
+    }
+}

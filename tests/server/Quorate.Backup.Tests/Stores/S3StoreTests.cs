@@ -1,0 +1,220 @@
+using System.Net;
+using System.Xml.Linq;
+using Quorate.Backup.Stores;
+
+namespace Quorate.Backup.Tests.Stores;
+
+public sealed class S3StoreTests : S3Fixture
+{
+    private static readonly byte[] s_large = StoreExtensions.RandomBytes((3 * PartLength) + 1);
+
+    [Theory]
+    [InlineData("s3://b")]
+    [InlineData("s3://b/p/")]
+    [InlineData("s3://b/a b/ü+%")]
+    public void An_S3_store_passes_the_checks_common_to_all_stores(string location)
+    {
+        using S3Store store = Open(location);
+        StoreContract.Check(store, 3 * PartLength);
+        Assert.Empty(Service.Uploads);
+    }
+
+    [Theory]
+    [InlineData("s3://")]
+    [InlineData("s3:///p")]
+    [InlineData("s3://b//p")]
+    [InlineData("s3://b/../p")]
+    [InlineData("s3://host:9000/b")]
+    public void A_malformed_location_is_refused(string location) =>
+        Assert.Contains("s3://BUCKET/PREFIX", Assert.Throws<BackupException>(() => Open(location)).Message);
+
+    [Fact]
+    public void Files_are_not_overwritten_on_a_service_that_ignores_conditional_writes()
+    {
+        Service.IgnoresConditions = true;
+        using S3Store store = Open();
+        StoreContract.Check(store, s_large.Length);
+    }
+
+    [Fact]
+    public void Files_can_be_written_to_a_service_that_rejects_conditional_writes()
+    {
+        Service.Fault = (request, answer) =>
+            request.Headers.IfNoneMatch.Count > 0 ? FakeS3.Error(501, "NotImplemented") : answer();
+        using S3Store store = Open();
+        StoreContract.Check(store, s_large.Length);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2 * PartLength)]
+    public void A_file_that_another_writer_creates_just_before_an_upload_completes_is_not_overwritten(int length)
+    {
+        using S3Store store = OpenClaimed();
+        Service.Fault = (request, answer) =>
+        {
+            if (request.Headers.IfNoneMatch.Count > 0)
+            {
+                Service.Objects["p/a"] = ([7], "other");
+            }
+
+            return answer();
+        };
+        Assert.Contains("exists already", Assert.Throws<IOException>(() => store.Write("a", new byte[length])).Message);
+        Assert.Equal([7], store.Read("a"));
+    }
+
+    [Theory]
+    [InlineData("busy")]
+    [InlineData("unreachable")]
+    [InlineData("answer lost")]
+    [InlineData("silent")]
+    public void All_operations_succeed_when_every_request_fails_once(string fault)
+    {
+        using S3Store store = OpenClaimed();
+        int requests = 0;
+        Service.Fault = (request, answer) =>
+        {
+            // Fail every other request. Lock renewals never fail, because they are not retried.
+            if (request.RequestUri!.AbsolutePath.EndsWith("/lock", StringComparison.Ordinal) || requests++ % 2 == 1)
+            {
+                return answer();
+            }
+
+            switch (fault)
+            {
+                case "busy":
+                    return FakeS3.Error(503, "SlowDown");
+                case "silent":
+                    Time.Advance(TimeSpan.FromSeconds(31));
+                    return new HttpResponseMessage();
+                case "answer lost":
+                    answer();
+                    break;
+            }
+
+            throw new HttpRequestException("connection reset");
+        };
+        store.Write("history-1/small", "x"u8);
+        store.Write("history-1/large", s_large);
+        store.Delete("history-1/small");
+        Assert.Equal([new StoredFile("history-1/large", s_large.Length)], store.List(""));
+        Assert.Equal(s_large, store.Read("history-1/large"));
+    }
+
+    [Fact]
+    public void An_upload_fails_if_an_outage_outlasts_the_retry_time_and_its_uploaded_parts_are_removed_later()
+    {
+        using S3Store store = OpenClaimed();
+        DateTimeOffset start = Time.GetUtcNow();
+        using (NewFile file = store.Create("history-1/a"))
+        {
+            file.Write(s_large);
+            Service.Fault = (_, _) => throw new HttpRequestException("refused");
+            Assert.Equal("cannot write s3://b/p/history-1/a: the connection to http://127.0.0.1:1 failed (refused)",
+                Assert.Throws<IOException>(file.Complete).Message);
+        }
+
+        Assert.InRange((Time.GetUtcNow() - start).TotalSeconds, 60, 65);
+        Assert.Single(Service.Uploads);
+        Service.Fault = null;
+        store.Write("history-1/b", s_large);
+        Assert.Empty(Service.Uploads);
+        Assert.Equal(["history-1/b"], store.Names());
+    }
+
+    [Fact]
+    public void Opening_a_store_for_writing_aborts_its_abandoned_multipart_uploads_and_no_others()
+    {
+        foreach (string key in (string[])["p/history-1/a", "p/other", "p2/history-1/a", "p/inner/history-1/a"])
+        {
+            Service.Uploads[key] = (key, null, []);
+        }
+
+        using S3Store store = OpenClaimed();
+        Assert.Equal(["p/other", "p2/history-1/a", "p/inner/history-1/a"], Service.Uploads.Keys);
+        using NewFile slow = store.Create("history-1/slow");
+        slow.Write(s_large);
+        store.Write("history-1/quick", s_large);
+        slow.Complete();
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("replaced")]
+    [InlineData("no ranges")]
+    public void An_interrupted_download_resumes_only_if_the_file_has_not_changed(string change)
+    {
+        using S3Store store = OpenClaimed();
+        store.Write("a", s_large);
+        Service.Fault = (request, answer) =>
+        {
+            request.Headers.Range = change == "no ranges" ? null : request.Headers.Range;
+            HttpResponseMessage response = answer();
+            HttpContent whole = response.Content;
+            response.Content = new ByteArrayContent(new BinaryReader(whole.ReadAsStream()).ReadBytes(700))
+            {
+                Headers = { ContentLength = whole.Headers.ContentLength, ContentRange = whole.Headers.ContentRange },
+            };
+            Service.Objects["p/a"] = change == "replaced" ? (new byte[s_large.Length], "other") : Service.Objects["p/a"];
+            return response;
+        };
+        if (change.Length == 0)
+        {
+            Assert.Equal(s_large, store.Read("a"));
+        }
+        else
+        {
+            Assert.Contains("does not continue the same file", Assert.Throws<IOException>(() => store.Read("a")).Message);
+        }
+    }
+
+    [Theory]
+    [InlineData(404, "NoSuchBucket", "has no bucket b")]
+    [InlineData(403, "InvalidAccessKeyId", "refuses the credentials")]
+    [InlineData(403, "SignatureDoesNotMatch", "refuses the credentials")]
+    [InlineData(400, "AuthorizationHeaderMalformed", "--s3-region")]
+    [InlineData(404, "", "status 404")]
+    public void A_rejected_request_fails_at_once_with_an_explanation_and_is_not_reported_as_a_missing_file(
+        int status, string code, string explanation)
+    {
+        using S3Store store = Open();
+        Service.Fault = (_, _) => code.Length > 0 ? FakeS3.Error(status, code)
+            : new HttpResponseMessage((HttpStatusCode)status) { Content = new StringContent("no route") };
+        Action[] uses = [() => store.List(""), () => store.Open("a"), () => store.Claim()];
+        Assert.All(uses, use => Assert.Contains(explanation, Assert.Throws<IOException>(use).Message));
+        Assert.Equal(Time.Start, Time.GetUtcNow());
+    }
+
+    [Fact]
+    public void An_endpoint_that_returns_a_web_page_instead_of_S3_responses_gets_a_clear_error()
+    {
+        using S3Store store = Open();
+        Service.Fault = (_, _) => new HttpResponseMessage
+        {
+            Content = new ByteArrayContent([.. "<!doctype html>"u8]) { Headers = { ContentLength = 15 } },
+        };
+        Assert.Contains("does not answer like S3", Assert.Throws<IOException>(() => store.List("")).Message);
+    }
+
+    [Fact]
+    public void A_request_fails_after_three_attempts_if_the_S3_service_has_never_answered()
+    {
+        using S3Store store = Open();
+        int requests = 0;
+        Service.Fault = (_, _) => throw new HttpRequestException($"attempt {++requests}");
+        Assert.EndsWith("failed (attempt 3)", Assert.Throws<IOException>(() => store.List("")).Message);
+    }
+
+    [Theory]
+    [InlineData("html", null)]
+    [InlineData("ListBucketResult", "")]
+    [InlineData("ListBucketResult", "always the same")]
+    public void An_incomplete_listing_is_an_error(string root, string? token)
+    {
+        using S3Store store = Open();
+        Service.Fault = (_, _) => FakeS3.Xml(root,
+            token is null ? [] : [new XElement("IsTruncated", true), new XElement("NextContinuationToken", token)]);
+        Assert.Contains("whole listing", Assert.Throws<IOException>(() => store.List("")).Message);
+    }
+}

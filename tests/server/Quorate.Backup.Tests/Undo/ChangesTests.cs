@@ -1,0 +1,85 @@
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using Quorate.Client;
+using Quorate.Etcdutl.Undo;
+
+namespace Quorate.Backup.Tests.Undo;
+
+/// <summary>Tests "etcdutl changes" when it reads the history of a running cluster.</summary>
+public sealed partial class ChangesTests
+{
+    [Theory]
+    [InlineData("--all", "2 3 5")]
+    [InlineData("--since-revision=3", "3 5")]
+    [InlineData("--until-revision=4", "2 3")]
+    [InlineData("--since=2001-01-01T00:00Z", "2 3 5")]
+    [InlineData("--since-revision=7", "")]
+    public async Task Changes_to_keys_under_the_prefix_are_listed_for_the_chosen_revision_range(string flag, string expected)
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.PutAsync("/p/a=1", "/p/a=2", "/q=3", "/p/b=4", "/q=5");
+        Assert.Equal(expected, string.Join(' ', (await etcd.OutputAsync("changes", "/p/", flag, "-w", "json"))
+            .Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => JsonElement.Parse(line).GetProperty("revision"))));
+    }
+
+    [Fact]
+    public async Task A_large_revision_is_summarized_across_all_its_watch_fragments()
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync(("max-request-bytes", "2000"));
+        string padding = new('k', 1500);
+        await etcd.PutAsync([.. Enumerable.Range(0, 400).Select(number => $"/p/{number:D3}{padding}=")]);
+        await etcd.Client.DeleteAsync(KeyRange.Prefix("/p/"));
+        string[] lines = WithoutTimes(await etcd.OutputAsync("changes", "--since-revision=402")).TrimEnd().Split('\n');
+        Assert.Equal($"402  delete  \"/p/009{padding}\"", lines[9]);
+        Assert.Equal(["402  and 390 more; in all 0 created, 0 updated, 400 deleted"], lines[10..]);
+    }
+
+    [Fact]
+    public async Task After_a_compaction_only_changes_after_the_compacted_revision_are_listed()
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.Client.CompactAsync(await etcd.PutAsync("/p/a=1", "/p/a=2"));
+        await etcd.PutAsync("/p/a=\u001b[2J");
+        (int code, string output, string error) = await etcd.RunAsync("changes", "/p/");
+        Assert.Equal((0, "4  update  \"/p/a\"  \"\\x1b[2J\"\n"), (code, WithoutTimes(output)));
+        Assert.StartsWith("The changes up to revision 3 are compacted.", error);
+    }
+
+    [Theory]
+    [InlineData(101, 10, 20)]
+    [InlineData(105, 10, 20)]
+    [InlineData(106, 20, 20)]
+    [InlineData(194, 20, 20)]
+    [InlineData(195, 20, 30)]
+    [InlineData(201, 30, 30)]
+    public void Looking_up_a_revision_by_time_never_returns_a_revision_written_after_that_time(
+        long seconds, long before, long around)
+    {
+        var times = new RevisionTimes([(100, 10), (105, 20), (200, 30)]);
+        var time = DateTimeOffset.FromUnixTimeSeconds(seconds);
+        Assert.Equal((before, around), (times.Before(time), times.Around(time)));
+        Assert.Equal([null, 105, 105, 200, null],
+            ((long[])[10, 11, 20, 21, 31]).Select(revision => times.TimeOf(revision)?.ToUnixTimeSeconds()));
+    }
+
+    [Fact]
+    public void Revision_times_from_a_lagging_member_are_corrected_by_those_of_the_other_members()
+    {
+        var times = new RevisionTimes([(100, 10), (900, 50)], [(110, 10), (200, 30), (800, 50)], [(700, 30), (801, 50)], []);
+        var time = DateTimeOffset.FromUnixTimeSeconds(500);
+        Assert.Equal((30, 30, 2), (times.Before(time), times.Around(time), times.MembersAt(time)));
+        Assert.Equal(800, times.TimeOf(50)?.ToUnixTimeSeconds());
+    }
+
+    [Fact]
+    public void A_clock_that_briefly_jumped_ahead_does_not_hide_later_revision_times()
+    {
+        var times = new RevisionTimes([(100, 10), (9000, 20), (110, 30), (200, 40)]);
+        Assert.Equal(30, times.Before(DateTimeOffset.FromUnixTimeSeconds(150)));
+    }
+
+    private static string WithoutTimes(string output) => Time().Replace(output, "");
+
+    [GeneratedRegex(@"  \d{4}-[-\dT:]+Z")]
+    private static partial Regex Time();
+}

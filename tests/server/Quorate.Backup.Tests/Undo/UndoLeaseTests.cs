@@ -1,0 +1,109 @@
+using Quorate.Client;
+
+namespace Quorate.Backup.Tests.Undo;
+
+/// <summary>What "etcdutl undo" does with keys that have or had a lease.</summary>
+public sealed class UndoLeaseTests
+{
+    private static readonly TimeSpan s_hour = TimeSpan.FromHours(1);
+
+    [Fact]
+    public async Task A_restored_key_is_attached_to_its_lease_again_or_skipped_if_the_lease_has_ended()
+    {
+        await using UndoCluster etcd = await StartAsync();
+        string output = await etcd.OutputAsync("undo", "/p/", "--revision=3", "--yes");
+        Assert.Contains("""
+            create  "/p/alive"  "1"  (lease 0000000000000001)
+            skip    "/p/ended"  its lease 0000000000000002 has ended
+            Keys: 1 to create, 0 to update, 0 to delete, 1 to skip.
+            Leases: 1 key will be written with the lease of that revision, and deleted when it ends.
+            Leases: 1 key will be skipped, because the lease has ended; see --ended-leases.
+            """, output);
+        Assert.Equal("/p/alive=1@1", await etcd.StateAsync());
+    }
+
+    [Theory]
+    [InlineData("permanent", "(no lease in place of lease 0000000000000002)", 0)]
+    [InlineData("2h", "(a new lease in place of lease 0000000000000002)", 2)]
+    public async Task The_ended_leases_flag_restores_a_key_whose_lease_has_ended_and_a_second_undo_changes_nothing(
+        string choice, string shown, int hours)
+    {
+        await using UndoCluster etcd = await StartAsync();
+        string[] command = ["undo", "/p/", "--revision=3", "--yes", $"--ended-leases={choice}"];
+        Assert.Contains(shown, await etcd.OutputAsync(command));
+        long lease = (await etcd.Client.GetAsync("/p/ended"))!.Lease;
+        Assert.Equal(hours * s_hour, lease == 0 ? TimeSpan.Zero : (await etcd.Client.GetLeaseAsync(lease))!.GrantedTtl);
+        Assert.Contains("There is nothing to undo.", await etcd.OutputAsync(command));
+    }
+
+    [Fact]
+    public async Task Undo_skips_a_key_whose_lease_ends_after_planning_and_still_writes_the_other_keys()
+    {
+        await using UndoCluster etcd = await StartAsync();
+        etcd.Operator = async () =>
+        {
+            await etcd.Client.RevokeLeaseAsync(1);
+            return "yes";
+        };
+        (int code, string output, _) = await etcd.RunAsync("undo", "/p/", "--revision=3", "--ended-leases=permanent");
+        Assert.Equal(1, code);
+        Assert.Contains("skip    \"/p/alive\"  its lease 0000000000000001 has ended", output);
+        Assert.Equal("/p/ended=2", await etcd.StateAsync());
+    }
+
+    [Fact]
+    public async Task The_undo_plan_shows_which_leased_keys_will_become_permanent_or_be_deleted()
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.Client.GrantLeaseAsync(s_hour, 1);
+        await etcd.PutAsync("/p/a=1");
+        await etcd.Client.PutAsync("/p/a", "1", lease: 1);
+        await etcd.Client.PutAsync("/p/lock", "", lease: 1);
+        Assert.Contains("""
+            update  "/p/a"  "1"  (lease 0000000000000001 -> no lease)
+            delete  "/p/lock"  ""  (lease 0000000000000001)
+            Keys: 0 to create, 1 to update, 1 to delete, 0 to skip.
+            Leases: 1 key will be made permanent, as at that revision.
+            Leases: 1 key will be deleted in spite of a lease,
+            """, await etcd.OutputAsync("undo", "/p/", "--revision=2", "--yes"));
+        Assert.Equal("/p/a=1", await etcd.StateAsync());
+    }
+
+    [Fact]
+    public async Task Undo_continues_after_a_put_is_denied_because_its_lease_also_holds_keys_that_the_user_may_not_write()
+    {
+        await using UndoCluster etcd = await StartAsync();
+        await etcd.Client.PutAsync("/q", "theirs", lease: 1);
+        foreach (string name in (string[])["root", "ann"])
+        {
+            await etcd.Client.AddUserAsync(name, "secret");
+            await etcd.Client.AddRoleAsync(name);
+            await etcd.Client.GrantRoleAsync(name, name);
+        }
+
+        await etcd.Client.GrantPermissionAsync("ann", KeyRange.Prefix("/p/"), mayRead: true, mayWrite: true);
+        await etcd.Client.EnableAuthAsync();
+        (int code, string output, _) =
+            await etcd.RunAsync("undo", "/p/", "--revision=3", "--yes", "--ended-leases=permanent", "--user=ann:secret");
+        Assert.Equal(1, code);
+        Assert.Contains("""
+            skip    "/p/alive"  this user may not write it, or another key of its lease 0000000000000001
+            Wrote 1 of 2 keys.
+            """, output);
+    }
+
+    /// <summary>
+    /// At revision 3, each of two keys had a lease. Both keys have since been deleted, and the second key's lease has ended.
+    /// </summary>
+    private static async Task<UndoCluster> StartAsync()
+    {
+        UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.Client.GrantLeaseAsync(s_hour, 1);
+        await etcd.Client.GrantLeaseAsync(s_hour, 2);
+        await etcd.Client.PutAsync("/p/alive", "1", lease: 1);
+        await etcd.Client.PutAsync("/p/ended", "2", lease: 2);
+        await etcd.Client.DeleteAsync(KeyRange.Prefix("/p/"));
+        await etcd.Client.RevokeLeaseAsync(2);
+        return etcd;
+    }
+}
