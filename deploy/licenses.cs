@@ -37,13 +37,15 @@ foreach (string file in args.Skip(1))
         {
             foreach (JsonElement download in downloads.EnumerateArray())
             {
-                Add(download.GetProperty("name").GetString()!, download.GetProperty("version").GetString()!.Trim('[', ']').Split(',')[0], folders);
+                Add(download.GetProperty("name").GetString()!,
+                    download.GetProperty("version").GetString()!.Trim('[', ']').Split(',')[0], folders);
             }
         }
     }
 }
 
-var output = new StringBuilder("The executables beside this file contain the packages below. Each licence stands once, behind the packages that have it.\n");
+var output = new StringBuilder("The executables beside this file contain the packages below. "
+    + "Each licence stands once, behind the packages that have it.\n");
 var byText = new Dictionary<string, List<string>>(StringComparer.Ordinal);
 foreach ((string id, string version, string folder) in packages.Values)
 {
@@ -56,7 +58,8 @@ foreach ((string id, string version, string folder) in packages.Values)
     List<string> found = [.. files.Select(File.ReadAllText)];
     if (!files.Any(file => Path.GetFileName(file).StartsWith("LICENSE", StringComparison.OrdinalIgnoreCase)))
     {
-        string license = Value("license") ?? "", text = license == "Apache-2.0" ? Path.Combine(root, "LICENSE") : Path.Combine(texts, $"{license}.txt");
+        string license = Value("license") ?? "";
+        string text = license == "Apache-2.0" ? Path.Combine(root, "LICENSE") : Path.Combine(texts, $"{license}.txt");
         if (license.Length == 0 || !File.Exists(text))
         {
             Console.Error.WriteLine($"{id} {version}: there is no text for its licence \"{license}\" in {texts}");
@@ -74,7 +77,8 @@ foreach ((string id, string version, string folder) in packages.Values)
 
 foreach ((string text, List<string> titles) in byText)
 {
-    output.Append('\n').Append('=', 100).Append('\n').AppendJoin('\n', titles).Append('\n').Append('-', 100).Append('\n').Append(text).Append('\n');
+    output.Append('\n').Append('=', 100).Append('\n').AppendJoin('\n', titles).Append('\n')
+        .Append('-', 100).Append('\n').Append(text).Append('\n');
 }
 
 File.WriteAllText(args[0], output.ToString());
@@ -83,7 +87,8 @@ return 0;
 
 void Add(string id, string version, string[] folders)
 {
-    string? folder = folders.Select(each => Path.Combine(each, id.ToLowerInvariant(), version.ToLowerInvariant())).FirstOrDefault(Directory.Exists);
+    string? folder = folders.Select(each => Path.Combine(each, id.ToLowerInvariant(), version.ToLowerInvariant()))
+        .FirstOrDefault(Directory.Exists);
     if (folder is not null)
     {
         packages[$"{id}/{version}"] = (id, version, folder);

@@ -8,7 +8,8 @@ using System.Text.Json.Nodes;
 string? time = Environment.GetEnvironmentVariable("SOURCE_DATE_EPOCH");
 if (args.Length < 3 || !long.TryParse(time, CultureInfo.InvariantCulture, out long seconds))
 {
-    Console.Error.WriteLine("usage: SOURCE_DATE_EPOCH=SECONDS dotnet run deploy/sbom.cs -- CYCLONEDX.JSON OUTPUT LICENSES.TXT...");
+    Console.Error.WriteLine(
+        "usage: SOURCE_DATE_EPOCH=SECONDS dotnet run deploy/sbom.cs -- CYCLONEDX.JSON OUTPUT LICENSES.TXT...");
     return 2;
 }
 

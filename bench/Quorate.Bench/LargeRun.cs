@@ -100,7 +100,8 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
         }
 
         Console.WriteLine(
-            $"| {name} | {watch.Elapsed.TotalSeconds:F1} | {writes} | {server.Status().DbSize / 1e9:F1} | {server.OwnMiB():F0} |");
+            $"| {name} | {watch.Elapsed.TotalSeconds:F1} | {writes} | "
+            + $"{server.Status().DbSize / 1e9:F1} | {server.OwnMiB():F0} |");
     }
 
     private void Fill()
@@ -184,7 +185,8 @@ public sealed class LargeRun(ServerUnderTest server, double gigabytes, int nodes
         stop();
         foreach (string file in Directory.GetFiles(server.DirectoryOf(0), "*", SearchOption.AllDirectories))
         {
-            using var evict = Process.Start("dd", [$"of={file}", "oflag=nocache", "conv=notrunc,fsync", "count=0", "status=none"]);
+            using var evict = Process.Start("dd",
+                [$"of={file}", "oflag=nocache", "conv=notrunc,fsync", "count=0", "status=none"]);
             evict.WaitForExit();
         }
 

@@ -70,7 +70,8 @@ if (args[0] == "--attach")
     using var running = new ServerUnderTest(int.Parse(args[2]), args[1]);
     foreach (Row row in rows)
     {
-        Console.WriteLine($"{row.Name,-16} {string.Join("  ", row.Measure(running, duration).Select(figure => $"{figure.Name} {Text(figure.Value)}"))}");
+        IEnumerable<string> figures = row.Measure(running, duration).Select(figure => $"{figure.Name} {Text(figure.Value)}");
+        Console.WriteLine($"{row.Name,-16} {string.Join("  ", figures)}");
     }
 
     return 0;
@@ -100,7 +101,8 @@ foreach (Row row in rows)
     {
         double? other = theirs.GetValueOrDefault(row.Name)?.FirstOrDefault(each => each.Name == figure.Name)?.Value;
         string ratio = other is > 0 ? $"{figure.Value / other:F2}x" : "";
-        Console.WriteLine($"| {row.Name} | {figure.Name} | {(other is { } value ? Text(value) : "")} | {Text(figure.Value)} | {ratio} |");
+        Console.WriteLine(
+            $"| {row.Name} | {figure.Name} | {(other is { } value ? Text(value) : "")} | {Text(figure.Value)} | {ratio} |");
     }
 }
 

@@ -5,8 +5,8 @@ using Quorate.ClientBench;
 
 // Compares Quorate.Client with dotnet-etcd at the same server:
 //   dotnet run -c Release --project bench/Quorate.ClientBench -- PATH_OF_ETCD [ROUNDS]
-// In each round, the libraries take turns with each kind of call for 20 ms. The table shows the better quartile of all rounds: other
-// processes on the machine can only make a result worse, and a single best round would be luck.
+// In each round, the libraries take turns with each kind of call for 20 ms. The table shows the better quartile of
+// all rounds: other processes on the machine can only make a result worse, and a single best round would be luck.
 const int Tasks = 16, Restarts = 5;
 TimeSpan time = TimeSpan.FromMilliseconds(20);
 int rounds = args.Length > 1 ? int.Parse(args[1], CultureInfo.InvariantCulture) : 200;
@@ -71,7 +71,8 @@ async Task InTurnsAsync(string name, int tasks, Func<int, int, Task> call)
             }
         })));
         Add(library, $"{name}s per second", true, calls / Stopwatch.GetElapsedTime(start).TotalSeconds);
-        Add(library, $"µs of processor time per {name}", false, (Environment.CpuUsage.TotalTime - used).TotalMicroseconds / calls);
+        Add(library, $"µs of processor time per {name}", false,
+            (Environment.CpuUsage.TotalTime - used).TotalMicroseconds / calls);
         Add(library, $"bytes allocated per {name}", false,
             (GC.GetTotalAllocatedBytes(precise: true) - allocated) / (double)calls);
     }

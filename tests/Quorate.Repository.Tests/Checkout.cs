@@ -9,6 +9,10 @@ internal static class Checkout
     public static IReadOnlyList<SourceFile> Sources { get; } =
         [.. Find("src", "*.cs").Select(path => new SourceFile(path, Read(path)))];
 
+    /// <summary>All C# files: those of the product, the tests, the benchmarks, the samples and the scripts.</summary>
+    public static IEnumerable<SourceFile> AllSources => Sources.Concat(((string[])["bench", "deploy", "samples", "tests"])
+        .SelectMany(folder => Find(folder, "*.cs")).Select(path => new SourceFile(path, Read(path))));
+
     public static string Read(string path) => File.ReadAllText(Path.Combine(Root, path));
 
     /// <summary>Returns the files below a folder, relative to the root, excluding build output.</summary>

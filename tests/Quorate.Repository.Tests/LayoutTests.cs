@@ -11,7 +11,7 @@ public sealed class LayoutTests
     public void Files_are_short() => AssertNone(Checkout.Sources.SelectMany(StyleRules.FindLongFile));
 
     [Fact]
-    public void Lines_are_short() => AssertNone(Checkout.Sources.SelectMany(StyleRules.FindLongLines));
+    public void Lines_are_short() => AssertNone(Checkout.AllSources.SelectMany(StyleRules.FindLongLines));
 
     [Fact]
     public void Conditional_expressions_are_not_nested() =>

@@ -37,7 +37,8 @@ public sealed partial class ReferenceTests
     {
         string[] pages =
         [
-            .. Directory.GetFiles(Checkout.Root, "*.md"), Path.Combine(Checkout.Root, "tests/server/Quorate.Simulation/planted-bugs.md"),
+            .. Directory.GetFiles(Checkout.Root, "*.md"),
+            Path.Combine(Checkout.Root, "tests/server/Quorate.Simulation/planted-bugs.md"),
             .. ((string[])["docs", "deploy", "spec"]).SelectMany(folder =>
                 Directory.GetFiles(Path.Combine(Checkout.Root, folder), "*.md")),
         ];

@@ -24,7 +24,8 @@ internal static class StyleRules
     /// </summary>
     public static IEnumerable<string> FindNestedConditionals(SourceFile file) => file.Syntax.DescendantNodes()
         .OfType<ConditionalExpressionSyntax>()
-        .Where(node => node.Ancestors().First(parent => parent is not ParenthesizedExpressionSyntax) is ConditionalExpressionSyntax)
+        .Where(node =>
+            node.Ancestors().First(parent => parent is not ParenthesizedExpressionSyntax) is ConditionalExpressionSyntax)
         .Select(file.Locate);
 
     public static IEnumerable<string> FindSharedFieldDeclarations(SourceFile file) => file.Syntax.DescendantNodes()

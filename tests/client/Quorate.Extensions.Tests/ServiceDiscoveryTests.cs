@@ -114,8 +114,10 @@ public sealed class ServiceDiscoveryTests
         await proxy.StartAsync();
         using var http = new HttpClient { BaseAddress = new Uri(proxy.Urls.First()) };
         Assert.Equal(System.Net.HttpStatusCode.NotFound, (await http.GetAsync("/items")).StatusCode);
-        await etcd.Client.PutAsync("proxy/ReverseProxy/Clusters/catalog", """{ "Destinations": { "all": { "Address": "http://catalog" } } }""");
-        await etcd.Client.PutAsync("proxy/ReverseProxy/Routes/items", """{ "ClusterId": "catalog", "Match": { "Path": "/items" } }""");
+        await etcd.Client.PutAsync("proxy/ReverseProxy/Clusters/catalog",
+            """{ "Destinations": { "all": { "Address": "http://catalog" } } }""");
+        await etcd.Client.PutAsync("proxy/ReverseProxy/Routes/items",
+            """{ "ClusterId": "catalog", "Match": { "Path": "/items" } }""");
         await Eventually.HoldsAsync(async () =>
         {
             HttpResponseMessage answer = await http.GetAsync("/items");

@@ -21,15 +21,19 @@ public sealed class CertificatePairTests : IDisposable
     [Theory]
     [InlineData("missing", "open {key}: no such file or directory")]
     [InlineData("empty", "tls: failed to find any PEM data in key input ({key})")]
-    [InlineData("encrypted", "tls: failed to parse private key: it is encrypted ({key}); \"openssl pkey -in {key} -out NEW\" writes it without its passphrase")]
+    [InlineData("encrypted", "tls: failed to parse private key: it is encrypted ({key}); "
+        + "\"openssl pkey -in {key} -out NEW\" writes it without its passphrase")]
     [InlineData("encrypted in the old form",
-        "tls: failed to parse private key: it is encrypted ({key}); \"openssl pkey -in {key} -out NEW\" writes it without its passphrase")]
+        "tls: failed to parse private key: it is encrypted ({key}); "
+        + "\"openssl pkey -in {key} -out NEW\" writes it without its passphrase")]
     [InlineData("of another pair", "tls: private key does not match public key or cannot be used (cert: {cert}, key: {key})")]
     [InlineData("of another kind", "tls: private key does not match public key or cannot be used (cert: {cert}, key: {key})")]
     [InlineData("a certificate", "tls: found a certificate rather than a key in the PEM for the private key ({key})")]
     [InlineData("for SSH", "tls: failed to parse private key: it is a key for SSH, not for TLS ({key})")]
-    [InlineData("public", "tls: failed to find PEM block with type ending in \"PRIVATE KEY\" in key input after skipping PEM blocks of the following types: [PUBLIC KEY] ({key})")]
-    [InlineData("swapped", "tls: failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may have been switched ({key})")]
+    [InlineData("public", "tls: failed to find PEM block with type ending in \"PRIVATE KEY\" in key input "
+        + "after skipping PEM blocks of the following types: [PUBLIC KEY] ({key})")]
+    [InlineData("swapped", "tls: failed to find certificate PEM data in certificate input, but did find a private key; "
+        + "PEM inputs may have been switched ({key})")]
     public void Each_kind_of_unusable_key_file_has_its_own_error_message(string kind, string expected)
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256), other = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -40,7 +44,8 @@ public sealed class CertificatePairTests : IDisposable
             "empty" => "",
             "encrypted" => key.ExportEncryptedPkcs8PrivateKeyPem("secret",
                 new PbeParameters(PbeEncryptionAlgorithm.Aes256Cbc, HashAlgorithmName.SHA256, 10)),
-            "encrypted in the old form" => "-----BEGIN EC PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\nAAAA\n-----END EC PRIVATE KEY-----\n",
+            "encrypted in the old form" => "-----BEGIN EC PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n"
+                + "DEK-Info: AES-128-CBC,00\n\nAAAA\n-----END EC PRIVATE KEY-----\n",
             "of another pair" => other.ExportPkcs8PrivateKeyPem(),
             "of another kind" => rsa.ExportRSAPrivateKeyPem(),
             "a certificate" => certificate,
@@ -92,7 +97,8 @@ public sealed class CertificatePairTests : IDisposable
     [InlineData("*.example", "example", false)]
     [InlineData("etcd_1", "etcd_1", true)]
     [InlineData("127.0.0.1", "127.0.0.1", false)]
-    public void A_certificate_name_must_match_the_whole_host_and_a_wildcard_matches_one_label(string name, string host, bool isMatched) =>
+    public void A_certificate_name_must_match_the_whole_host_and_a_wildcard_matches_one_label(
+        string name, string host, bool isMatched) =>
         Assert.Equal(isMatched, new CertificateNames([IPAddress.Parse("10.0.0.1")], [name]).Match(host));
 
     private string Write(ECDsa key)

@@ -295,7 +295,8 @@ public sealed class StoredIndexFileTests
     {
         // Only the first Keyspace of a backend loads the key index file, so this second one builds its index from all rows.
         var leases = new Leasing.Lessor(store.Backend, TimeProvider.System, 1);
-        string expected = IndexText.Of(new Keyspace(store.Backend, leases), leases), found = IndexText.Of(store.Keyspace, store.Leases);
+        string expected = IndexText.Of(new Keyspace(store.Backend, leases), leases);
+        string found = IndexText.Of(store.Keyspace, store.Leases);
         Assert.True(expected == found, $"{name}: expected\n{expected}\nfound\n{found}");
     }
 

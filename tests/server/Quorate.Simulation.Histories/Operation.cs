@@ -44,6 +44,7 @@ public sealed class Operation
     public bool HasChanged { get; set; }
 
     public override string ToString() =>
-        $"client {Client} {Kind} {Key}={Value} [{Begun.TotalSeconds:f3}, {Answered?.TotalSeconds:f3}] revision {Revision} mod {ModRevision}"
+        $"client {Client} {Kind} {Key}={Value} [{Begun.TotalSeconds:f3}, {Answered?.TotalSeconds:f3}] "
+        + $"revision {Revision} mod {ModRevision}"
         + (HasChanged ? " changed" : "");
 }

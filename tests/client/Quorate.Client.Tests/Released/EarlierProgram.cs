@@ -13,7 +13,8 @@ public sealed class EarlierProgram
     public async Task A_client_program_written_for_the_first_release_still_compiles_and_runs()
     {
         await using Quorate.Client.Tests.TestMember member = await Quorate.Client.Tests.TestMember.StartAsync();
-        await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = [member.Endpoint], CallTimeout = TimeSpan.FromSeconds(60) });
+        await using var client = new EtcdClient(
+            new EtcdClientOptions { Endpoints = [member.Endpoint], CallTimeout = TimeSpan.FromSeconds(60) });
         Assert.Equal(2, await client.PutAsync("k", "v", default));
         Assert.Equal(3, await client.PutAsync("k", "w", cancellation: default));
         Assert.Equal(1, (await client.RangeAsync("k", default)).Count);
@@ -36,7 +37,8 @@ public sealed class EarlierProgram
 
         await session.DisposeAsync();
         Assert.True(whileHeld.IsCancellationRequested);
-        await foreach (WatchBatch batch in client.WatchAsync("k", new WatchOptions { StartRevision = 2 }, stop.Token).WithCancellation(default))
+        await foreach (WatchBatch batch in client.WatchAsync("k", new WatchOptions { StartRevision = 2 }, stop.Token)
+            .WithCancellation(default))
         {
             Assert.Equal("v", batch.Events[0].Pair.ValueText);
             break;

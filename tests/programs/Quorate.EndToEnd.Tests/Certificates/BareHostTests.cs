@@ -46,7 +46,8 @@ public sealed class BareHostTests
         Assert.NotEmpty(libraries);
 
         // A private mount namespace hides the libraries from this process only.
-        string script = $"{string.Concat(libraries.Select(library => $"mount --bind /dev/null '{library}' && "))}exec \"$0\" version";
+        string script =
+            $"{string.Concat(libraries.Select(library => $"mount --bind /dev/null '{library}' && "))}exec \"$0\" version";
         Command run = await Command.RunAsync("unshare", ["--mount", "sh", "-c", script, program]);
         Assert.Equal((1, ""), (run.ExitCode, run.Output));
         Assert.StartsWith("OpenSSL is missing: install the package with libssl.so.3", run.Error);

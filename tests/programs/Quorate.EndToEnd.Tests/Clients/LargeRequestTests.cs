@@ -15,7 +15,8 @@ public sealed class LargeRequestTests
     public async Task Large_requests_succeed_directly_and_through_the_proxy_with_and_without_compression(bool isTraced)
     {
         Host other = Host.Loopback();
-        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], $"--enable-distributed-tracing={isTraced}",
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd],
+            $"--enable-distributed-tracing={isTraced}",
             "--distributed-tracing-sampling-rate=1000000", $"--distributed-tracing-address={other.Address}:2380");
         string direct = cluster.Members[0].Host.ClientUrl;
         await using var proxy = RunningProgram.Start(Programs.Etcd,

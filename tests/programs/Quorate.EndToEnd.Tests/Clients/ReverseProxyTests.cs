@@ -85,7 +85,8 @@ public sealed class ReverseProxyTests : IDisposable
         string address = Host.Loopback().Address, url = $"https://{address}:2379", peers = $"http://{address}:2380";
         await using RunningProgram member = RunningProgram.Start(Programs.Etcd,
         [
-            "--data-dir", Path.Combine(_folder, "data"), "--auto-tls", "--listen-client-urls", url, "--advertise-client-urls", url,
+            "--data-dir", Path.Combine(_folder, "data"), "--auto-tls",
+            "--listen-client-urls", url, "--advertise-client-urls", url,
             "--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers, "--initial-cluster", $"default={peers}",
         ]);
         await Eventually.HoldsAsync(() => Task.FromResult(
@@ -118,7 +119,8 @@ public sealed class ReverseProxyTests : IDisposable
         string large = new('x', LargeValue);
         Assert.Equal((0, "OK\n"), await OfAsync(ctl.TryWithInputAsync(large, "put", "large")));
         Assert.Equal(large, (await ctl.RunAsync("get", "large", "--print-value-only")).TrimEnd());
-        await using (RunningProgram watch = RunningProgram.Start(ctl.Program, [$"--endpoints={ctl.Endpoints}", "watch", "a", "--rev=1"]))
+        await using (RunningProgram watch =
+            RunningProgram.Start(ctl.Program, [$"--endpoints={ctl.Endpoints}", "watch", "a", "--rev=1"]))
         {
             await Eventually.HoldsAsync(() => Task.FromResult(watch.Output == "PUT\na\n1\n"), () => watch.Output);
         }

@@ -16,7 +16,8 @@ public sealed class BackupTests : IDisposable
     [InlineData("3.5", Traits = [Needs.Key, Needs.Interop])]
     public async Task A_backup_continues_across_a_restart_a_compaction_and_a_restore_of_the_cluster(string version)
     {
-        await using TestCluster cluster = await TestCluster.StartAsync([version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd")]);
+        await using TestCluster cluster =
+            await TestCluster.StartAsync([version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd")]);
         ClusterMember member = cluster.Members[0];
         Ctl ctl = Ctl.To(member) with { Options = ["--command-timeout=60s"] };
         await ctl.RunAsync("put", "a", "1");

@@ -31,7 +31,8 @@ public sealed partial class DocumentTests : IAsyncDisposable
         Assert.Equal(count, blocks.Length);
         var environment = new Dictionary<string, string>
         {
-            ["PATH"] = $"{Path.GetDirectoryName(Programs.Etcd)}:{Path.GetDirectoryName(Programs.Etcdctl)}:{Environment.GetEnvironmentVariable("PATH")}",
+            ["PATH"] = $"{Path.GetDirectoryName(Programs.Etcd)}:{Path.GetDirectoryName(Programs.Etcdctl)}:"
+                + Environment.GetEnvironmentVariable("PATH"),
         };
         foreach (string block in blocks)
         {

@@ -44,7 +44,8 @@ public sealed partial record Printed(string Output, string Error, int ExitCode)
         {
             output = output.Replace("\"Revision\" : 0\n", "", StringComparison.Ordinal);
             return !words.Contains("--hex") ? output : Lease().Replace(output, match =>
-                $"{match.Groups[1].Value}{long.Parse(match.Groups[2].Value, System.Globalization.CultureInfo.InvariantCulture):x16}\n");
+                $"{match.Groups[1].Value}"
+                + $"{long.Parse(match.Groups[2].Value, System.Globalization.CultureInfo.InvariantCulture):x16}\n");
         }
 
         return output;
@@ -88,7 +89,8 @@ public sealed partial record Printed(string Output, string Error, int ExitCode)
     [GeneratedRegex(@"\b[0-9]+(\.[0-9]+)?(ms|µs|s)\b")]
     private static partial Regex Time();
 
-    [GeneratedRegex("(\"(?:dbSize|dbSizeInUse|raftIndex|raftAppliedIndex|raftTerm|raft_term|ttl|TTL)\":|\"(?:DBSize|DBSizeInUse|RaftIndex|RaftAppliedIndex|RaftTerm|TTL)\" : )[0-9]+")]
+    [GeneratedRegex("(\"(?:dbSize|dbSizeInUse|raftIndex|raftAppliedIndex|raftTerm|raft_term|ttl|TTL)\":|"
+        + "\"(?:DBSize|DBSizeInUse|RaftIndex|RaftAppliedIndex|RaftTerm|TTL)\" : )[0-9]+")]
     private static partial Regex Varying();
 
     [GeneratedRegex("((?:true|false), (?:true|false)), [0-9]+, [0-9]+, [0-9]+, ")]

@@ -101,14 +101,16 @@ public sealed partial class SameOfflineOutput
     {
         // The file listing omits member/history, because only Quorate's etcdutl writes that file.
         Command command = await Command.RunAsync("bash",
-            ["-c", $"cd '{folder.FullName}' && cp -r files work && cd work && '{etcdutl}' {line}; code=$?; find . ! -path '*/member/history' | LC_ALL=C sort >&2; rm -r ../work; exit $code"]);
+            ["-c", $"cd '{folder.FullName}' && cp -r files work && cd work && '{etcdutl}' {line}; code=$?; "
+                + "find . ! -path '*/member/history' | LC_ALL=C sort >&2; rm -r ../work; exit $code"]);
         string output = command.Output.StartsWith("Usage:", StringComparison.Ordinal)
             || command.Output.Contains("\nUsage:", StringComparison.Ordinal)
             ? "HELP\n" : Keys().Replace(Version().Replace(command.Output, ""), "$1N");
         string error = Usage().Replace(Place().Replace(Detail().Replace(command.Error, ""), "$1"), "HELP\n");
 
         // Go's etcdutl leaves a partial directory behind when it rejects a file. Quorate's leaves nothing.
-        return $"{command.ExitCode}\n{output}{(command.ExitCode != 0 && etcdutl != Programs.Etcdutl ? Restored().Replace(error, "") : error)}";
+        return $"{command.ExitCode}\n{output}"
+            + $"{(command.ExitCode != 0 && etcdutl != Programs.Etcdutl ? Restored().Replace(error, "") : error)}";
     }
 
     /// <summary>Matches the details that only Quorate adds to an error.</summary>

@@ -45,7 +45,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
                     && contents.All(each => each.Compactions.Scheduled == each.Compactions.Finished);
             },
             () => $"the members are at {contents[0].Index} and {contents[1].Index}");
-        output.WriteLine($"etcd {rules.Version}, seed {seed}: {counts.Values.Sum(count => count.Done)} requests done, {counts.Values.Sum(count => count.Refused)} refused; "
+        output.WriteLine($"etcd {rules.Version}, seed {seed}: {counts.Values.Sum(count => count.Done)} requests done, "
+            + $"{counts.Values.Sum(count => count.Refused)} refused; "
             + string.Join(", ", counts.Select(count => $"{count.Key} {count.Value.Done}+{count.Value.Refused}")));
         string differences = Compare(contents[0], contents[1], rules.Minor);
         Assert.True(differences.Length == 0, $"seed {seed}, Go's and ours:{differences}");
@@ -189,7 +190,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         }
         catch (RpcException error) when (side.Member.Program is { HasExited: true } ended)
         {
-            throw new InvalidOperationException($"{side.Member.Name} has ended after {string.Join('\n', _recent)}\n{ended.Ending}",
+            throw new InvalidOperationException(
+                $"{side.Member.Name} has ended after {string.Join('\n', _recent)}\n{ended.Ending}",
                 error);
         }
     }
@@ -278,7 +280,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
             {
                 text.Append($"\n{Encoding.ASCII.GetString(bucket)}: {different.Length} of {left.Count} differ");
                 text.AppendJoin("", different.Take(5)
-                    .Select(key => $"\n  {key}: {left.GetValueOrDefault(key) ?? "none"} and {right.GetValueOrDefault(key) ?? "none"}"));
+                    .Select(key =>
+                        $"\n  {key}: {left.GetValueOrDefault(key) ?? "none"} and {right.GetValueOrDefault(key) ?? "none"}"));
             }
         }
 

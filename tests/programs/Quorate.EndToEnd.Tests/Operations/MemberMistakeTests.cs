@@ -81,9 +81,11 @@ public sealed class MemberMistakeTests
         await using ClusterMember learner = Machine("m2");
         learner.ExtraArguments.Add("--quota-backend-bytes=100000000");
 
-        learner.Join(await Ctl.To(cluster.Members[0]).RunAsync("member", "add", "m2", "--learner", $"--peer-urls={learner.Host.PeerUrl}"));
+        learner.Join(await Ctl.To(cluster.Members[0])
+            .RunAsync("member", "add", "m2", "--learner", $"--peer-urls={learner.Host.PeerUrl}"));
 
-        Assert.EndsWith("--quota-backend-bytes=200000000", (await learner.LineAsync("lower quota"))["remedy"], StringComparison.Ordinal);
+        Assert.EndsWith("--quota-backend-bytes=200000000", (await learner.LineAsync("lower quota"))["remedy"],
+            StringComparison.Ordinal);
     }
 
     [Theory]
@@ -113,7 +115,8 @@ public sealed class MemberMistakeTests
         await cluster.Members[2].KillAsync();
         await cluster.Members[0].LineAsync("peer became inactive");
 
-        Command adding = await ctl.TryAsync("member", "add", "m4", add), removing = await ctl.TryAsync("member", "remove", second);
+        Command adding = await ctl.TryAsync("member", "add", "m4", add);
+        Command removing = await ctl.TryAsync("member", "remove", second);
 
         Assert.All([adding, removing], refused =>
         {

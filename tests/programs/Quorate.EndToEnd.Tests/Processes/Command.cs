@@ -38,7 +38,8 @@ public sealed record Command(int ExitCode, string Output, string Error)
         catch (OperationCanceledException)
         {
             process.Kill();
-            Assert.Fail($"{path} {string.Join(' ', arguments)} did not end within {seconds} s. It said:\n{await output}{await error}");
+            Assert.Fail($"{path} {string.Join(' ', arguments)} did not end within {seconds} s. "
+                + $"It said:\n{await output}{await error}");
         }
 
         return new Command(process.ExitCode, await output, await error);

@@ -36,12 +36,13 @@ public static class Programs
     /// <summary>Returns the path of a sample program that was built together with the tests.</summary>
     public static string Sample(string name) => Built("samples", name);
 
-    /// <summary>Returns the path of a program that was built together with the tests, and so is not a native executable.</summary>
+    /// <summary>Returns the path of a program that was built with the tests, and so is not a native executable.</summary>
     public static string Built(string folder, string name)
     {
         string configuration = typeof(Programs).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
             .Single(attribute => attribute.Key == "Configuration").Value!;
-        return Path.Combine(Root, folder, name, "bin", configuration, "net10.0", OperatingSystem.IsWindows() ? $"{name}.exe" : name);
+        return Path.Combine(Root, folder, name, "bin", configuration, "net10.0",
+            OperatingSystem.IsWindows() ? $"{name}.exe" : name);
     }
 
     /// <summary>The folder of the repository.</summary>

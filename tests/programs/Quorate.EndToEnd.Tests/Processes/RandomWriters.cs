@@ -21,7 +21,8 @@ public sealed class RandomWriters : IAsyncDisposable
     public RandomWriters(IReadOnlyList<ClusterMember> members, int seed, int writers = 4)
     {
         _members = members;
-        _writers = [.. Enumerable.Range(0, writers).Select(number => Task.Run(() => WriteAsync(number, new Random(seed + number))))];
+        _writers = [.. Enumerable.Range(0, writers)
+            .Select(number => Task.Run(() => WriteAsync(number, new Random(seed + number))))];
     }
 
     /// <summary>Acknowledged puts.</summary>

@@ -26,13 +26,15 @@ public static partial class Remedies
     public static async Task<IReadOnlyDictionary<string, string>> FailureAsync(this ClusterMember member)
     {
         Assert.Equal(1, await member.Program!.ExitAsync());
-        return Fields(member.Program.Output.Split('\n').Last(line => line.Contains("\"level\":\"fatal\"", StringComparison.Ordinal)));
+        return Fields(member.Program.Output.Split('\n')
+            .Last(line => line.Contains("\"level\":\"fatal\"", StringComparison.Ordinal)));
     }
 
     /// <summary>Runs the etcdctl commands of a remedy in order, and returns the output of the last one.</summary>
     public static async Task<string> FollowAsync(this Ctl ctl, string remedy)
     {
-        string[][] commands = [.. Quoted(remedy).Select(text => text.Split(' ')).Where(words => words is ["etcdctl", _, _, _, ..])];
+        string[][] commands =
+            [.. Quoted(remedy).Select(text => text.Split(' ')).Where(words => words is ["etcdctl", _, _, _, ..])];
         Assert.NotEmpty(commands);
         string output = "";
         foreach (string[] words in commands)

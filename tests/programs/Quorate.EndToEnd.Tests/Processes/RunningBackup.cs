@@ -18,7 +18,8 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
     public void Start(params string[] options)
     {
         _outputs.Add(Program?.Output ?? "");
-        Program = RunningProgram.Start(Programs.Etcdutl, ["backup", "run", "--to", folder, "--save-interval=200ms", .. source, .. options]);
+        Program = RunningProgram.Start(Programs.Etcdutl,
+            ["backup", "run", "--to", folder, "--save-interval=200ms", .. source, .. options]);
     }
 
     public Task<Command> RunAsync(string command, params string[] options) =>
@@ -36,7 +37,8 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
     public async Task HasAsync(long revision)
     {
         IReadOnlyList<(long From, long To)> parts = [];
-        await Eventually.HoldsAsync(async () => (parts = await ListAsync()).Any(part => part.From <= revision && revision <= part.To),
+        await Eventually.HoldsAsync(
+            async () => (parts = await ListAsync()).Any(part => part.From <= revision && revision <= part.To),
             () => $"revision {revision} is not in the backup, which has {string.Join(", ", parts)}:\n{Output}");
     }
 

@@ -87,7 +87,8 @@ public sealed class WriteLoad : IAsyncDisposable
             () => $"no reads through {member.Name}: {member.Program?.Output}");
         string[] lost = [.. Acknowledged.Where(pair => found.GetValueOrDefault(pair.Key) != pair.Value).Select(pair => pair.Key)
             .Order()];
-        Assert.True(lost.Length == 0, $"{member.Name} lost {lost.Length} of {Acknowledged.Count}: {string.Join(' ', lost.Take(10))}");
+        Assert.True(lost.Length == 0,
+            $"{member.Name} lost {lost.Length} of {Acknowledged.Count}: {string.Join(' ', lost.Take(10))}");
     }
 
     public async ValueTask DisposeAsync() => await StopAsync();

@@ -31,7 +31,8 @@ public sealed class InterruptedBackupTests : IAsyncDisposable
         await Command.OutputAsync("mount", ["-t", "tmpfs", "-o", "size=96m,mode=0700", "quorate-backup", Disk]);
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             "--heartbeat-interval=50", "--election-timeout=500");
-        await using var backup = new RunningBackup($"{Disk}/backup", "--endpoints", Ctl.EndpointsOf(cluster.Members), "--base-interval=5s");
+        await using var backup =
+            new RunningBackup($"{Disk}/backup", "--endpoints", Ctl.EndpointsOf(cluster.Members), "--base-interval=5s");
         await using var writers = new RandomWriters(cluster.Members, _random.Next());
         backup.Start();
         for (int number = 0; number < Number("QUORATE_BACKUP_INTERRUPTIONS", 8); number++)
@@ -52,12 +53,14 @@ public sealed class InterruptedBackupTests : IAsyncDisposable
         Command verified = await backup.RunAsync("verify");
         Assert.True(verified.ExitCode == 0, verified.Error);
         await Parallel.ForAsync(0, Number("QUORATE_BACKUP_RESTORES", 20), new ParallelOptions { MaxDegreeOfParallelism = 2 },
-            async (number, _) => await AssertRestoredAsync(backup, history, number == 0 ? first : number == 1 ? last : NextLong(first, last)));
+            async (number, _) => await AssertRestoredAsync(backup, history,
+                number == 0 ? first : number == 1 ? last : NextLong(first, last)));
         await FindFlippedBitsAsync(backup);
     }
 
     private static int Number(string variable, int standard) =>
-        int.TryParse(Environment.GetEnvironmentVariable(variable), CultureInfo.InvariantCulture, out int number) ? number : standard;
+        int.TryParse(Environment.GetEnvironmentVariable(variable), CultureInfo.InvariantCulture, out int number)
+            ? number : standard;
 
     private long NextLong(long from, long to)
     {
@@ -91,7 +94,8 @@ public sealed class InterruptedBackupTests : IAsyncDisposable
                 int before = backup.Program!.Output.Length;
                 await FillDiskAsync();
                 await Eventually.HoldsAsync(() => Task.FromResult(
-                    backup.Program.Output[before..].Contains("No space left", StringComparison.OrdinalIgnoreCase)), () => backup.Output);
+                    backup.Program.Output[before..].Contains("No space left", StringComparison.OrdinalIgnoreCase)),
+                        () => backup.Output);
                 File.Delete($"{Disk}/filler");
                 break;
         }
@@ -138,7 +142,8 @@ public sealed class InterruptedBackupTests : IAsyncDisposable
             int bit = 1 << _random.Next(8);
             Flip(path, place, bit);
             Command found = await backup.RunAsync("verify");
-            Assert.True(found.ExitCode == 1 && found.Error.Contains(path.Replace(".gz", "", StringComparison.Ordinal), StringComparison.Ordinal),
+            Assert.True(found.ExitCode == 1
+                && found.Error.Contains(path.Replace(".gz", "", StringComparison.Ordinal), StringComparison.Ordinal),
                 $"bit {bit} of byte {place} of {path}: {found}");
             Flip(path, place, bit);
         }

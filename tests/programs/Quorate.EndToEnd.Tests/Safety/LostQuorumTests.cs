@@ -125,7 +125,8 @@ public sealed class LostQuorumTests
             await Ctl.To(voter).RunAsync("put", $"k{key}", $"{key}", LongTimeout);
         }
 
-        await Ctl.To(learner).UntilAsync(output => output.Split('\n').Length > 2 * Keys, "get", "k", "--prefix", "--consistency=s");
+        await Ctl.To(learner).UntilAsync(output => output.Split('\n').Length > 2 * Keys,
+            "get", "k", "--prefix", "--consistency=s");
         await voter.KillAsync();
         await learner.KillAsync();
 

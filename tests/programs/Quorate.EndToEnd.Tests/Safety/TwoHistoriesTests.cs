@@ -74,7 +74,8 @@ public sealed class TwoHistoriesTests
         survivor.Restart();
 
         await Task.WhenAll(cluster.Members.Select(member => member.LineAsync(Refused)));
-        Assert.StartsWith("history mismatch", (await survivor.LineAsync("of another cluster"))["error"], StringComparison.Ordinal);
+        Assert.StartsWith("history mismatch", (await survivor.LineAsync("of another cluster"))["error"],
+            StringComparison.Ordinal);
         Assert.DoesNotContain("ready to serve", survivor.Program!.Output, StringComparison.Ordinal);
         Assert.Equal("key\nsecond\n", await Ctl.To(cluster.Members[1]).RunAsync("get", "key"));
 
@@ -226,7 +227,8 @@ public sealed class TwoHistoriesTests
     private static async Task RestoreAllAsync(string restore, TestCluster cluster)
     {
         string snapshot = $"{cluster.Members[0].DataDirectory}.db";
-        await Ctl.To(cluster.Members[0]).UntilAsync(output => output.Contains("\"storageVersion\":\"3.7", StringComparison.Ordinal),
+        await Ctl.To(cluster.Members[0]).UntilAsync(
+            output => output.Contains("\"storageVersion\":\"3.7", StringComparison.Ordinal),
             "endpoint", "status", "--write-out=json");
         await Ctl.To(cluster.Members[0]).RunAsync("snapshot", "save", snapshot);
         foreach (ClusterMember member in cluster.Members)

@@ -29,7 +29,9 @@ internal sealed class GatewayTarget : Target
 
     public override IEnumerable<byte[]> Samples() =>
     [
-        Of(0, """{"compare":[{"result":"EQUAL","target":"VALUE","key":"YQ==","value":"Yg=="}],"success":[{"requestPut":{"key":"YQ==","value":"Yg==","lease":"12"}}],"failure":[{"request_range":{"key":"YQ==","limit":"5"}}]}"""),
+        Of(0, """{"compare":[{"result":"EQUAL","target":"VALUE","key":"YQ==","value":"Yg=="}],"success":"""
+            + """[{"requestPut":{"key":"YQ==","value":"Yg==","lease":"12"}}],"failure":"""
+            + """[{"request_range":{"key":"YQ==","limit":"5"}}]}"""),
         Of(1, """{"create_request":{"key":"YQ==","range_end":"Yg==","filters":["NOPUT"],"start_revision":"3"}}"""),
         Of(2, """{"key":"YQ==","sort_order":"DESCEND","sort_target":1,"serializable":true}"""),
         Of(5, """{"name":"r","perm":{"permType":"READWRITE","key":"YQ=="}}"""),

@@ -25,9 +25,11 @@ internal sealed class OptionsTarget : Target, IDisposable
 
     public override IEnumerable<byte[]> Samples() =>
     [
-        Of(0, "--name\nm1\n--data-dir=/d\n--listen-peer-urls\nhttp://1.2.3.4:2380\n--initial-cluster\nm1=http://1.2.3.4:2380\n--heartbeat-interval=100\nETCD_LOG_LEVEL=debug"),
+        Of(0, "--name\nm1\n--data-dir=/d\n--listen-peer-urls\nhttp://1.2.3.4:2380\n"
+            + "--initial-cluster\nm1=http://1.2.3.4:2380\n--heartbeat-interval=100\nETCD_LOG_LEVEL=debug"),
         Of(0, "--feature-gates=CompactHashCheck=true\n--auto-compaction-retention=1h\n--quota-backend-bytes=100"),
-        Of(1, "name: m1\ndata-dir: /d\nlisten-peer-urls: http://1.2.3.4:2380\nclient-transport-security:\n  cert-file: a\n  client-cert-auth: true\n"),
+        Of(1, "name: m1\ndata-dir: /d\nlisten-peer-urls: http://1.2.3.4:2380\n"
+            + "client-transport-security:\n  cert-file: a\n  client-cert-auth: true\n"),
         Of(1, "{\"name\": \"m1\", \"snapshot-count\": 10, \"log-outputs\": [\"stderr\"]}"),
     ];
 

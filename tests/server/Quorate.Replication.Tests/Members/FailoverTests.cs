@@ -231,9 +231,11 @@ public sealed class FailoverTests
     private static (VirtualMember Leader, VirtualMember[] Followers) Start(VirtualCluster cluster)
     {
         cluster.Machines.ForEach(machine => machine.Start());
-        cluster.Until(() => cluster.Machines.TrueForAll(machine => machine.Running is { IsReady: true, Cluster.Version: not null }));
+        cluster.Until(() =>
+            cluster.Machines.TrueForAll(machine => machine.Running is { IsReady: true, Cluster.Version: not null }));
         cluster.RunFor(TimeSpan.FromSeconds(1));
-        return (cluster.Leader, [.. cluster.Machines.Where(machine => machine != cluster.Leader).OrderBy(each => each.Running.Id)]);
+        return (cluster.Leader,
+            [.. cluster.Machines.Where(machine => machine != cluster.Leader).OrderBy(each => each.Running.Id)]);
     }
 
     private static void ReportStopped(VirtualMember stopped, IEnumerable<VirtualMember> observers)

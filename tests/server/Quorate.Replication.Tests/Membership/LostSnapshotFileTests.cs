@@ -47,7 +47,8 @@ public sealed class LostSnapshotFileTests
         using (Backend backend = Backend.Open(_options.Files, _options.DatabasePath))
         {
             backend.Delete(Buckets.Members, [.. "2"u8]);
-            backend.Put(Buckets.Members, [.. "1"u8], new ClusterMember(1, [_cluster[0].PeerUrl], "a", ["http://a"], false).ToJson());
+            backend.Put(Buckets.Members, [.. "1"u8],
+                new ClusterMember(1, [_cluster[0].PeerUrl], "a", ["http://a"], false).ToJson());
             backend.Commit();
         }
 

@@ -37,7 +37,8 @@ public sealed class EarlyEndTests
         try
         {
             RunningMember member = await RunningMember.StartAsync(options,
-                new PeerTransport(new SocketsHttpHandler(), TimeProvider.System), CancellationToken.None, made => starting = made);
+                new PeerTransport(new SocketsHttpHandler(), TimeProvider.System), CancellationToken.None,
+                made => starting = made);
 
             Assert.Equal("removed", await member.Stopped.WaitAsync(TimeSpan.FromSeconds(60)));
             Assert.False(wasEnding);

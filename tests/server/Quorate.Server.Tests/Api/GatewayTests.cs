@@ -25,8 +25,10 @@ public sealed class GatewayTests : IAsyncLifetime
     {
         // Some base64 encoders insert line breaks, including one at the end.
         await PostAsync("/v3/kv/put", """{"key":"YQ==\n","value":"M\r\nw"}""");
-        string header = $"\"cluster_id\":\"{_server.Member.ClusterId}\",\"member_id\":\"{_server.Member.Id}\",\"revision\":\"2\",\"raft_term\":\"{_server.Member.Term}\"";
-        Assert.Equal($$$"""{"header":{{{{header}}}},"kvs":[{"key":"YQ==","create_revision":"2","mod_revision":"2","version":"1","value":"Mw=="}],"count":"1"}""",
+        string header = $"\"cluster_id\":\"{_server.Member.ClusterId}\",\"member_id\":\"{_server.Member.Id}\","
+            + $"\"revision\":\"2\",\"raft_term\":\"{_server.Member.Term}\"";
+        Assert.Equal($$$"""{"header":{{{{header}}}},"kvs":"""
+            + """[{"key":"YQ==","create_revision":"2","mod_revision":"2","version":"1","value":"Mw=="}],"count":"1"}""",
             await PostAsync("/v3/kv/range", """{"key":"YQ=="}"""));
         Assert.Equal($$$"""{"header":{{{{header}}}}}""", await PostAsync("/v3/kv/range", """{"key":"eg"}"""));
     }
@@ -61,7 +63,8 @@ public sealed class GatewayTests : IAsyncLifetime
 
     [Theory]
     [InlineData("""{"key":"AA==","rangeEnd":"AA==","limit":1,"sort_order":2,"sort_target":"MOD"}""", "b")]
-    [InlineData("""{"key":"AA==","range_end":"AA==","limit":"1","sortOrder":"ASCEND","sort_target":3,"unknown":{"x":[1,2]}}""", "a")]
+    [InlineData("""{"key":"AA==","range_end":"AA==","limit":"1","sortOrder":"ASCEND","sort_target":3,"unknown":{"x":[1,2]}}""",
+        "a")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":1,"sort_order":"NO_SUCH_ORDER","revision":null} trailing""", "a")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":"1.0","revision":"-0","max_mod_revision":"1e2"}""", "a")]
     public async Task Requests_may_use_any_JSON_spelling_of_names_numbers_and_enums(string json, string expected)
@@ -79,8 +82,10 @@ public sealed class GatewayTests : IAsyncLifetime
     [InlineData("/v3/kv/range", "", 400, """{"code":3,"message":"etcdserver: key is not provided"}""")]
     [InlineData("/v3/lease/revoke", """{"ID":"999"}""", 404, """{"code":5,"message":"etcdserver: requested lease not found"}""")]
     [InlineData("/v3/kv/lease/revoke", """{"ID":999}""", 404, """{"code":5,"message":"etcdserver: requested lease not found"}""")]
-    [InlineData("/v3/kv/compaction", """{"revision":"100"}""", 400, """{"code":11,"message":"etcdserver: mvcc: required revision is a future revision"}""")]
-    [InlineData("/v3/auth/authenticate", """{"name":"x"}""", 400, """{"code":9,"message":"etcdserver: authentication is not enabled"}""")]
+    [InlineData("/v3/kv/compaction", """{"revision":"100"}""", 400,
+        """{"code":11,"message":"etcdserver: mvcc: required revision is a future revision"}""")]
+    [InlineData("/v3/auth/authenticate", """{"name":"x"}""", 400,
+        """{"code":9,"message":"etcdserver: authentication is not enabled"}""")]
     [InlineData("/v3/kv/range", """{"key":""", 400, """{"code":3,"message":"unexpected EOF"}""")]
     [InlineData("/v3/lock/unlock", "{}", 500, """{"code":2,"message":"etcdserver: key is not provided"}""")]
     [InlineData("/v3/election/proclaim", "{}", 500, """{"code":2,"message":"\"leader\" field must be provided"}""")]
@@ -204,7 +209,8 @@ public sealed class GatewayTests : IAsyncLifetime
     public async Task A_stream_that_fails_immediately_returns_an_HTTP_error_status_and_a_nested_error_object()
     {
         await EnableAuthAsync();
-        using HttpResponseMessage response = await _server.Http.PostAsync("/v3/lease/keepalive", new StringContent("""{"ID":"1"}"""));
+        using HttpResponseMessage response =
+            await _server.Http.PostAsync("/v3/lease/keepalive", new StringContent("""{"ID":"1"}"""));
         Assert.Equal(400, (int)response.StatusCode);
         Assert.Equal("{\"error\":{\"code\":3,\"message\":\"etcdserver: user name is empty\"}}\n",
             await response.Content.ReadAsStringAsync());
@@ -290,7 +296,8 @@ public sealed class GatewayTests : IAsyncLifetime
         await PostAsync("/v3/auth/user/add", """{"name":"root","password":"p"}""");
         await PostAsync("/v3/auth/user/grant", """{"user":"root","role":"root"}""");
         await PostAsync("/v3/auth/enable", "{}");
-        using JsonDocument answer = JsonDocument.Parse(await PostAsync("/v3/auth/authenticate", """{"name":"root","password":"p"}"""));
+        using JsonDocument answer =
+            JsonDocument.Parse(await PostAsync("/v3/auth/authenticate", """{"name":"root","password":"p"}"""));
         return answer.RootElement.GetProperty("token").GetString()!;
     }
 

@@ -15,7 +15,8 @@ internal sealed class HangingFiles : IFileSystem
     public void Recover() => _answers.Set();
 
     public IFile Open(string path, OpenMode mode) =>
-        path.EndsWith(".wal", StringComparison.Ordinal) ? new HangingFile(_files.Open(path, mode), _answers) : _files.Open(path, mode);
+        path.EndsWith(".wal", StringComparison.Ordinal) ? new HangingFile(_files.Open(path, mode), _answers)
+            : _files.Open(path, mode);
 
     public bool FileExists(string path) => _files.FileExists(path);
 

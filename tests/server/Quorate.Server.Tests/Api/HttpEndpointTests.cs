@@ -15,7 +15,8 @@ public sealed class HttpEndpointTests
     public async Task A_healthy_member_returns_etcds_version_health_and_debug_responses()
     {
         await using TestServer server = await TestServer.StartAsync();
-        Assert.Equal((200, """{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}"""), await GetAsync(server, "/version"));
+        Assert.Equal((200, """{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}"""),
+            await GetAsync(server, "/version"));
         Assert.Equal((200, """{"health":"true","reason":""}"""), await GetAsync(server, "/health"));
         Assert.Equal((200, "ok\n"), await GetAsync(server, "/livez"));
         Assert.Equal((200, "[+]serializable_read ok\n[+]progress ok\nok\n"), await GetAsync(server, "/livez?verbose"));
@@ -90,7 +91,8 @@ public sealed class HttpEndpointTests
         Assert.Equal(200, (await GetAsync(server, "/health?exclude=NOSPACE&exclude=CORRUPT")).Status);
         (int status, string body) = await GetAsync(server, "/readyz");
         Assert.Equal(503, status);
-        Assert.Equal("[-]data_corruption failed: alarm activated: CORRUPT\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\n"
+        Assert.Equal("[-]data_corruption failed: alarm activated: CORRUPT\n[+]serializable_read ok\n"
+            + "[+]linearizable_read ok\n[+]non_learner ok\n"
             + "[+]disk ok\n[+]log_output ok\n[+]progress ok\n\n", body);
         Assert.Equal((200, "[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\n"
             + "[+]disk ok\n[+]log_output ok\n[+]progress ok\nok\n"),

@@ -120,7 +120,8 @@ public sealed class StallTests
 
         duration = TimeSpan.FromSeconds(7);
 
-        Assert.Equal((503, "[-]log_output failed: log has made no progress for 7s\n\n"), await GetAsync(server, "/readyz/log_output"));
+        Assert.Equal((503, "[-]log_output failed: log has made no progress for 7s\n\n"),
+            await GetAsync(server, "/readyz/log_output"));
         Assert.Equal(200, (await GetAsync(server, "/livez")).Status);
         Assert.NotEqual("0", StalledSince(server, "log_output"));
     }

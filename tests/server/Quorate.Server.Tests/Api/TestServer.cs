@@ -106,7 +106,8 @@ public sealed class TestServer : IAsyncDisposable
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.Limits.MaxRequestBodySize = null;
-            kestrel.Listen(LocalSocket.In(directory, "h1"), endpoint => (listeners["h1"] = endpoint).Protocols = HttpProtocols.Http1);
+            kestrel.Listen(LocalSocket.In(directory, "h1"),
+                endpoint => (listeners["h1"] = endpoint).Protocols = HttpProtocols.Http1);
             kestrel.Listen(LocalSocket.In(directory, "h2"), endpoint =>
             {
                 listeners["h2"] = endpoint;

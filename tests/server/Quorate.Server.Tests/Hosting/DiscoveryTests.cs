@@ -87,7 +87,8 @@ public sealed class DiscoveryTests
         await client.GrantRoleAsync("root", "root", cancellation: TestContext.Current.CancellationToken);
         await client.EnableAuthAsync(TestContext.Current.CancellationToken);
         using var log = new RecordedLog();
-        Task<string> Find(int number) => RegisterAsync(number, place, log, "--discovery-user=root", "--discovery-password=secret");
+        Task<string> Find(int number) =>
+            RegisterAsync(number, place, log, "--discovery-user=root", "--discovery-password=secret");
 
         Task<string> first = Find(1);
         await log.LineAsync("waiting for peers from discovery service");

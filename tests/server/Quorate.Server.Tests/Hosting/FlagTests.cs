@@ -148,10 +148,12 @@ public sealed class FlagTests : IDisposable
     [Fact]
     public void Setting_a_flag_under_both_its_old_and_its_new_name_is_rejected()
     {
-        Assert.Equal("cannot set --experimental-corrupt-check-time and --corrupt-check-time at the same time, please use --corrupt-check-time only",
+        Assert.Equal("cannot set --experimental-corrupt-check-time and --corrupt-check-time at the same time, "
+            + "please use --corrupt-check-time only",
             Assert.Throws<OptionsException>(() => Parse(["--experimental-corrupt-check-time=1s",
                 "--corrupt-check-time=2s"])).Message);
-        Assert.StartsWith("cannot specify both flags: --experimental-initial-corrupt-check=true and --feature-gates=InitialCorruptCheck=false at the same time",
+        Assert.StartsWith("cannot specify both flags: --experimental-initial-corrupt-check=true and "
+            + "--feature-gates=InitialCorruptCheck=false at the same time",
             Assert.Throws<OptionsException>(() => Parse(["--experimental-initial-corrupt-check",
                 "--feature-gates=InitialCorruptCheck=false"])).Message);
     }

@@ -79,7 +79,8 @@ public sealed class TracingTests : IDisposable
             """ "request count":0,"request size":3,"response count":1, """,
             """ "request count":2, """,
             $""" "request content":"{Txn}" """,
-            """ "response type":"/etcdserverpb.Auth/UserAdd","request count":-1,"request size":-1,"response count":-1,"response size":-1, """,
+            """ "response type":"/etcdserverpb.Auth/UserAdd","request count":-1,"request size":"""
+            + """-1,"response count":-1,"response size":-1, """,
             """ put:<key:\"a\" value_size:6>","response":"size:4" """,
             $" txn:<{Txn}>",
             """ "prefix":"read-only range ","request":"key:\"a\"","response":"range_response_count:1 """,

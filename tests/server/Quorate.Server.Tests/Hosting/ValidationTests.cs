@@ -17,7 +17,8 @@ public sealed class ValidationTests
             "improperly formatted log rotation config: unexpected end of JSON input" },
         {
             "--enable-log-rotation --log-outputs=x --log-rotation-config-json={\"maxsize\":\"a\"}",
-            "invalid log rotation config: json: cannot unmarshal string into Go struct field logRotationConfig.Logger.maxsize of type int"
+            "invalid log rotation config: json: cannot unmarshal string into Go struct field "
+            + "logRotationConfig.Logger.maxsize of type int"
         },
         { "--log-format=foo", "unknown log format: foo, supported values json, console" },
         { "--log-outputs=/nonexist/x.log", "open sink \"/nonexist/x.log\": open /nonexist/x.log: no such file or directory" },
@@ -28,12 +29,14 @@ public sealed class ValidationTests
         },
         {
             "--advertise-client-urls=http://:21402",
-            "--advertise-client-urls \"http://:21402\" must be in the format \"host:port\", \"unix:/path/to/socket\" or \"unixs:/path/to/socket\" "
+            "--advertise-client-urls \"http://:21402\" must be in the format \"host:port\", "
+            + "\"unix:/path/to/socket\" or \"unixs:/path/to/socket\" "
                 + "(unexpected empty host (http://:21402))"
         },
         {
             "--initial-cluster=a=http://a:1 --discovery-srv=x",
-            "multiple discovery or bootstrap flags are set. Choose one of \"initial-cluster\", \"discovery-endpoints\" or \"discovery-srv\""
+            "multiple discovery or bootstrap flags are set. "
+            + "Choose one of \"initial-cluster\", \"discovery-endpoints\" or \"discovery-srv\""
         },
         { "--discovery-token=x", "both --discovery-token and --discovery-endpoints must be set" },
         { "--discovery-token=x --discovery-endpoints=a,", "--discovery-endpoints must not contain empty endpoints" },

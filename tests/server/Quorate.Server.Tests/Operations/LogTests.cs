@@ -11,7 +11,8 @@ public sealed class LogTests : IDisposable
     public void Dispose() => File.Delete(_path);
 
     [Theory]
-    [InlineData(false, """{"level":"warn","ts":"TIME","caller":"quorate/server","msg":"a, b","text":"x:\"y\",\\","list":["p","q"],"took":"1.5s"}""")]
+    [InlineData(false, """{"level":"warn","ts":"TIME","caller":"quorate/server","msg":"a, b","text":"x:\"y\",\\","list":"""
+        + """["p","q"],"took":"1.5s"}""")]
     [InlineData(true, "TIME\twarn\tquorate/server\ta, b\t"
         + """{"text": "x:\"y\",\\", "list": ["p", "q"], "took": "1.5s"}""")]
     public void A_log_line_lists_its_fields_in_order_in_both_formats(bool isConsole, string expected)

@@ -81,12 +81,15 @@ public sealed partial class MetricsTests
         grows("""etcd_server_apply_duration_seconds_count{op="Put",success="true",version="v3"}""", 1);
         grows("""etcd_server_request_duration_seconds_count{success="true",type="Put"}""", 1);
         grows("""grpc_server_started_total{grpc_method="Range",grpc_service="etcdserverpb.KV",grpc_type="unary"}""", 2);
-        grows("""grpc_server_handled_total{grpc_code="OK",grpc_method="Range",grpc_service="etcdserverpb.KV",grpc_type="unary"}""", 1);
-        grows("""grpc_server_handled_total{grpc_code="InvalidArgument",grpc_method="Range",grpc_service="etcdserverpb.KV",grpc_type="unary"}""", 1);
+        grows("""grpc_server_handled_total{grpc_code="OK",grpc_method="Range","""
+            + """grpc_service="etcdserverpb.KV",grpc_type="unary"}""", 1);
+        grows("""grpc_server_handled_total{grpc_code="InvalidArgument",grpc_method="Range","""
+            + """grpc_service="etcdserverpb.KV",grpc_type="unary"}""", 1);
         grows("""grpc_server_msg_sent_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}""", 1);
         grows("""etcd_server_client_requests_total{client_api_version="unknown",type="unary"}""", 3);
         grows("etcd_network_client_grpc_received_bytes_total", 10 + 3 + 0);
-        Assert.Equal(0, before["""grpc_server_handled_total{grpc_code="Aborted",grpc_method="Range",grpc_service="etcdserverpb.KV",grpc_type="unary"}"""]);
+        Assert.Equal(0, before["""grpc_server_handled_total{grpc_code="Aborted",grpc_method="Range","""
+            + """grpc_service="etcdserverpb.KV",grpc_type="unary"}"""]);
         Assert.Equal(1, after["etcd_server_has_leader"]);
         Assert.Equal(-1, after["etcd_debugging_mvcc_compact_revision"]);
         Assert.DoesNotContain(after.Keys, series => series.StartsWith("grpc_server_handling_seconds", StringComparison.Ordinal));
@@ -171,7 +174,8 @@ public sealed partial class MetricsTests
             Assert.True(metrics[$"{name}_count"] > 0 && metrics[$"{name}_sum"] >= 0, name);
         }
 
-        Assert.True(metrics["etcd_debugging_disk_backend_commit_write_duration_seconds_sum"] <= metrics["etcd_disk_backend_commit_duration_seconds_sum"]);
+        Assert.True(metrics["etcd_debugging_disk_backend_commit_write_duration_seconds_sum"]
+            <= metrics["etcd_disk_backend_commit_duration_seconds_sum"]);
     }
 
     [Fact]

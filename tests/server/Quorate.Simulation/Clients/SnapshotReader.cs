@@ -55,6 +55,7 @@ internal static class SnapshotReader
         var found = all.ToResponse().Kvs.ToDictionary(pair => pair.Key.ToStringUtf8(), pair => pair.Value.ToStringUtf8());
         Dictionary<string, string> expected = cluster.Truth.StateAt(keyspace.Revision);
         Truth.Expect(found.Count == expected.Count && found.All(pair => expected.GetValueOrDefault(pair.Key) == pair.Value),
-            $"a snapshot of revision {keyspace.Revision} holds {found.Count} keys that are not the {expected.Count} of the history");
+            $"a snapshot of revision {keyspace.Revision} holds {found.Count} keys "
+            + $"that are not the {expected.Count} of the history");
     }
 }

@@ -55,7 +55,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
         {
             ulong vote = message.Type == MessageType.Vote ? message.From : message.To;
             Require(_votes.TryAdd((message.From, message.Term), vote) || _votes[(message.From, message.Term)] == vote,
-                $"{message.From:x} votes for two members in term {message.Term}: {_votes[(message.From, message.Term)]:x} and {vote:x}");
+                $"{message.From:x} votes for two members in term {message.Term}: "
+                + $"{_votes[(message.From, message.Term)]:x} and {vote:x}");
         }
         else if (message.Type == MessageType.AppResp && !message.Reject)
         {
@@ -76,7 +77,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
 
         RaftLog log = core.LogEntries;
         Require(log.Applied <= log.Applying && log.Applying <= log.Committed && log.Committed <= log.LastIndex,
-            $"{core.Id:x}: applied {log.Applied}, applying {log.Applying}, committed {log.Committed} and last {log.LastIndex} are out of order");
+            $"{core.Id:x}: applied {log.Applied}, applying {log.Applying}, committed {log.Committed} "
+            + $"and last {log.LastIndex} are out of order");
         Require(core.Term >= last.Term && log.Committed >= last.Committed, $"{core.Id:x}: term or commit index falls");
         CheckEntries(core, last);
         CheckCommitted(core, last);

@@ -258,7 +258,8 @@ public sealed partial class Machine
 
         if (_cluster.Trace.IsWritten)
         {
-            _cluster.Trace.Write(Number, $"{level.ToString().ToLowerInvariant()} {message} {string.Join(' ', fields.Select(field =>
+            _cluster.Trace.Write(Number,
+                $"{level.ToString().ToLowerInvariant()} {message} {string.Join(' ', fields.Select(field =>
                 $"{field.Key}={(field.Value is IEnumerable<string> texts ? string.Join(',', texts) : field.Value)}"))}");
         }
     }

@@ -89,8 +89,10 @@ public sealed record Settings
         : new Version(3, random.Next(4, s_newest.Minor));
 
     public override string ToString() =>
-        $"{Machines} machines, {Clients} clients, {Keys} keys, {Duration.TotalSeconds} s, election {ElectionTimeout.TotalMilliseconds} ms, "
-        + $"pre-vote {PreVote}{(MixedPreVote ? " mixed" : "")}, snapshots every {SnapshotCount} keeping {CatchUpEntries}, window {Window}, "
+        $"{Machines} machines, {Clients} clients, {Keys} keys, {Duration.TotalSeconds} s, "
+        + $"election {ElectionTimeout.TotalMilliseconds} ms, "
+        + $"pre-vote {PreVote}{(MixedPreVote ? " mixed" : "")}, "
+        + $"snapshots every {SnapshotCount} keeping {CatchUpEntries}, window {Window}, "
         + $"strict {StrictReconfiguration}, drift {ClockDrift:f3}, auth {UsesAuth}, {FirstVersion} to {LastVersion}, "
         + $"compares keys {ComparesKeys}, faults every {FaultInterval.TotalSeconds:f1} s: {string.Join(' ', Faults.Order())}";
 }

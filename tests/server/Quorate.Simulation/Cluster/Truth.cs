@@ -40,7 +40,8 @@ public sealed class Truth(Scheduler scheduler)
         if (_revisions.TryGetValue(revision, out Revision? first))
         {
             Expect(first.Changes.SequenceEqual(items),
-                $"machine {machine} has another revision {revision} than machine {first.Machine}: {Describe(items)} and {Describe(first.Changes)}");
+                $"machine {machine} has another revision {revision} than machine {first.Machine}: "
+                + $"{Describe(items)} and {Describe(first.Changes)}");
             return;
         }
 

@@ -177,7 +177,8 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         {
             Message sent = RaftWire.DecodeMessage(message);
             timeline.Messages.Add(new Timeline.Arc(scheduler.Now, from, arrives, to,
-                $"{sent.Type} term {sent.Term} index {sent.Index}{(sent.Entries.Count > 0 ? $" with {sent.Entries.Count} entries" : "")}{(sent.Reject ? " refused" : "")}"));
+                $"{sent.Type} term {sent.Term} index {sent.Index}"
+                + $"{(sent.Entries.Count > 0 ? $" with {sent.Entries.Count} entries" : "")}{(sent.Reject ? " refused" : "")}"));
         }
     }
 

@@ -58,7 +58,9 @@ internal static class Replay
             failure = error.Message;
         }
 
-        Console.WriteLine($"  needed for it: {(run.Plan.Count == 0 ? "no fault at all" : string.Join(", ", run.Plan.Select(fault => $"{fault.Number} {fault.Kind} at {fault.At.TotalSeconds:f1} s")))}");
+        string faults = string.Join(", ",
+            run.Plan.Select(fault => $"{fault.Number} {fault.Kind} at {fault.At.TotalSeconds:f1} s"));
+        Console.WriteLine($"  needed for it: {(run.Plan.Count == 0 ? "no fault at all" : faults)}");
         foreach (string line in run.Cluster.Trace.Last)
         {
             Console.WriteLine("  " + line);

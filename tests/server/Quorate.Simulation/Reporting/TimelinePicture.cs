@@ -109,7 +109,8 @@ public sealed class TimelinePicture(Timeline timeline, int machines, TimeSpan en
             if (mark.Machine < 0)
             {
                 _svg.Append(CultureInfo.InvariantCulture,
-                    $"<circle cx=\"{x:f1}\" cy=\"{top - 3}\" r=\"2.5\" fill=\"#7050a0\"><title>{Escape(mark.Text)}</title></circle>\n");
+                    $"<circle cx=\"{x:f1}\" cy=\"{top - 3}\" r=\"2.5\" fill=\"#7050a0\">"
+                    + $"<title>{Escape(mark.Text)}</title></circle>\n");
             }
             else if (mark.Sign.Length > 0)
             {
@@ -153,15 +154,18 @@ public sealed class TimelinePicture(Timeline timeline, int machines, TimeSpan en
 
     private void Box(double x, double y, double width, double height, string color, string title) =>
         _svg.Append(CultureInfo.InvariantCulture,
-        $"<rect x=\"{x:f1}\" y=\"{y:f1}\" width=\"{width:f1}\" height=\"{height:f1}\" fill=\"{color}\"><title>{Escape(title)}</title></rect>\n");
+        $"<rect x=\"{x:f1}\" y=\"{y:f1}\" width=\"{width:f1}\" height=\"{height:f1}\" fill=\"{color}\">"
+        + $"<title>{Escape(title)}</title></rect>\n");
 
     private void Line(double x1, double y1, double x2, double y2, string color, double width, string title = "") =>
         _svg.Append(CultureInfo.InvariantCulture,
-        $"<line x1=\"{x1:f1}\" y1=\"{y1:f1}\" x2=\"{x2:f1}\" y2=\"{y2:f1}\" stroke=\"{color}\" stroke-width=\"{width}\"><title>{Escape(title)}</title></line>\n");
+        $"<line x1=\"{x1:f1}\" y1=\"{y1:f1}\" x2=\"{x2:f1}\" y2=\"{y2:f1}\" stroke=\"{color}\" stroke-width=\"{width}\">"
+        + $"<title>{Escape(title)}</title></line>\n");
 
     private void Text(double x, double y, string text, string style, string title = "") =>
         _svg.Append(CultureInfo.InvariantCulture,
-        $"<text x=\"{x:f1}\" y=\"{y:f1}\" {style}>{(title.Length > 0 ? $"<title>{Escape(title)}</title>" : "")}{Escape(text)}</text>\n");
+        $"<text x=\"{x:f1}\" y=\"{y:f1}\" {style}>"
+        + $"{(title.Length > 0 ? $"<title>{Escape(title)}</title>" : "")}{Escape(text)}</text>\n");
 
     private static string Escape(string text) => WebUtility.HtmlEncode(text);
 

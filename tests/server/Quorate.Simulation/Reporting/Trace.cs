@@ -22,7 +22,8 @@ public sealed class Trace(Scheduler scheduler, TextWriter? output, Timeline? tim
     public void Write(int machine, string line)
     {
         // Each machine has its own column.
-        string text = $"{scheduler.Now.TotalSeconds,9:f4} {(machine < 0 ? "" : new string(' ', 2 * machine) + machine),-16} {line}";
+        string text =
+            $"{scheduler.Now.TotalSeconds,9:f4} {(machine < 0 ? "" : new string(' ', 2 * machine) + machine),-16} {line}";
         foreach (char letter in text)
         {
             Hash = (Hash ^ letter) * 1099511628211;

@@ -30,7 +30,8 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
     /// <summary>Runs until all seeds are done or the time is up. Returns the number of failures.</summary>
     public int Run()
     {
-        Console.WriteLine($"first seed {first}, {(seeds == int.MaxValue ? $"as many seeds as {time.TotalSeconds} s have room for" : $"{seeds} seeds")}");
+        string count = seeds == int.MaxValue ? $"as many seeds as {time.TotalSeconds} s have room for" : $"{seeds} seeds";
+        Console.WriteLine($"first seed {first}, {count}");
         TimeSpan told = TimeSpan.Zero;
         for (int seed = first; _done < seeds && _watch.Elapsed < time && _failed < MostFailures; seed++)
         {
@@ -43,14 +44,16 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
         }
 
         Console.WriteLine($"{_done} seeds in {_watch.Elapsed.TotalSeconds:f0} s: {Simulated}");
-        Console.WriteLine($"{_events} events, {_answered} calls answered, {_unanswered} not, {_revisions} revisions, {_elections} leaders");
+        Console.WriteLine($"{_events} events, {_answered} calls answered, {_unanswered} not, "
+            + $"{_revisions} revisions, {_elections} leaders");
         Console.WriteLine($"messages: lost {_lost}, doubled {_doubled}, held up {_late}, made garbage {_garbage}");
         Console.WriteLine("faults: " + string.Join(", ", _faults.Select(pair => $"{pair.Key} {pair.Value}")));
         Console.WriteLine(_failed == 0 ? "all invariants hold" : $"{_failed} seeds failed");
         return _failed;
     }
 
-    private string Simulated => $"{_virtualSeconds / 3600:f1} simulated hours, {_virtualSeconds / 3600 / _watch.Elapsed.TotalMinutes:f1} a minute";
+    private string Simulated =>
+        $"{_virtualSeconds / 3600:f1} simulated hours, {_virtualSeconds / 3600 / _watch.Elapsed.TotalMinutes:f1} a minute";
 
     private void Run(int seed)
     {

@@ -44,7 +44,8 @@ internal sealed class EveryCall(int seed, TimeSpan time)
             catch (Exception error)
             {
                 findings++;
-                Console.WriteLine($"call {call} ({run.Subject.FailedCall}) FAILED: {error.Message}\n  every line of it: --call {call} --trace");
+                Console.WriteLine($"call {call} ({run.Subject.FailedCall}) FAILED: {error.Message}\n"
+                    + $"  every line of it: --call {call} --trace");
             }
 
             if (run.Subject.FailedCall is not null)
@@ -54,7 +55,8 @@ internal sealed class EveryCall(int seed, TimeSpan time)
             }
         }
 
-        Console.WriteLine($"seed {seed}: {tried} failures at {places.Count} of {calls} calls were tried in {_watch.Elapsed.TotalSeconds:f0} s, "
+        Console.WriteLine($"seed {seed}: {tried} failures at {places.Count} of {calls} calls were tried "
+            + $"in {_watch.Elapsed.TotalSeconds:f0} s, "
             + (findings == 0 ? "without a finding" : $"{findings} with a finding"));
         return findings;
     }

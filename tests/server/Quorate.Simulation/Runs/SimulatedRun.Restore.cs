@@ -56,7 +56,8 @@ public sealed partial class SimulatedRun
             Truth.Expect(restored.RunUntil(() => right.All(machine => machine.IsServing), s_convergenceTimeout),
                 "a restored cluster does not come to serve");
             Truth.Expect(right.All(machine => machine.Member!.Keyspace.Revision == expected.Revision),
-                $"a restored cluster is at {string.Join(", ", right.Select(machine => machine.Member!.Keyspace.Revision))}, its origin at {expected}");
+                $"a restored cluster is at {string.Join(", ", right.Select(machine => machine.Member!.Keyspace.Revision))}, "
+                + $"its origin at {expected}");
             KeyHash[] hashes = [.. right.Select(machine => machine.Member!.Keyspace.HashKv(expected.Revision))];
             Truth.Expect(hashes.All(hash => (hash.Hash, hash.CompactRevision) == (expected.Hash, expected.CompactRevision)),
                 $"a restored cluster has {string.Join(", ", hashes)} where {expected} was");

@@ -143,7 +143,8 @@ public sealed class DamageTests
     {
         using var directory = new TemporaryDirectory();
         var snapshots = new SnapshotFiles(LocalFileSystem.Instance, directory.Path);
-        snapshots.Save(new Snapshot(new SnapshotMetadata(7, 2, new ConfState { Voters = [1] }), Encoding.ASCII.GetBytes("""{"Root":{}}""")));
+        snapshots.Save(new Snapshot(new SnapshotMetadata(7, 2, new ConfState { Voters = [1] }),
+            Encoding.ASCII.GetBytes("""{"Root":{}}""")));
         string path = Assert.Single(Directory.GetFiles(directory.Path));
         byte[] intact = File.ReadAllBytes(path);
         int unnoticed = 0;

@@ -173,6 +173,7 @@ public sealed class LogCrashes
         }
 
         private static string Describe(List<Entry> entries, HardState state) =>
-            $"{state}: {string.Join(' ', entries.Select(entry => $"{entry.Index}@{entry.Term}:{entry.Data.Length}:{Storage.Files.Crc32C.Update(0, entry.Data.Span):x}"))}";
+            $"{state}: " + string.Join(' ', entries.Select(entry =>
+                $"{entry.Index}@{entry.Term}:{entry.Data.Length}:{Storage.Files.Crc32C.Update(0, entry.Data.Span):x}"));
     }
 }

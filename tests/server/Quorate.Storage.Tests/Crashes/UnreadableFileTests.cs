@@ -43,7 +43,8 @@ public sealed partial class UnreadableFileTests
             catch (BoltException error)
             {
                 // For a value that spans several pages, the error names the first page.
-                Assert.Matches($"{Path}: page ({page}|{page - 1}|{page - 2}) at offset [0-9]+: it cannot be read: input/output error", error.Message);
+                Assert.Matches($"{Path}: page ({page}|{page - 1}|{page - 2}) at offset [0-9]+: "
+                    + "it cannot be read: input/output error", error.Message);
                 refused++;
             }
 

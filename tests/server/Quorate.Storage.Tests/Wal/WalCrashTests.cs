@@ -130,7 +130,8 @@ public sealed class WalCrashTests
                 }
             }
 
-            Assert.Fail($"{context}: {contents.Entries.Count} entries and {contents.HardState} are no continuation of {_synced} synced records");
+            Assert.Fail($"{context}: {contents.Entries.Count} entries and {contents.HardState} "
+                + $"are no continuation of {_synced} synced records");
         }
 
         private (List<Entry> Entries, HardState State) Fold(int count)

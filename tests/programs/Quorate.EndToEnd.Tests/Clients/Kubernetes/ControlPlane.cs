@@ -28,7 +28,8 @@ internal sealed class ControlPlane : IAsyncDisposable
     /// <summary>The flag that connects kubectl and the other programs to the API server.</summary>
     public string AccessFlag { get; private init; } = "";
 
-    public string Output => string.Join("\n\n", _programs.Select(program => program.Output[^Math.Min(program.Output.Length, 3000)..]));
+    public string Output =>
+        string.Join("\n\n", _programs.Select(program => program.Output[^Math.Min(program.Output.Length, 3000)..]));
 
     public static string Find(string program)
     {

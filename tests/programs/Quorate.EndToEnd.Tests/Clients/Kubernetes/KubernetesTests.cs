@@ -32,7 +32,8 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
                 await AddAsync(members, $"m{number + 1}", hosts[number]);
             }
 
-            var ctl = new Ctl(Programs.Etcdctl, string.Join(',', members.Select(member => member.ClientUrl))) { Options = Certificates };
+            string endpoints = string.Join(',', members.Select(member => member.ClientUrl));
+            var ctl = new Ctl(Programs.Etcdctl, endpoints) { Options = Certificates };
             await using ControlPlane plane = await ControlPlane.StartAsync(_folder, ctl.Endpoints);
             await plane.AddNodesAsync(10);
             await plane.DeployAsync(pods);
@@ -142,7 +143,8 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
         foreach (string phase in (string[])["etcd-ca", "apiserver-etcd-client", "sa"])
         {
             await Command.OutputAsync(ControlPlane.Find("kubeadm"),
-                ["init", "phase", "certs", phase, .. (string[])(phase == "sa" ? [$"--cert-dir={_folder}/pki"] : ["--config", configuration])]);
+                ["init", "phase", "certs", phase,
+                    .. (string[])(phase == "sa" ? [$"--cert-dir={_folder}/pki"] : ["--config", configuration])]);
         }
     }
 }

@@ -55,7 +55,8 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
             environment: new Dictionary<string, string> { ["KUBEADM_INIT_DRYRUN_DIR"] = own });
         string[] flags = [.. manifest.Output.Split('\n').Select(line => line.Trim()).Where(line => line.StartsWith("- --",
             StringComparison.Ordinal)).Select(line => line[2..].Replace("https://127.0.0.1:2379,", "", StringComparison.Ordinal)
-                .Replace(Written, host.Address, StringComparison.Ordinal).Replace("127.0.0.1", host.Address, StringComparison.Ordinal))];
+                .Replace(Written, host.Address, StringComparison.Ordinal)
+                .Replace("127.0.0.1", host.Address, StringComparison.Ordinal))];
         Assert.Contains("--client-cert-auth=true", flags);
         string[] probes = [.. manifest.Output.Split("httpGet:").Skip(1).Select(probe => probe.Split("path: ")[1].Split('\n')[0])];
         Assert.Contains("/livez", probes);
@@ -65,7 +66,8 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
     /// <summary>Changes the flags so that the next start joins the existing members, as "kubeadm join" does.</summary>
     public void Join(IEnumerable<ManifestMember> members) => _flags =
     [
-        .. _flags.Where(flag => !flag.StartsWith("--initial-cluster=", StringComparison.Ordinal)), "--initial-cluster-state=existing",
+        .. _flags.Where(flag => !flag.StartsWith("--initial-cluster=", StringComparison.Ordinal)),
+        "--initial-cluster-state=existing",
         $"--initial-cluster={string.Join(',', members.Append(this).Select(member => member.PeerEntry))}",
     ];
 
@@ -95,7 +97,8 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
         Directory.Delete($"{folder}/data", recursive: true);
         await Command.OutputAsync(Programs.Etcdutl,
         [
-            "snapshot", "restore", snapshot, "--data-dir", $"{folder}/data", "--name", name, "--initial-advertise-peer-urls", PeerUrl,
+            "snapshot", "restore", snapshot, "--data-dir", $"{folder}/data", "--name", name,
+            "--initial-advertise-peer-urls", PeerUrl,
             "--initial-cluster", string.Join(',', members.Select(member => member.PeerEntry)), "--bump-revision", "1000000000",
             "--mark-compacted",
         ]);
