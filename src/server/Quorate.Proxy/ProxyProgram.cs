@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Quorate.CommandLine;
 using Quorate.Proxy.Commands;
 using Quorate.Proxy.Gateway;
@@ -6,6 +7,7 @@ using Quorate.Proxy.Hosting;
 namespace Quorate.Proxy;
 
 /// <summary>The sub-commands "gateway" and "grpc-proxy" of etcd (spec 06 §18, §19).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class ProxyProgram
 {
     private static readonly SubCommand[] s_commands = [GatewayCommand.Command, GrpcProxyCommand.Command];

@@ -18,15 +18,11 @@ internal static class GatewayCommand
 
     private static readonly TimeSpan s_defaultRetry = TimeSpan.FromMinutes(5);
 
-    public static SubCommand Command { get; } = new("gateway", "start the gateway", Flags, StartAsync);
+    public static SubCommand Command { get; } = new("gateway", "start the gateway",
+        () => FlagReader.Define(reader => new GatewayOptions(reader)),
+        (flags, arguments) => StartAsync(new GatewayOptions(new FlagReader(flags)), arguments));
 
-    private static FlagSet Flags() => new FlagSet()
-        .Add("listen-addr", FlagSet.Kind.Text, "127.0.0.1:23790", "host:port on which to listen for client connections")
-        .Add("endpoints", FlagSet.Kind.List, "127.0.0.1:2379", "comma-separated host:port addresses of the etcd members")
-        .Add("retry-delay", FlagSet.Kind.Duration, "1m0s", "interval between attempts to reconnect to an unreachable member")
-        .Add(DiscoveryFlags.All);
-
-    private static async Task<int> StartAsync(FlagSet flags, IReadOnlyList<string> arguments)
+    private static async Task<int> StartAsync(GatewayOptions options, IReadOnlyList<string> arguments)
     {
         EtcdLog log = EtcdLog.Default;
         log.Info("Running: ", ("args", (string[])["etcd", .. arguments]));
@@ -34,9 +30,9 @@ internal static class GatewayCommand
         IPEndPoint place;
         try
         {
-            targets = await DiscoveryFlags.FindAsync(flags).ConfigureAwait(false) is { Count: > 0 } found ? found
-                : [.. flags.List("endpoints").Where(endpoint => endpoint.Length > 0).Select(Parse)];
-            place = await PlaceAsync(flags.Text("listen-addr"), targets).ConfigureAwait(false);
+            targets = await MemberDiscovery.FindAsync(options.Discovery).ConfigureAwait(false) is { Count: > 0 } found ? found
+                : [.. options.Endpoints.Where(endpoint => endpoint.Length > 0).Select(Parse)];
+            place = await PlaceAsync(options.ListenAddress, targets).ConfigureAwait(false);
         }
         catch (GatewayException error)
         {
@@ -62,7 +58,7 @@ internal static class GatewayCommand
             throw new CommandException(ExitCodes.Error, $"listen tcp {place}: bind: {BoundSockets.DescribeBindError(error)}");
         }
 
-        TimeSpan retry = flags.Duration("retry-delay");
+        TimeSpan retry = options.RetryDelay;
         var gateway = new TcpGateway(listener, targets, retry > TimeSpan.Zero ? retry : s_defaultRetry, TimeProvider.System, log);
         InitDaemon.Notify(log);
         log.Info("ready to proxy client requests", ("endpoints", targets.Select(target => $"{target.Host}:{target.Port}")));

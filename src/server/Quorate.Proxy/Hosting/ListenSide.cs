@@ -13,17 +13,17 @@ namespace Quorate.Proxy.Hosting;
 internal sealed record ListenSide(IReadOnlyList<EtcdUrl> Urls, IReadOnlyList<EtcdUrl> MetricsUrls, TlsFiles Tls,
     Http2Limits Limits)
 {
-    public static ListenSide From(FlagSet flags, EtcdLog log)
+    public static ListenSide From(ListenOptions options, string trustedCaFile, EtcdLog log)
     {
-        string address = flags.Text("listen-addr"), metrics = flags.Text("metrics-addr");
-        TlsFiles tls = Files(flags, address, log);
+        string address = options.Address, metrics = options.MetricsUrl;
+        TlsFiles tls = Files(options, trustedCaFile, log);
         string url = $"{(tls.IsConfigured ? "https" : "http")}://{address}";
         foreach (string each in (string[])[url, .. metrics.Length > 0 ? [metrics] : Array.Empty<string>()])
         {
-            if (EtcdUrl.GetValidationError(each) is { } fault)
+            if (EtcdUrl.GetValidationError(each) is { } invalid)
             {
                 throw new CommandException(ExitCodes.Error, each == url && !address.Contains(':', StringComparison.Ordinal)
-                    ? $"listen tcp: address {address}: missing port in address" : fault);
+                    ? $"listen tcp: address {address}: missing port in address" : invalid);
             }
         }
 
@@ -40,37 +40,37 @@ internal sealed record ListenSide(IReadOnlyList<EtcdUrl> Urls, IReadOnlyList<Etc
         }
 
         var limits = Http2Limits.Of(
-            flags.Integer("max-concurrent-streams"),
-            flags.Duration("grpc-keepalive-min-time"),
-            flags.Duration("grpc-keepalive-interval"),
-            flags.Duration("grpc-keepalive-timeout"));
+            options.MaxConcurrentStreams,
+            options.MinPingInterval,
+            options.PingInterval,
+            options.PingTimeout);
         return new ListenSide(EtcdUrl.ParseList(url), EtcdUrl.ParseList(metrics), tls, limits);
     }
 
-    private static TlsFiles Files(FlagSet flags, string address, EtcdLog log)
+    private static TlsFiles Files(ListenOptions options, string trustedCaFile, EtcdLog log)
     {
-        string certificate = flags.Text("cert-file"), key = flags.Text("key-file");
-        if (flags.Boolean("auto-tls") && certificate.Length + key.Length == 0)
+        string certificate = options.CertFile, key = options.KeyFile;
+        if (options.AutoTls && certificate.Length + key.Length == 0)
         {
-            string directory = Path.Combine(flags.Text("data-dir"), "fixtures", "proxy");
-            string host = address[..Math.Max(0, address.LastIndexOf(':'))].Trim('[', ']');
-            (certificate, key) = SelfSignedCertificate.Ensure(directory, [host], flags.Integer("self-signed-cert-validity"), log);
+            string directory = Path.Combine(options.DataDirectory, "fixtures", "proxy");
+            string host = options.Address[..Math.Max(0, options.Address.LastIndexOf(':'))].Trim('[', ']');
+            (certificate, key) = SelfSignedCertificate.Ensure(directory, [host], options.SelfSignedYears, log);
         }
 
         return new TlsFiles
         {
             CertFile = certificate,
             KeyFile = key,
-            TrustedCaFile = flags.Text("trusted-ca-file"),
-            CrlFile = flags.Text("client-crl-file"),
-            CipherSuites = [.. flags.List("listen-cipher-suites").Where(suite => suite.Length > 0)],
-            Protocols = Protocols(flags),
+            TrustedCaFile = trustedCaFile,
+            CrlFile = options.CrlFile,
+            CipherSuites = [.. options.CipherSuites.Where(suite => suite.Length > 0)],
+            Protocols = Protocols(options),
         };
     }
 
-    private static SslProtocols Protocols(FlagSet flags)
+    private static SslProtocols Protocols(ListenOptions options)
     {
-        string lowest = flags.Text("tls-min-version"), highest = flags.Text("tls-max-version");
+        string lowest = options.MinTlsVersion, highest = options.MaxTlsVersion;
         foreach (string version in (string[])[lowest, highest])
         {
             if (version is not ("" or "TLS1.2" or "TLS1.3"))

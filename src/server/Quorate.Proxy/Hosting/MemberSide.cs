@@ -18,25 +18,25 @@ internal sealed record MemberSide(EtcdClientOptions Options)
     private static readonly TimeSpan s_minPingInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_minPingTimeout = TimeSpan.FromSeconds(1);
 
-    public static async Task<MemberSide> FromAsync(FlagSet flags, EtcdLog log)
+    public static async Task<MemberSide> FromAsync(UpstreamOptions options, DiscoveryOptions discovery, EtcdLog log)
     {
-        IReadOnlyList<ServiceTarget> found = await DiscoveryFlags.FindAsync(flags).ConfigureAwait(false);
-        IReadOnlyList<string> endpoints = found.Count > 0 ? [.. found.Select(target => target.Url)] : flags.List("endpoints");
-        TimeSpan sync = flags.Duration("endpoints-auto-sync-interval");
-        TimeSpan ping = flags.Duration("dial-keepalive-time");
-        TimeSpan pingTimeout = flags.Duration("dial-keepalive-timeout");
-        int? maxReceiveBytes = Limit(flags.Integer("max-recv-bytes"));
-        SslClientAuthenticationOptions? tls = Tls(flags);
+        IReadOnlyList<ServiceTarget> found = await MemberDiscovery.FindAsync(discovery).ConfigureAwait(false);
+        IReadOnlyList<string> endpoints = found.Count > 0 ? [.. found.Select(target => target.Url)] : options.Endpoints.Value;
+        TimeSpan sync = options.SyncInterval;
+        TimeSpan ping = options.PingInterval;
+        TimeSpan pingTimeout = options.PingTimeout;
+        int? maxReceiveBytes = Limit(options.MaxReceiveBytes);
+        SslClientAuthenticationOptions? tls = Tls(options);
         return new MemberSide(new EtcdClientOptions
         {
             Endpoints = tls is null ? endpoints : [.. endpoints.Select(Secure)],
             MemberRefresh = sync > TimeSpan.Zero ? sync : null,
             CallTimeout = null,
-            NeverReadsBackwards = flags.Boolean("experimental-serializable-ordering"),
+            NeverReadsBackwards = options.NeverReadsBackwards,
             KeepAliveTime = ping > TimeSpan.Zero ? AtLeast(s_minPingInterval, ping) : Timeout.InfiniteTimeSpan,
             KeepAliveTimeout = AtLeast(s_minPingTimeout, pingTimeout),
-            KeepsIdleConnectionsAlive = flags.Boolean("permit-without-stream"),
-            MaxSendBytes = Limit(flags.Integer("max-send-bytes")),
+            KeepsIdleConnectionsAlive = options.PingsWhenIdle,
+            MaxSendBytes = Limit(options.MaxSendBytes),
             MaxReceiveBytes = maxReceiveBytes,
             Tls = tls,
             ForwardsTokens = true,
@@ -53,10 +53,10 @@ internal sealed record MemberSide(EtcdClientOptions Options)
 
     private static int? Limit(long bytes) => bytes is > 0 and < int.MaxValue ? (int)bytes : null;
 
-    private static SslClientAuthenticationOptions? Tls(FlagSet flags)
+    private static SslClientAuthenticationOptions? Tls(UpstreamOptions options)
     {
-        string certificate = flags.Text("cert"), key = flags.Text("key"), authorities = flags.Text("cacert");
-        bool skips = flags.Boolean("insecure-skip-tls-verify");
+        string certificate = options.CertFile, key = options.KeyFile, authorities = options.CaFile;
+        bool skips = options.SkipsVerification;
         if (certificate.Length == 0 != (key.Length == 0))
         {
             throw new CommandException(ExitCodes.Error,

@@ -44,7 +44,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     private readonly Http2Server _http2;
     private Task _registering = Task.CompletedTask;
 
-    private ProxyServer(FlagSet flags, MemberSide members, ListenSide clients, EtcdLog log)
+    private ProxyServer(GrpcProxyOptions options, MemberSide members, ListenSide clients, EtcdLog log)
     {
         _client = new EtcdClient(members.Options);
         _renewing = new EtcdClient(members.Options);
@@ -52,12 +52,12 @@ internal sealed class ProxyServer : IAsyncDisposable
         // What the proxy may send, it must be able to receive. If that has no limit, the budget is the limit.
         _maxRequestBytes = Math.Clamp(members.Options.MaxSendBytes ?? MaxRequestBytes, UsualRequestBytes, MaxRequestBytes);
         _accounts = new Accounts(Math.Max(MemoryBudget.DefaultLimit, 4L * (members.Options.MaxSendBytes ?? 0)));
-        string prefix = flags.Text("namespace");
+        string prefix = options.Namespace;
         Keys = prefix.Length > 0 ? _client.InNamespace(prefix) : _client;
-        _http = new ProxyHttp(_client, Keys, _metrics, flags.Boolean("enable-pprof"));
-        _registration = new Registration(Keys, flags.Text("advertise-client-url"), flags.Text("resolver-prefix").TrimEnd('/'),
-            TimeSpan.FromSeconds(flags.Integer("resolver-ttl")), log);
-        var calls = new GrpcDispatcher(MakeMethods(flags.Boolean("experimental-enable-grpc-logging") ? log : null).Methods);
+        _http = new ProxyHttp(_client, Keys, _metrics, options.ServesDiagnostics);
+        _registration = new Registration(Keys, options.AdvertisedUrl, options.ResolverPrefix.TrimEnd('/'),
+            TimeSpan.FromSeconds(options.ResolverTtlSeconds), log);
+        var calls = new GrpcDispatcher(MakeMethods(options.LogsCalls ? log : null).Methods);
         _http2 = new Http2Server(_http.HandleAsync, head => CallHead.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
             clients.Limits, new AccountFinder(_accounts));
         BudgetMetrics.Register(_metrics.Registry, _accounts.Budget);
@@ -65,16 +65,16 @@ internal sealed class ProxyServer : IAsyncDisposable
 
     private EtcdClient Keys { get; }
 
-    public static async Task<ProxyServer> StartAsync(FlagSet flags, EtcdLog log, CancellationToken cancellation)
+    public static async Task<ProxyServer> StartAsync(GrpcProxyOptions options, EtcdLog log, CancellationToken cancellation)
     {
-        ListenSide clients = ListenSide.From(flags, log);
+        ListenSide clients = ListenSide.From(options.Listen, options.Discovery.TrustedCaFile, log);
         using var sockets = new BoundSockets(reusesPort: false);
         try
         {
             sockets.Bind(clients.Urls);
-            log.Info("listening for gRPC proxy client requests", ("address", flags.Text("listen-addr")));
-            MemberSide members = await MemberSide.FromAsync(flags, log).ConfigureAwait(false);
-            var server = new ProxyServer(flags, members, clients, log);
+            log.Info("listening for gRPC proxy client requests", ("address", options.Listen.Address));
+            MemberSide members = await MemberSide.FromAsync(options.Upstream, options.Discovery, log).ConfigureAwait(false);
+            var server = new ProxyServer(options, members, clients, log);
             var listeners = new HttpListeners(sockets);
             var gate = new TlsGate(clients.Tls, "client", checksAddress: false, log);
             server._applications.Add(await listeners.StartAsync(clients.Urls, ListenerKind.Client, gate,
@@ -85,7 +85,7 @@ internal sealed class ProxyServer : IAsyncDisposable
                 sockets.Bind(clients.MetricsUrls);
                 server._applications.Add(await listeners.StartAsync(clients.MetricsUrls, ListenerKind.Metrics, gate,
                     application => application.Run(server._http.HandleAsync)).ConfigureAwait(false));
-                log.Info("gRPC proxy listening for metrics", ("address", flags.Text("metrics-addr")));
+                log.Info("gRPC proxy listening for metrics", ("address", options.Listen.MetricsUrl));
             }
 
             server._registering = server._registration.RunAsync(server._closing.Token);

@@ -7,27 +7,15 @@ using Quorate.Transport.Tls;
 
 namespace Quorate.Proxy.Commands;
 
-/// <summary>The flags for finding the members through DNS SRV records (spec 06 §18).</summary>
-internal static class DiscoveryFlags
+/// <summary>Finds the members through DNS SRV records (spec 06 §18).</summary>
+internal static class MemberDiscovery
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
 
-    public static IEnumerable<FlagSet.Flag> All { get; } =
-    [
-        new("discovery-srv", FlagSet.Kind.Text, "",
-            "DNS domain whose SRV records list the members; if records are found, --endpoints is ignored", '\0'),
-        new("discovery-srv-name", FlagSet.Kind.Text, "",
-            "suffix of the SRV service name, to choose one of several clusters in the domain", '\0'),
-        new("insecure-discovery", FlagSet.Kind.Boolean, "false",
-            "use all discovered members, including those without TLS or a trusted certificate", '\0'),
-        new("trusted-ca-file", FlagSet.Kind.Text, "",
-            "CA file for verifying discovered members; grpc-proxy also requires client certificates signed by this CA", '\0'),
-    ];
-
     /// <summary>Returns the members that the SRV records name; none if the flag is not set.</summary>
-    public static async Task<IReadOnlyList<ServiceTarget>> FindAsync(FlagSet flags)
+    public static async Task<IReadOnlyList<ServiceTarget>> FindAsync(DiscoveryOptions options)
     {
-        string domain = flags.Text("discovery-srv");
+        string domain = options.Domain;
         if (domain.Length == 0)
         {
             return [];
@@ -36,7 +24,7 @@ internal static class DiscoveryFlags
         IReadOnlyList<ServiceTarget> found;
         try
         {
-            found = await ServiceDiscovery.FindClientsAsync(domain, flags.Text("discovery-srv-name"), CancellationToken.None)
+            found = await ServiceDiscovery.FindClientsAsync(domain, options.ServiceSuffix, CancellationToken.None)
                 .ConfigureAwait(false);
         }
         catch (SocketException error)
@@ -44,8 +32,8 @@ internal static class DiscoveryFlags
             throw new CommandException(ExitCodes.Error, $"dns lookup errors: {error.Message}");
         }
 
-        return flags.Boolean("insecure-discovery") ? found
-            : await SecureAsync(found, flags.Text("trusted-ca-file")).ConfigureAwait(false);
+        return options.IsInsecure ? found
+            : await SecureAsync(found, options.TrustedCaFile).ConfigureAwait(false);
     }
 
     /// <summary>Returns the members that are reachable with TLS and present a trusted certificate.</summary>

@@ -1,0 +1,17 @@
+namespace Quorate.Proxy.Commands;
+
+/// <summary>The flags for finding the members through DNS SRV records (spec 06 §18).</summary>
+internal sealed class DiscoveryOptions(FlagReader flags)
+{
+    public string Domain { get; } = flags.Text("discovery-srv", "",
+        "DNS domain whose SRV records list the members; if records are found, --endpoints is ignored");
+
+    public string ServiceSuffix { get; } = flags.Text("discovery-srv-name", "",
+        "suffix of the SRV service name, to choose one of several clusters in the domain");
+
+    public bool IsInsecure { get; } = flags.Boolean("insecure-discovery",
+        "use all discovered members, including those without TLS or a trusted certificate");
+
+    public string TrustedCaFile { get; } = flags.Text("trusted-ca-file", "",
+        "CA file for verifying discovered members; grpc-proxy also requires client certificates signed by this CA");
+}

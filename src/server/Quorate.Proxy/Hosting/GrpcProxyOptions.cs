@@ -1,0 +1,36 @@
+using Quorate.Proxy.Commands;
+
+namespace Quorate.Proxy.Hosting;
+
+/// <summary>The flags of "etcd grpc-proxy start".</summary>
+internal sealed class GrpcProxyOptions(FlagReader flags)
+{
+    public string AdvertisedUrl { get; } = flags.Text("advertise-client-url", "127.0.0.1:23790",
+        "address of this proxy that is registered and shown in the member list");
+
+    public string ResolverPrefix { get; } = flags.Text("resolver-prefix", "",
+        "key prefix under which the proxy registers its address in etcd; requires --resolver-ttl");
+
+    public long ResolverTtlSeconds { get; } = flags.Integer("resolver-ttl", "0",
+        "TTL in seconds of the lease of the proxy's registration; requires --resolver-prefix");
+
+    public string Namespace { get; } = flags.Text("namespace", "",
+        "prefix that is added to all keys in requests and removed from them in responses");
+
+    public bool ServesDiagnostics { get; } = flags.Boolean("enable-pprof",
+        "serve diagnostic pages about the process under /debug/pprof/");
+
+    public string LeasingPrefix { get; } = flags.Text("experimental-leasing-prefix", "",
+        "not supported; the proxy refuses to start if it is set");
+
+    public bool LogsCalls { get; } = flags.Boolean("experimental-enable-grpc-logging",
+        "log the start and the end of each gRPC call");
+
+    public bool LogsDebug { get; } = flags.Boolean("debug", "enable debug-level logging");
+
+    public ListenOptions Listen { get; } = new(flags);
+
+    public UpstreamOptions Upstream { get; } = new(flags);
+
+    public DiscoveryOptions Discovery { get; } = new(flags);
+}
