@@ -104,6 +104,56 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await ExpectProgressAsync(await JoinAsync(nextId));
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task When_the_member_cancels_a_running_watch_the_proxy_frees_the_watch_id_and_still_answers_progress_requests(
+        long nextId)
+    {
+        await CancelAtMemberAsync(new WatchResponse { Header = new(), Canceled = true, CancelReason = "permission denied" });
+        Assert.True(await NextAsync() is { WatchId: 1, Created: false, Canceled: true, CancelReason: "permission denied" });
+
+        await ExpectProgressAsync(await JoinAsync(nextId));
+    }
+
+    /// <summary>A member behaves in the same way (spec 02 §7.4).</summary>
+    [Fact]
+    public async Task A_compacted_watch_keeps_its_id_until_the_client_cancels_it()
+    {
+        await CancelAtMemberAsync(new WatchResponse { Header = new(), Canceled = true, CompactRevision = 9 });
+        Assert.True(await NextAsync() is { WatchId: 1, Canceled: true, CompactRevision: 9 });
+
+        Create(id: 1, startRevision: 0);
+        Assert.True(await NextAsync() is { WatchId: NoId, Created: true, Canceled: true });
+        Send(new WatchRequest { CancelRequest = new() { WatchId = 1 } });
+        Assert.True(await NextAsync() is { WatchId: 1, Canceled: true, CompactRevision: 0 });
+        await ExpectProgressAsync(await JoinAsync(id: 1));
+    }
+
+    [Fact]
+    public async Task After_a_malformed_response_to_a_shared_watch_its_watcher_continues_with_a_watch_of_its_own()
+    {
+        MemberStream shared = await JoinAsync(id: 1);
+        await shared.Responses.WriteAsync(new WatchResponse { Header = null });
+
+        MemberStream own = await AcceptAsync(startRevision: 3);
+        await own.Responses.WriteAsync(Change(3));
+        await ExpectChangeAsync(3);
+        await shared.Closed.WaitAsync(_ending.Token);
+    }
+
+    [Fact]
+    public async Task After_a_malformed_response_to_the_own_watch_of_a_watcher_the_proxy_cancels_the_watch_with_a_reason()
+    {
+        Create(id: 1, startRevision: 1);
+        MemberStream own = await AcceptAsync(startRevision: 1);
+        Assert.True(await NextAsync() is { WatchId: 1, Created: true });
+        await own.Responses.WriteAsync(new WatchResponse { Header = null });
+
+        Assert.True(await NextAsync() is { WatchId: 1, Canceled: true, CancelReason.Length: > 0 });
+        await ExpectProgressAsync(await JoinAsync(id: 1));
+    }
+
     private static WatchResponse Progress(long revision) => new() { Header = new() { Revision = revision }, WatchId = NoId };
 
     private static WatchResponse Change(long revision, int size = 0) => new()
@@ -152,6 +202,15 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await shared.Responses.WriteAsync(Change(2));
         await ExpectChangeAsync(2);
         return shared;
+    }
+
+    /// <summary>Creates watcher 1. The member then cancels the shared watch, and the watch that the watcher opens next.</summary>
+    private async Task CancelAtMemberAsync(WatchResponse end)
+    {
+        MemberStream shared = await JoinAsync(id: 1);
+        await shared.Responses.WriteAsync(end);
+        MemberStream own = await AcceptAsync(startRevision: 3);
+        await own.Responses.WriteAsync(end);
     }
 
     private sealed record MemberStream(

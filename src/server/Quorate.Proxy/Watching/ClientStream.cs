@@ -24,7 +24,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     /// <summary>Guards the watchers. Only the loop that reads the requests changes them, so it reads them without it.</summary>
     private readonly Lock _lock = new();
     private readonly Dictionary<long, Watcher> _watchers = [];
-    private readonly ConcurrentQueue<Watcher> _refused = [];
+    private readonly ConcurrentQueue<Watcher> _ended = [];
     private readonly CancellationTokenSource _oldToken = new();
     private readonly Channel<bool> _unanswered = Channel.CreateBounded<bool>(MaxUnanswered);
     private readonly CallMemory _watcherMemory = new(account);
@@ -85,8 +85,8 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     /// <summary>Called once for each watcher, when it has queued its first answer or has ended without one.</summary>
     public void CountAnswer() => _unanswered.Reader.TryRead(out _);
 
-    /// <summary>Called before a watcher queues its refusal. The client cannot cancel it, so the stream removes it.</summary>
-    public void NoteRefusal(Watcher watcher) => _refused.Enqueue(watcher);
+    /// <summary>Called before a watcher queues its last response, so that the stream removes the watcher.</summary>
+    public void NoteEnd(Watcher watcher) => _ended.Enqueue(watcher);
 
     public void Dispose()
     {
@@ -98,12 +98,12 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     {
         while (await requests.MoveNext(cancellation).ConfigureAwait(false))
         {
-            while (_refused.TryDequeue(out Watcher? refused))
+            while (_ended.TryDequeue(out Watcher? ended))
             {
-                await refused.Running.ConfigureAwait(false);
-                if (_watchers.GetValueOrDefault(refused.Id) == refused)
+                await ended.Running.ConfigureAwait(false);
+                if (_watchers.GetValueOrDefault(ended.Id) == ended)
                 {
-                    await RemoveAsync(refused).ConfigureAwait(false);
+                    await RemoveAsync(ended).ConfigureAwait(false);
                 }
             }
 

@@ -123,9 +123,9 @@ internal sealed class SharedWatch
                 _memory.Release();
             }
         }
-        catch (Exception error) when (error is EtcdException or OperationCanceledException)
+        catch (Exception)
         {
-            // Each watcher then opens its own watch and receives the error from the member.
+            // After any error each watcher opens its own watch. If that fails too, the watcher reports it to its client.
         }
 
         _ended(this);

@@ -95,8 +95,9 @@ internal sealed class Watcher
         {
             // The client has cancelled the watch or disconnected.
         }
-        catch (EtcdException error)
+        catch (Exception error)
         {
+            // Whatever the error is, the client must learn that it gets no more events.
             await SendEndAsync(new WatchResponse { Header = _header, Canceled = true, CancelReason = error.Message })
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -206,9 +207,11 @@ internal sealed class Watcher
     private Task SendEndAsync(WatchResponse end)
     {
         (end.Created, end.WatchId) = _isCreated ? (false, Id) : (true, Refused);
-        if (!_isCreated)
+
+        // As at a member, a compacted watcher keeps its id until the client cancels it (spec 02 §7.4). Clients cancel no other.
+        if (!_isCreated || end.CompactRevision == 0)
         {
-            _stream.NoteRefusal(this);
+            _stream.NoteEnd(this);
         }
 
         return _stream.Answers.AddAsync(end, maySplit: false, _ending.Token);
