@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using Quorate.Client;
 using Quorate.Server.Hosting;
-using Quorate.Server.Logging;
 
 // Starts a server of one member in this process, does something with it, and keeps it until Ctrl+C.
 using var end = new CancellationTokenSource();
@@ -32,10 +31,8 @@ return exitCode;
 
 async Task RunAsync(CancellationToken cancellation)
 {
-    string data = Path.Combine(directory, "data");
-    var options = new EtcdOptions(new Dictionary<string, string> { ["name"] = "first", ["data-dir"] = data });
-    using var log = new EtcdLog(LogLevel.Fatal, ["stderr"], isConsole: true, TimeProvider.System);
-    await using EtcdServer server = await EtcdServer.StartAsync(options, log, cancellation);
+    var options = new EtcdServerOptions { Name = "first", DataDirectory = Path.Combine(directory, "data") };
+    await using EtcdServer server = await EtcdServer.StartAsync(options, cancellation);
     await using var client = new EtcdClient("http://127.0.0.1:2379");
 
     Console.WriteLine("A server answers on 127.0.0.1:2379.");
