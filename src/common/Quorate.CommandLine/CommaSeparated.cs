@@ -7,6 +7,7 @@ public static class CommaSeparated
 {
     /// <summary>Returns the values.</summary>
     /// <param name="fault">The error message in the wording of Go's tools; null if the list is valid.</param>
+    /// <remarks>The parameter keeps the name under which it was released, because callers may use it.</remarks>
     public static IReadOnlyList<string> Parse(string text, out string? fault)
     {
         fault = null;
@@ -25,16 +26,16 @@ public static class CommaSeparated
         return values;
     }
 
-    private static string Bare(string text, ref int index, out string? fault)
+    private static string Bare(string text, ref int index, out string? error)
     {
         int start = index, comma = text.IndexOf(',', start);
         index = comma < 0 ? text.Length : comma;
         int quote = text.IndexOf('"', start, index - start);
-        fault = quote < 0 ? null : $"parse error on line 1, column {quote + 1}: bare \" in non-quoted field";
+        error = quote < 0 ? null : $"parse error on line 1, column {quote + 1}: bare \" in non-quoted field";
         return text[start..index];
     }
 
-    private static string Quoted(string text, ref int index, out string? fault)
+    private static string Quoted(string text, ref int index, out string? error)
     {
         var value = new StringBuilder();
         for (index++; index < text.Length; index++)
@@ -50,12 +51,12 @@ public static class CommaSeparated
             else
             {
                 index++;
-                fault = index == text.Length || text[index] == ',' ? null : Missing(index);
+                error = index == text.Length || text[index] == ',' ? null : Missing(index);
                 return value.ToString();
             }
         }
 
-        fault = Missing(index + 1);
+        error = Missing(index + 1);
         return value.ToString();
     }
 

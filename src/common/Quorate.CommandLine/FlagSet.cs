@@ -153,9 +153,9 @@ public sealed class FlagSet
 
     private void SetValue(Flag flag, string value, string shown)
     {
-        if (GetValidationError(flag, value) is { } fault)
+        if (GetValidationError(flag, value) is { } error)
         {
-            throw new CommandException(ExitCodes.Error, $"invalid argument {GoText.Quote(value)} for \"{shown}\" flag: {fault}");
+            throw new CommandException(ExitCodes.Error, $"invalid argument {GoText.Quote(value)} for \"{shown}\" flag: {error}");
         }
 
         _values[flag.Name] = flag.Kind is Kind.List or Kind.Endpoints && _values.TryGetValue(flag.Name, out string? before)
@@ -171,7 +171,7 @@ public sealed class FlagSet
         Kind.Unsigned => TryInteger(value, out _) && value[0] is not ('-' or '+') ? null
             : $"strconv.ParseUint: parsing {GoText.Quote(value)}: invalid syntax",
         Kind.Duration => Durations.TryParse(value, out _) ? null : DescribeInvalidDuration(value),
-        Kind.List => CommaSeparated.Parse(value, out string? fault) is null ? null : fault,
+        Kind.List => CommaSeparated.Parse(value, out string? error) is null ? null : error,
         _ => null,
     };
 

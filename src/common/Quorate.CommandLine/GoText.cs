@@ -1,9 +1,12 @@
 using System.Globalization;
 using System.Text;
+using Quorate.Diagnostics.Text;
+using Quorate.Server.Operations;
 
 namespace Quorate.CommandLine;
 
 /// <summary>Formats and parses values in the same way as Go.</summary>
+/// <remarks>The parameters for error messages are named "fault" because callers of released versions may use that name.</remarks>
 public static class GoText
 {
     /// <summary>
@@ -109,46 +112,10 @@ public static class GoText
         : id.ToString("x16", CultureInfo.InvariantCulture);
 
     /// <summary>Formats a duration like Go, for example 3.011912ms or 1.000485222s.</summary>
-    public static string Duration(TimeSpan value)
-    {
-        double nanoseconds = value.TotalNanoseconds;
-        if (nanoseconds == 0)
-        {
-            return "0s";
-        }
-
-        (double unit, string name) = nanoseconds switch
-        {
-            < 1e3 => (1, "ns"),
-            < 1e6 => (1e3, "µs"),
-            < 1e9 => (1e6, "ms"),
-            _ => (1e9, "s"),
-        };
-        if (nanoseconds < 60e9)
-        {
-            return (nanoseconds / unit).ToString("0.#########", CultureInfo.InvariantCulture) + name;
-        }
-
-        string seconds = (value.TotalSeconds % 60).ToString("0.#########", CultureInfo.InvariantCulture) + "s";
-        return value.TotalHours >= 1 ? $"{(int)value.TotalHours}h{value.Minutes}m{seconds}"
-            : $"{(int)value.TotalMinutes}m{seconds}";
-    }
+    public static string Duration(TimeSpan value) => GoDuration.Format(value);
 
     /// <summary>Formats a size with decimal units, for example 25 kB (spec 07 §6.3).</summary>
-    public static string Size(long bytes)
-    {
-        if (bytes < 10)
-        {
-            return $"{bytes} B";
-        }
-
-        string[] units = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
-        int unit = (int)Math.Floor(Math.Log(bytes, 1000));
-        double value = Math.Floor((bytes / Math.Pow(1000, unit) * 10) + 0.5) / 10;
-        return value < 10
-            ? string.Create(CultureInfo.InvariantCulture, $"{value:0.0} {units[unit]}")
-            : string.Create(CultureInfo.InvariantCulture, $"{Math.Round(value, MidpointRounding.ToEven):0} {units[unit]}");
-    }
+    public static string Size(long bytes) => ByteSize.Format(bytes);
 
     /// <summary>Parses a lease id, a signed hexadecimal number. <paramref name="fault"/> is Go's error message.</summary>
     public static bool TryHexInt64(string text, out long value, out string fault)

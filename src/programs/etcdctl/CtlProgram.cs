@@ -172,7 +172,7 @@ internal static class CtlProgram
         }
         catch (Exception error) when (error is CommandException or EtcdException or RpcException or OperationCanceledException)
         {
-            string text = await context.ExplainAsync(ErrorText.Of(error)).ConfigureAwait(false);
+            string text = await context.ExplainAsync(error).ConfigureAwait(false);
             string? advice = (error as EtcdException)?.Advice ?? await context.FindMissingVotersAsync().ConfigureAwait(false);
             throw new CommandException((error as CommandException)?.ExitCode ?? ExitCodes.Error,
                 advice is null ? text : $"{text}\n{advice}");

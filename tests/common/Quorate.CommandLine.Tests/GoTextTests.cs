@@ -38,6 +38,10 @@ public sealed class GoTextTests
     [InlineData(0, "0 B")]
     [InlineData(9, "9 B")]
     [InlineData(10, "10 B")]
+    [InlineData(9960, "10 kB")]
+    [InlineData(20500, "20 kB")]
+    [InlineData(1_000_000_000_000_000, "1.0 PB")]
+    [InlineData(long.MaxValue, "9.2 EB")]
     [InlineData(16384, "16 kB")]
     [InlineData(20480, "20 kB")]
     [InlineData(24576, "25 kB")]
@@ -52,6 +56,8 @@ public sealed class GoTextTests
     [InlineData(7763, "776.3µs")]
     [InlineData(10004852, "1.0004852s")]
     [InlineData(0, "0s")]
+    [InlineData(-15_000_000, "-1.5s")]
+    [InlineData(37_235_000_000, "1h2m3.5s")]
     public void Durations_are_formatted_as_in_Go(long ticks, string expected) =>
         Assert.Equal(expected, GoText.Duration(TimeSpan.FromTicks(ticks)));
 

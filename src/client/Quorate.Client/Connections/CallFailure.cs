@@ -3,6 +3,7 @@ using System.Security.Authentication;
 using System.Text;
 using Grpc.Core;
 using Quorate.Protocol;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Client.Connections;
 
@@ -124,8 +125,8 @@ internal static class CallFailure
             return call.Status.Detail;
         }
 
-        // A message that begins with "tls: " already names the cause.
-        bool isUnexplained = !cause.Message.Contains("tls: ", StringComparison.Ordinal) && Causes(first).Any(EndedAtOnce);
+        // The messages of these two already name the cause.
+        bool isUnexplained = cause is not (TlsAlertException or AuthenticationException) && Causes(first).Any(EndedAtOnce);
         return isUnexplained
             ? "the member ended the connection without an answer (does it expect https://, or another client certificate?)"
             : cause.Message;

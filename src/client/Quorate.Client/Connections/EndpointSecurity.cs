@@ -30,12 +30,12 @@ internal sealed class EndpointSecurity(SslClientAuthenticationOptions? given)
     /// <exception cref="IOException">The connection was lost during the handshake.</exception>
     public async Task<Stream> SecureAsync(Stream connection, string host, CancellationToken cancellation)
     {
-        string? fault = null;
+        string? certificateError = null;
         _refusal = null;
         var stream = new AlertStream(connection, alert => _refusal = alert);
         try
         {
-            SslClientAuthenticationOptions options = _client?.CreateOptions(host, found => fault = found)
+            SslClientAuthenticationOptions options = _client?.CreateOptions(host, found => certificateError = found)
                 ?? Complete(given!, host);
             options.ApplicationProtocols = [SslApplicationProtocol.Http2];
             await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
@@ -44,11 +44,13 @@ internal sealed class EndpointSecurity(SslClientAuthenticationOptions? given)
         catch (Exception error)
         {
             await stream.DisposeAsync().ConfigureAwait(false);
-            string reason = fault ?? TlsAlert.Of(error)
+            string? alert = TlsAlert.Of(error);
+            string reason = certificateError ?? alert
                 ?? $"the TLS handshake failed: {error.GetBaseException().Message} (does the member expect http://?)";
             throw error switch
             {
                 AuthenticationException => new AuthenticationException(reason),
+                IOException when alert is not null => new TlsAlertException(reason),
                 IOException => new IOException(reason),
                 _ => error,
             };

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Quorate.Diagnostics.Text;
 
-/// <summary>Formats sizes for people: in powers of 1000, with one decimal below 10.</summary>
+/// <summary>Formats sizes for people: in powers of 1000, with one decimal below 10 (spec 07 §6.3).</summary>
 internal static class ByteSize
 {
     private const double Step = 1000;
@@ -12,13 +12,17 @@ internal static class ByteSize
 
     public static string Format(long bytes)
     {
-        double value = bytes;
         int unit = 0;
-        for (; value >= Step && unit < s_units.Length - 1; unit++)
+        double divisor = 1;
+        for (; bytes / divisor >= Step; unit++)
         {
-            value /= Step;
+            divisor *= Step;
         }
 
-        return value.ToString(unit > 0 && value < Few ? "0.0" : "0", CultureInfo.InvariantCulture) + " " + s_units[unit];
+        // Like etcd, round twice: to one decimal, and then half to even.
+        double value = Math.Floor((bytes / divisor * 10) + 0.5) / 10;
+        return unit > 0 && value < Few
+            ? string.Create(CultureInfo.InvariantCulture, $"{value:0.0} {s_units[unit]}")
+            : string.Create(CultureInfo.InvariantCulture, $"{Math.Round(value, MidpointRounding.ToEven):0} {s_units[unit]}");
     }
 }

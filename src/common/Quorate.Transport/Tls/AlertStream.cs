@@ -41,7 +41,7 @@ internal sealed class AlertStream(Stream connection, Action<string> refused) : S
         catch (IOException error) when (AlertOf(error) is { } alert)
         {
             refused(alert);
-            throw new IOException(alert);
+            throw new TlsAlertException(alert);
         }
     }
 

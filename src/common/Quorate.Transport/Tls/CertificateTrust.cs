@@ -15,6 +15,7 @@ internal sealed class CertificateTrust(X509Certificate2Collection? authorities)
     /// <summary>The extended key usage for servers (RFC 5280 §4.2.1.12).</summary>
     public const string ServerUsage = "1.3.6.1.5.5.7.3.1";
 
+    private const string UnknownAuthority = "certificate signed by unknown authority";
     private const string ClientUsage = "1.3.6.1.5.5.7.3.2";
     private const string AnyUsage = "2.5.29.37.0";
 
@@ -62,6 +63,9 @@ internal sealed class CertificateTrust(X509Certificate2Collection? authorities)
         GetChainError(chain, ServerUsage)
         ?? (CertificateNames.Of(certificate).GetMismatchError(host) is { } mismatch ? Describe(mismatch) : null);
 
+    /// <summary>Whether <see cref="GetServerError"/> has found no trusted authority, and nothing else that is wrong.</summary>
+    public static bool IsUnknownAuthority(string error) => error == Describe(UnknownAuthority);
+
     private string? GetChainError(X509Chain chain, string usage)
     {
         X509ChainElement[] path = [.. chain.ChainElements];
@@ -80,7 +84,7 @@ internal sealed class CertificateTrust(X509Certificate2Collection? authorities)
             }
         }
 
-        reason ??= end < 0 ? "certificate signed by unknown authority" : null;
+        reason ??= end < 0 ? UnknownAuthority : null;
         reason ??= path.Take(end + 1).All(element => IsFor(element.Certificate, usage)) ? null
             : "certificate specifies an incompatible key usage";
         return reason is null ? null : Describe(reason);

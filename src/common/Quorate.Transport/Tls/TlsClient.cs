@@ -47,20 +47,20 @@ internal sealed class TlsClient(CertificateTrust? trust, CertificatePair? own)
     {
         SslStream stream = Refused is null ? new SslStream(connection)
             : new AlertStream(connection, alert => Refused(host, alert));
-        string? fault = null;
+        string? certificateError = null;
         try
         {
-            SslClientAuthenticationOptions options = CreateOptions(host, found => fault = found);
+            SslClientAuthenticationOptions options = CreateOptions(host, found => certificateError = found);
             options.ApplicationProtocols = protocols.Length > 0 ? [.. protocols] : null;
             await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
             return stream;
         }
         catch (Exception error)
         {
-            if (error is AuthenticationException && fault is not null)
+            if (error is AuthenticationException && certificateError is not null)
             {
                 _ = stream is AlertStream alerts ? alerts.CloseRefusedAsync() : stream.DisposeAsync().AsTask();
-                throw new AuthenticationException(fault);
+                throw new AuthenticationException(certificateError);
             }
 
             await stream.DisposeAsync().ConfigureAwait(false);

@@ -143,7 +143,8 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
                 new Cluster.ClusterClient(calls).MemberListAsync(new MemberListRequest(), options), isRead: true,
                 timeout: s_listTimeout).ConfigureAwait(false);
         }
-        catch (CommandException error) when (EtcdErrors.KindOf(error.Message) != EtcdErrorKind.AuthenticationFailed)
+        catch (CommandException error)
+            when (error.InnerException is not EtcdException { Kind: EtcdErrorKind.AuthenticationFailed })
         {
             return null;
         }

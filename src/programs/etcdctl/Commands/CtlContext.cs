@@ -15,8 +15,6 @@ namespace Quorate.Etcdctl.Commands;
 internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyList<string> arguments, int dashes,
     IReadOnlyDictionary<string, string> environment) : IDisposable
 {
-    private const string Unanswered = "context deadline exceeded";
-
     private readonly List<(IReadOnlyList<string> Endpoints, FileTlsOptions? Tls)> _connections = [];
     private readonly CancellationTokenSource _ended = new();
     private Printer? _printer;
@@ -183,18 +181,19 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         client.CallAsync((calls, options) => new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options),
             isRead: true, cancellation, limit);
 
-    /// <summary>If a command failed because no member answered, adds the reason to the error message.</summary>
+    /// <summary>Returns the message for an error. If no member has answered, it includes the reason.</summary>
     /// <param name="endpoint">The endpoint that was called; null for all endpoints of the command.</param>
-    public async Task<string> ExplainAsync(string error, string? endpoint = null)
+    public async Task<string> ExplainAsync(Exception error, string? endpoint = null)
     {
-        if (QuorumCheck.IsSymptom(error))
+        if (Symptoms.MayLackQuorum(error))
         {
             _mayLackQuorum = true;
         }
 
-        if (!error.Contains(Unanswered, StringComparison.Ordinal) || error.Contains($"{Unanswered}: ", StringComparison.Ordinal))
+        string text = ErrorText.Of(error);
+        if (!Symptoms.IsUnanswered(error))
         {
-            return error;
+            return text;
         }
 
         var causes = new List<string>();
@@ -207,7 +206,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
             }
         }
 
-        return causes.Count == 0 ? error : $"{error}: {string.Join("; ", causes.Distinct())}";
+        return causes.Count == 0 ? text : $"{text}: {string.Join("; ", causes.Distinct())}";
     }
 
     /// <summary>
@@ -321,8 +320,8 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {
             await client.DisposeAsync().ConfigureAwait(false);
-            throw new CommandException(ExitCodes.BadConnection,
-                cancellation.IsCancellationRequested ? Unanswered : ErrorText.Of(error));
+            Exception cause = cancellation.IsCancellationRequested ? EtcdErrors.ContextDeadlineExceeded : error;
+            throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(cause), cause);
         }
     }
 

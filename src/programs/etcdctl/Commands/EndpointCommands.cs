@@ -42,7 +42,7 @@ internal static class EndpointCommands
         catch (EtcdException error)
         {
             throw new CommandException(ExitCodes.Error,
-                $"failed to fetch endpoints from etcd cluster member list: {ErrorText.Of(error)}");
+                $"failed to fetch endpoints from etcd cluster member list: {ErrorText.Of(error)}", error);
         }
     }
 
@@ -123,7 +123,7 @@ internal static class EndpointCommands
             }
             catch (EtcdException failure) when (failure.Kind != EtcdErrorKind.PermissionDenied)
             {
-                error = await context.ExplainAsync(ErrorText.Of(failure), endpoint).ConfigureAwait(false);
+                error = await context.ExplainAsync(failure, endpoint).ConfigureAwait(false);
             }
             catch (EtcdException)
             {
@@ -140,7 +140,7 @@ internal static class EndpointCommands
         }
         catch (CommandException error)
         {
-            return new Health(endpoint, took, await context.ExplainAsync(error.Message, endpoint).ConfigureAwait(false));
+            return new Health(endpoint, took, await context.ExplainAsync(error, endpoint).ConfigureAwait(false));
         }
     }
 
@@ -177,7 +177,7 @@ internal static class EndpointCommands
             }
             catch (EtcdException error)
             {
-                string cause = await context.ExplainAsync(ErrorText.Of(error), endpoint).ConfigureAwait(false);
+                string cause = await context.ExplainAsync(error, endpoint).ConfigureAwait(false);
                 await Console.Error.WriteLineAsync($"Failed to get the status of endpoint {endpoint} ({cause})")
                     .ConfigureAwait(false);
                 failed = true;
@@ -317,7 +317,7 @@ internal static class EndpointCommands
             }
             catch (EtcdException error)
             {
-                failure = await context.ExplainAsync(ErrorText.Of(error), endpoint).ConfigureAwait(false);
+                failure = await context.ExplainAsync(error, endpoint).ConfigureAwait(false);
                 await Console.Error.WriteLineAsync($"Failed to get the hash of endpoint {endpoint} ({failure})")
                     .ConfigureAwait(false);
             }

@@ -128,9 +128,9 @@ internal static class KeyCommands
             throw CommandException.BadArguments("put command needs only 1 argument when 'ignore-value' is set");
         }
 
-        if (!GoText.TryHexInt64(flags.Text("lease"), out long lease, out string fault))
+        if (!GoText.TryHexInt64(flags.Text("lease"), out long lease, out string error))
         {
-            throw CommandException.BadArguments($"bad lease ID ({fault}), expecting ID in Hex");
+            throw CommandException.BadArguments($"bad lease ID ({error}), expecting ID in Hex");
         }
 
         ByteString value = ByteString.Empty;
@@ -318,9 +318,9 @@ internal static class KeyCommands
             throw CommandException.BadArguments("compaction command needs 1 argument");
         }
 
-        if (!GoText.TryInt64(context.Arguments[0], out long revision, out string fault))
+        if (!GoText.TryInt64(context.Arguments[0], out long revision, out string error))
         {
-            throw new CommandException(ExitCodes.Error, fault);
+            throw new CommandException(ExitCodes.Error, error);
         }
 
         var request = new CompactionRequest { Revision = revision, Physical = context.Flags.Boolean("physical") };

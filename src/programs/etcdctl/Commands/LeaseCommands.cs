@@ -32,9 +32,9 @@ internal static class LeaseCommands
             throw CommandException.BadArguments("lease grant command needs TTL argument");
         }
 
-        if (!GoText.TryInt64(context.Arguments[0], out long ttl, out string fault))
+        if (!GoText.TryInt64(context.Arguments[0], out long ttl, out string problem))
         {
-            throw CommandException.BadArguments($"bad TTL ({fault})");
+            throw CommandException.BadArguments($"bad TTL ({problem})");
         }
 
         LeaseGrantResponse response;
@@ -46,7 +46,7 @@ internal static class LeaseCommands
         }
         catch (EtcdException error)
         {
-            throw new CommandException(ExitCodes.Error, $"failed to grant lease ({ErrorText.Of(error)})");
+            throw new CommandException(ExitCodes.Error, $"failed to grant lease ({ErrorText.Of(error)})", error);
         }
 
         Printer printer = context.Printer;
@@ -80,7 +80,7 @@ internal static class LeaseCommands
         }
         catch (EtcdException error)
         {
-            throw new CommandException(ExitCodes.Error, $"failed to revoke lease ({ErrorText.Of(error)})");
+            throw new CommandException(ExitCodes.Error, $"failed to revoke lease ({ErrorText.Of(error)})", error);
         }
 
         Printer printer = context.Printer;
@@ -237,7 +237,7 @@ internal static class LeaseCommands
             }
             catch (EtcdException error)
             {
-                throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(error));
+                throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(error), error);
             }
         }
     }
@@ -250,7 +250,7 @@ internal static class LeaseCommands
         }
         catch (EtcdException error)
         {
-            throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(error));
+            throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(error), error);
         }
     }
 
@@ -263,8 +263,8 @@ internal static class LeaseCommands
             throw CommandException.BadArguments(missing);
         }
 
-        return GoText.TryHexInt64(context.Arguments[0], out long id, out string fault)
+        return GoText.TryHexInt64(context.Arguments[0], out long id, out string error)
             ? id
-            : throw CommandException.BadArguments($"bad lease ID arg ({fault}), expecting ID in Hex");
+            : throw CommandException.BadArguments($"bad lease ID arg ({error}), expecting ID in Hex");
     }
 }

@@ -151,12 +151,12 @@ internal static class LockCommands
             ["ETCD_LOCK_KEY"] = GoText.FromBytes(held.Key.Span),
             ["ETCD_LOCK_REV"] = $"{held.Revision}",
         }.Where(variable => context.Variable(variable.Key).Length == 0).ToDictionary();
-        (int code, string? fault) = await Task.Run(() => ChildProcess.Run([.. context.Arguments.Skip(1)], variables,
+        (int code, string? problem) = await Task.Run(() => ChildProcess.Run([.. context.Arguments.Skip(1)], variables,
             hasInput: true))
             .ConfigureAwait(false);
-        if (fault is not null)
+        if (problem is not null)
         {
-            await Console.Error.WriteLineAsync($"Error: {fault}").ConfigureAwait(false);
+            await Console.Error.WriteLineAsync($"Error: {problem}").ConfigureAwait(false);
         }
 
         return code;

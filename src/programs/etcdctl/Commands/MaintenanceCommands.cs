@@ -131,7 +131,7 @@ internal static class MaintenanceCommands
                 failed = true;
                 await Console.Error.WriteLineAsync(
                     $"Failed to defragment etcd member[{endpoint}]. took {GoText.Duration(watch.Elapsed)}. "
-                    + $"({await context.ExplainAsync(ErrorText.Of(error), endpoint).ConfigureAwait(false)})")
+                    + $"({await context.ExplainAsync(error, endpoint).ConfigureAwait(false)})")
                         .ConfigureAwait(false);
             }
         }
@@ -146,7 +146,7 @@ internal static class MaintenanceCommands
             throw CommandException.BadArguments("move-leader command needs 1 argument");
         }
 
-        var member = new MemberArgument(context.Arguments[0], fault => fault);
+        var member = new MemberArgument(context.Arguments[0], error => error);
         IReadOnlyList<string> endpoints = await context.TargetsAsync().ConfigureAwait(false);
         foreach (string endpoint in endpoints)
         {
@@ -178,7 +178,8 @@ internal static class MaintenanceCommands
             }
         }
 
-        throw CommandException.BadArguments($"no leader endpoint given at [{string.Join(' ', endpoints)}]");
+        throw new CommandException(ExitCodes.BadArguments, $"no leader endpoint given at [{string.Join(' ', endpoints)}]",
+            EtcdErrors.NoLeader);
     }
 
     private static async Task<int> DowngradeAsync(CtlContext context, DowngradeRequest.Types.DowngradeAction action)

@@ -13,7 +13,7 @@ internal sealed class MemberArgument(string text, Func<string, string> badId)
 
     /// <summary>Returns the only argument of a "member" command.</summary>
     public static MemberArgument Of(CtlContext context) => context.Arguments is [string only]
-        ? new MemberArgument(only, fault => $"bad member ID arg ({fault}), expecting ID in Hex")
+        ? new MemberArgument(only, error => $"bad member ID arg ({error}), expecting ID in Hex")
         : throw CommandException.BadArguments("member ID is not provided");
 
     /// <summary>Returns the id. It is looked up once, so a repeated request cannot hit a later member of the same name.</summary>
@@ -74,5 +74,5 @@ internal sealed class MemberArgument(string text, Func<string, string> badId)
     };
 
     private ulong Parse() =>
-        GoText.TryHexUInt64(text, out ulong id, out string fault) ? id : throw CommandException.BadArguments(badId(fault));
+        GoText.TryHexUInt64(text, out ulong id, out string error) ? id : throw CommandException.BadArguments(badId(error));
 }

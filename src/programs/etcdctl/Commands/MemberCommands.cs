@@ -231,9 +231,9 @@ internal static class MemberCommands
         string[] parts = urls.Split(',');
         foreach (string url in parts.Select(part => part.Trim()))
         {
-            if (GetValidationError(url) is { } fault)
+            if (GetValidationError(url) is { } problem)
             {
-                throw new CommandException(ExitCodes.Error, fault);
+                throw new CommandException(ExitCodes.Error, problem);
             }
         }
 

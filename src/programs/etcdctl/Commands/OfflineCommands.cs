@@ -39,9 +39,9 @@ internal static class OfflineCommands
         // The etcdutl beside this program comes first, because it belongs to the same release.
         string beside = Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsWindows() ? $"{Program}.exe" : Program);
         string program = File.Exists(beside) ? beside : Program;
-        string? fault = ChildProcess.Replace([program, .. ArgumentsOf(context.Command, context.Flags, context.Arguments)]);
-        throw new CommandException(ExitCodes.Error, fault is not null
-            ? $"cannot run {program}: {fault}"
+        string? error = ChildProcess.Replace([program, .. ArgumentsOf(context.Command, context.Flags, context.Arguments)]);
+        throw new CommandException(ExitCodes.Error, error is not null
+            ? $"cannot run {program}: {error}"
             : $"`etcdctl {context.Command.Path}` needs the program {Program}, which is neither in "
                 + $"{Path.GetDirectoryName(beside)} nor in PATH; install it from the same release, and repeat the command");
     }

@@ -49,8 +49,8 @@ internal static class SnapshotCommand
         }
         catch (Exception error) when (error is EtcdException or RpcException or OperationCanceledException)
         {
-            throw new CommandException(ExitCodes.Interrupted,
-                error is OperationCanceledException ? "context deadline exceeded" : ErrorText.Of(error));
+            Exception cause = error is OperationCanceledException ? EtcdErrors.ContextDeadlineExceeded : error;
+            throw new CommandException(ExitCodes.Interrupted, ErrorText.Of(cause), cause);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

@@ -79,7 +79,7 @@ internal static class WatchCommand
         while (Input.ReadLine(out bool isWhole).Trim() is var line && isWhole)
         {
             List<string> words = TxnCommand.Words(line);
-            string? fault = words switch
+            string? problem = words switch
             {
                 [] => "Invalid command:  (watch and progress supported)",
                 ["progress"] => null,
@@ -88,9 +88,9 @@ internal static class WatchCommand
                 [not "watch", ..] => $"Invalid command {line} (only support watch)",
                 _ => null,
             };
-            if (fault is not null)
+            if (problem is not null)
             {
-                await Console.Error.WriteLineAsync(fault).ConfigureAwait(false);
+                await Console.Error.WriteLineAsync(problem).ConfigureAwait(false);
             }
             else if (words.Count == 1 && words[0] == "progress")
             {
@@ -262,10 +262,10 @@ internal static class WatchCommand
 
         foreach (Event change in command.Length == 0 ? [] : response.Events)
         {
-            if (await Task.Run(() => Execute(command, response, change)).ConfigureAwait(false) is { } fault)
+            if (await Task.Run(() => Execute(command, response, change)).ConfigureAwait(false) is { } problem)
             {
                 string words = string.Join(' ', command.Select(GoText.Quote));
-                await Console.Error.WriteLineAsync($"command [{words}] error ({fault})").ConfigureAwait(false);
+                await Console.Error.WriteLineAsync($"command [{words}] error ({problem})").ConfigureAwait(false);
                 return ExitCodes.Error;
             }
         }

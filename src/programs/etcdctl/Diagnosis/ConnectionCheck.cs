@@ -126,7 +126,7 @@ internal static class ConnectionCheck
     {
         string? refused = null;
         bool hasCertificate = false;
-        SslClientAuthenticationOptions options = (tls?.Client ?? TlsClient.Default).CreateOptions(host, fault => refused = fault);
+        SslClientAuthenticationOptions options = (tls?.Client ?? TlsClient.Default).CreateOptions(host, error => refused = error);
         options.ApplicationProtocols = [SslApplicationProtocol.Http2];
         RemoteCertificateValidationCallback accepts = options.RemoteCertificateValidationCallback!;
         options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
@@ -161,7 +161,7 @@ internal static class ConnectionCheck
         return (refused ?? $"the server refused the TLS connection, perhaps for {guess}: {text}", hasCertificate);
     }
 
-    private static string Describe(X509Certificate2? certificate, string host, string fault)
+    private static string Describe(X509Certificate2? certificate, string host, string error)
     {
         if (certificate is null)
         {
@@ -184,9 +184,9 @@ internal static class ConnectionCheck
             return $"the server's certificate is not for {host}";
         }
 
-        return fault.EndsWith("signed by unknown authority", StringComparison.Ordinal)
+        return CertificateTrust.IsUnknownAuthority(error)
             ? $"the server's certificate is signed by an unknown authority ({certificate.Issuer}); "
                 + "give its certificate with --cacert"
-            : $"the server's certificate is refused: {fault}";
+            : $"the server's certificate is refused: {error}";
     }
 }

@@ -12,11 +12,6 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(1);
 
-    private static readonly string[] s_symptoms = ["context deadline exceeded", "etcdserver: request timed out", "no leader"];
-
-    /// <summary>Whether a call can fail with this text for want of a quorum.</summary>
-    public static bool IsSymptom(string error) => s_symptoms.Any(symptom => error.Contains(symptom, StringComparison.Ordinal));
-
     /// <summary>Returns the cause and the way back; null if no member answers, or the cluster seems to have a quorum.</summary>
     public async Task<string?> ExplainAsync()
     {
@@ -45,7 +40,7 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
             .StatusAsync(new StatusRequest(), call.WithHeaders([ClusterConnection.HasLeader])), isRead: false)
             .ConfigureAwait(false);
         return false;
-    }, error => EtcdErrors.KindOf(error.Message) == EtcdErrorKind.NoLeader);
+    }, error => error is EtcdException { Kind: EtcdErrorKind.NoLeader });
 
     private async Task<T> TryAsync<T>(string endpoint, Func<EtcdClient, Task<T>> call, Func<Exception, T> failed)
     {

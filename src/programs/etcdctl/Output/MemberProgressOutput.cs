@@ -28,20 +28,17 @@ internal sealed class MemberProgressOutput(Printer printer) : IProgress<MemberCh
     {
         string name = report.Name ?? "NAME";
         string peers = string.Join(',', report.Addition?.Member.PeerUrls ?? []);
-        string advertised = peers.Length > 0 ? $" --initial-advertise-peer-urls {ShellWord(peers)}" : "";
+        string advertised = peers.Length > 0 ? $" --initial-advertise-peer-urls {ShellCommand.Quote(peers)}" : "";
         string join = "\nStart the new member with an empty data directory, and with its own flags for TLS and listening:\n\n"
-            + $"etcd --name {ShellWord(name)}{advertised} --join {ShellWord(string.Join(',', report.JoinUrls))}\n";
+            + $"etcd --name {ShellCommand.Quote(name)}{advertised} "
+            + $"--join {ShellCommand.Quote(string.Join(',', report.JoinUrls))}\n";
         return report.Addition is null ? join
             : $"{join}\nOr with these variables, which Go etcd also has:\n\n"
                 + $"{MemberOutput.Settings(report.Addition, name, peers, Quote)}\n";
     }
 
     /// <summary>Quotes like "member add", unless a shell would expand the text between double quotes.</summary>
-    private static string Quote(string text) => text.Any("$`!".Contains) ? ShellWord(text) : GoText.Quote(text);
-
-    private static string ShellWord(string word) =>
-        word.Length > 0 && word.All(letter => char.IsAsciiLetterOrDigit(letter) || "-_.:/,".Contains(letter)) ? word
-            : $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
+    private static string Quote(string text) => text.Any("$`!".Contains) ? ShellCommand.Quote(text) : GoText.Quote(text);
 
     private void Line(string text)
     {

@@ -41,9 +41,9 @@ internal static class DataDirectoryCommands
 
         foreach (string part in parts)
         {
-            if (!GoText.TryInt64(part, out long number, out string fault))
+            if (!GoText.TryInt64(part, out long number, out string error))
             {
-                throw CommandException.BadArguments($"failed to parse target version: {fault}");
+                throw CommandException.BadArguments($"failed to parse target version: {error}");
             }
 
             if (number is < 0 or > int.MaxValue)

@@ -1,5 +1,6 @@
 using System.Net;
 using Quorate.Backup.Recovery;
+using Quorate.CommandLine;
 using Quorate.Server.Hosting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;

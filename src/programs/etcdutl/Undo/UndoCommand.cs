@@ -29,9 +29,9 @@ internal sealed class UndoCommand
         _newLeaseTtl = ReadNewLeaseTtl(_flags.Text("ended-leases"));
         _output = new UndoOutput(terminal, PrefixArguments.IsJson(_flags), _newLeaseTtl);
         _commands = new UndoCommandLines(context);
-        if (GetValidationError() is { } fault)
+        if (GetValidationError() is { } problem)
         {
-            throw CommandException.BadArguments(fault);
+            throw CommandException.BadArguments(problem);
         }
     }
 

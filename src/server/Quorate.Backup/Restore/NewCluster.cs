@@ -14,7 +14,7 @@ internal sealed record NewCluster(ulong MemberId, IReadOnlyList<ClusterMember> M
     public static NewCluster Parse(string name, string peerUrls, string initialCluster, string token, EtcdLog log)
     {
         string[] advertised = [.. peerUrls.Split(',').Select(EtcdUrl.Normalize).Distinct()];
-        if (advertised.Select(EtcdUrl.GetValidationError).FirstOrDefault(fault => fault is not null) is { } first)
+        if (advertised.Select(EtcdUrl.GetValidationError).FirstOrDefault(error => error is not null) is { } first)
         {
             throw new BackupException(first);
         }

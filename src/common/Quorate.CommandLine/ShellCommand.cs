@@ -1,13 +1,11 @@
-using Quorate.CommandLine;
-
-namespace Quorate.Etcdutl.Commands;
+namespace Quorate.CommandLine;
 
 /// <summary>Formats commands that the operator can copy into a shell.</summary>
 internal static class ShellCommand
 {
     public static string Format(params IEnumerable<string> words) => string.Join(' ', words.Select(Quote));
 
-    private static string Quote(string word)
+    public static string Quote(string word)
     {
         if (word.Length > 0 && word.All(letter => char.IsAsciiLetterOrDigit(letter) || "-_./:=,@%+".Contains(letter)))
         {

@@ -1,0 +1,4 @@
+namespace Quorate.Transport.Tls;
+
+/// <summary>The other side has closed a TLS connection, and the message is its reason.</summary>
+internal sealed class TlsAlertException(string alert) : IOException(alert);
