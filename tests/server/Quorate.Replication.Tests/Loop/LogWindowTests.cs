@@ -58,6 +58,25 @@ public sealed class LogWindowTests
     }
 
     [Fact]
+    public void Fast_writes_between_frequent_pauses_do_not_raise_the_limit_on_pending_proposals()
+    {
+        LogWindow window = Windows(1, idleLatency: 1)[0];
+        for (int round = 0; round < 100; round++)
+        {
+            window.EndRound(TimeSpan.FromMilliseconds(round % 6 == 0 ? 18 : 3), window.Size, wasFull: true);
+            Assert.Equal(LogWindow.MinSize, window.Size);
+        }
+    }
+
+    [Fact]
+    public void The_limit_on_pending_proposals_returns_to_its_minimum_if_raising_it_brings_no_more_throughput()
+    {
+        // An overloaded processor: the minimum already takes 25 ms, as it would on a slow disk, but twice as much takes 50 ms.
+        List<(double Latency, long Cost)> rounds = Flood(Windows(1, idleLatency: 1), 1, 400, rate: LogWindow.MinSize / 25.0);
+        Assert.InRange(rounds.Average(round => round.Latency), 25, 35);
+    }
+
+    [Fact]
     public void The_limit_on_pending_proposals_does_not_grow_unless_it_is_reached() =>
         Assert.Equal(LogWindow.MinSize, Windows(1, idleLatency: 100)[0].Size);
 
@@ -79,13 +98,13 @@ public sealed class LogWindowTests
     /// <summary>
     /// Simulates members that always propose as many bytes as their LogWindow allows. Times are in milliseconds.
     /// </summary>
-    private static List<(double Latency, long Cost)> Flood(LogWindow[] windows, double fixedTime, int rounds)
+    private static List<(double Latency, long Cost)> Flood(LogWindow[] windows, double fixedTime, int rounds, double rate = Rate)
     {
         var results = new List<(double, long)>();
         for (int round = 0; round < rounds; round++)
         {
             long cost = windows.Sum(window => window.Size);
-            double latency = Math.Max(fixedTime, cost / Rate);
+            double latency = Math.Max(fixedTime, cost / rate);
             Array.ForEach(windows, window => window.EndRound(TimeSpan.FromMilliseconds(latency), cost, wasFull: true));
             results.Add((latency, cost));
         }
