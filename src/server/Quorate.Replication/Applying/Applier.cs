@@ -1,18 +1,14 @@
 using Quorate.Auth;
-using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Raft;
-using Quorate.Raft.Quorum;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
-using Quorate.Storage.Schema;
-using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Applying;
 
@@ -20,7 +16,7 @@ namespace Quorate.Replication.Applying;
 /// Applies committed entries in order. It is the only writer of the replicated state. The same database commit contains the
 /// effects of an entry and its index (spec 05 §5.1), so that no restart applies an entry twice.
 /// </summary>
-internal sealed partial class Applier : Worker
+internal sealed class Applier : Worker
 {
     /// <summary>Up to this many quick requests are applied in less time than another thread takes to wake up.</summary>
     private const int FewEntries = 16;
@@ -30,9 +26,14 @@ internal sealed partial class Applier : Worker
 
     private readonly WorkQueue<object> _queue = new();
     private readonly List<PendingCall> _finished = [];
-    private readonly MemberOptions _options;
+    private readonly DatabaseCommitter _committer;
+    private readonly Batches _batches;
+    private readonly Snapshots _snapshots;
+    private readonly CompactionSteps _compaction;
+    private readonly StoredIndexSchedule _storedIndex;
+    private readonly ConfigurationApplier _configuration;
+    private readonly V2KeysGuard _v2;
     private readonly Backend _backend;
-    private readonly Keyspace _keyspace;
     private readonly ClusterStore _cluster;
     private readonly LocalHistory _history;
     private readonly RequestApplier _requests;
@@ -40,30 +41,28 @@ internal sealed partial class Applier : Worker
     private readonly AppliedWaiters _waiters;
     private readonly Completions _completions;
     private readonly MemberState _state;
-    private readonly SnapshotFiles _snapshots;
     private readonly MemberLog _log;
     private readonly TimeProvider _time;
-    private readonly ulong _id;
     private readonly long _quota;
     private readonly ApplyObserver _observer;
-    private Configuration _configuration;
     private ulong _applied;
-    private long _lastFreeze;
     private long _newestProposal;
-    private bool _hasReportedV2Keys;
     private volatile bool _isApplying;
 
     public Applier(MemberContext local, ReplicatedState stores, DatabaseCommitter committer, Bootstrapped start)
         : base("applier")
     {
         ReplicatedState = stores;
-        Committer = committer;
-        committer.Applier = this;
         Inbox = local.Inbox;
-        _id = local.Id;
-        _options = local.Options;
+        _committer = committer;
+        committer.Applier = this;
+        _batches = new Batches(local, stores.Backend, committer, Describe);
+        _v2 = new V2KeysGuard(local, stores.Cluster);
+        _snapshots = new Snapshots(local, stores, start, _batches, _v2);
+        _compaction = new CompactionSteps(local, stores, committer, _batches);
+        _storedIndex = new StoredIndexSchedule(local.Options, stores.Backend, stores.Keyspace, committer);
+        _configuration = new ConfigurationApplier(local, stores, start.Configuration);
         _backend = stores.Backend;
-        _keyspace = stores.Keyspace;
         _cluster = stores.Cluster;
         _requests = stores.Requests;
         _history = start.History;
@@ -71,17 +70,13 @@ internal sealed partial class Applier : Worker
         _waiters = local.Queues.Waiters;
         _completions = local.Queues.Completions;
         _state = local.State;
-        _snapshots = start.Snapshots;
         _log = local.Log;
-        _time = _options.Time;
-        _quota = Quota.Of(_options.QuotaBackendBytes);
-        _observer = new ApplyObserver(_options.Metrics, _options);
-        _configuration = Configuration.From(start.Configuration);
+        _time = local.Options.Time;
+        _quota = Quota.Of(local.Options.QuotaBackendBytes);
+        _observer = new ApplyObserver(local.Options.Metrics, local.Options);
         _applied = start.Applied;
-        _snapshotIndex = start.SnapshotIndex;
         _state.AppliedTerm = start.AppliedTerm;
         _waiters.SetApplied(_applied);
-        _lastFreeze = _lastCompactStep = _time.GetTimestamp();
     }
 
     public ReplicatedState ReplicatedState { get; }
@@ -91,8 +86,6 @@ internal sealed partial class Applier : Worker
     /// Any thread may read it.
     /// </summary>
     public bool IsApplying => _isApplying;
-
-    private DatabaseCommitter Committer { get; }
 
     private Inbox Inbox { get; }
 
@@ -118,16 +111,23 @@ internal sealed partial class Applier : Worker
         Wake();
     }
 
+    /// <summary>
+    /// Passes the state at the current index to an action as soon as the database is committed at that index. The applier
+    /// continues meanwhile. The action runs on the committer thread and must open its view of the database before it returns. Any
+    /// thread may call this method.
+    /// </summary>
+    public void Capture(Action<CapturedState> use) => Call(() => _batches.Capture(use));
+
     /// <summary>Applies everything queued and commits it. Only for a clean stop, after the loop has ended.</summary>
     public void Finish()
     {
         Work();
         _backend.Commit();
         _completions.Release(_finished);
-        _keyspace.StoreIndex(_options.StoredIndexBytes);
+        _storedIndex.StoreAtStop();
     }
 
-    protected override bool IsShort => !_keyspace.CanRemoveCompacted && _captures.Count == 0 && !HasBatches(1)
+    protected override bool IsShort => !_compaction.HasWork && !_batches.MustCommit
         && _queue.Count == 1 && _queue.TryPeek(out object? next) && next is IReadOnlyList<Entry> { Count: <= FewEntries } entries
         && entries.All(IsQuick);
 
@@ -135,7 +135,7 @@ internal sealed partial class Applier : Worker
     /// A received snapshot replaces the database, so it has to wait for a running commit. The committer wakes this loop
     /// afterwards.
     /// </summary>
-    private bool WaitsForCommitter => _queue.TryPeek(out object? next) && next is Snapshot && !Committer.IsIdle;
+    private bool WaitsForCommitter => _queue.TryPeek(out object? next) && next is Snapshot && !_committer.IsIdle;
 
     protected override TimeSpan DueIn
     {
@@ -146,15 +146,10 @@ internal sealed partial class Applier : Worker
                 return Timeout.InfiniteTimeSpan;
             }
 
-            TimeSpan due = Timeout.InfiniteTimeSpan;
-            if (_backend.PendingOperations > 0 && Committer.IsIdle)
+            TimeSpan due = _batches.DueIn is { } commit ? Left(commit) : Timeout.InfiniteTimeSpan;
+            if (_compaction.HasWork)
             {
-                due = Left(_options.BackendBatchInterval - _time.GetElapsedTime(_lastFreeze));
-            }
-
-            if (_keyspace.CanRemoveCompacted)
-            {
-                TimeSpan step = CompactionDueIn;
+                TimeSpan step = Left(_compaction.DueIn);
                 due = due == Timeout.InfiniteTimeSpan || step < due ? step : due;
             }
 
@@ -182,7 +177,7 @@ internal sealed partial class Applier : Worker
             }
 
             _isApplying = false;
-            FreezeIfDue();
+            _batches.FreezeIfDue();
         }
 
         if (WaitsForCommitter)
@@ -190,10 +185,30 @@ internal sealed partial class Applier : Worker
             return;
         }
 
-        StepCompaction();
-        StoreIndexIfDue();
-        FreezeIfDue();
-        TryCapture();
+        _compaction.StepIfDue();
+        _storedIndex.StoreIfDue();
+        _batches.FreezeIfDue();
+        _batches.TryCapture();
+    }
+
+    private CapturedState Describe() =>
+        new(_applied, _state.AppliedTerm, _configuration.Current, V2Membership.Of(_cluster.View).ToJson(), _backend);
+
+    private void InstallNow(Snapshot snapshot)
+    {
+        SnapshotMetadata metadata = snapshot.Metadata;
+        if (metadata.Index > _applied)
+        {
+            _snapshots.BeginInstall(snapshot, _applied);
+            _compaction.Forget();
+            _configuration.Reset(metadata.ConfState);
+            _applied = metadata.Index;
+            _state.AppliedTerm = metadata.Term;
+            _waiters.SetApplied(_applied);
+            _snapshots.EndInstall(metadata);
+        }
+
+        Inbox.Post(new LoopEvent(LoopEventKind.Applied, metadata.Index));
     }
 
     private bool IsQuick(Entry entry) => EntryPayload.TryReadId(entry.Data.Span, out ulong id, out _)
@@ -202,7 +217,7 @@ internal sealed partial class Applier : Worker
     private void Apply(IReadOnlyList<Entry> entries)
     {
         bool mattersToCore = false;
-        long cost = 0, start = _time.GetTimestamp();
+        long cost = 0, bytes = 0, start = _time.GetTimestamp();
         for (int index = 0; index < entries.Count; index++)
         {
             Entry entry = entries[index];
@@ -213,18 +228,18 @@ internal sealed partial class Applier : Worker
 
             mattersToCore |= Apply(entry);
             _applied = entry.Index;
-            _bytesSinceSnapshot += entry.Data.Length;
+            bytes += entry.Data.Length;
             cost += EntryCost.Of(entry.Data.Length);
             _state.AppliedTerm = entry.Term;
         }
 
         long end = _time.GetTimestamp();
         cost = Math.Max(cost, EntryCost.Of(_time.GetElapsedTime(start, end)));
-        PublishBatchRoom();
+        _batches.PublishBatchRoom();
         _waiters.SetApplied(_applied);
         _completions.Release(_finished);
         Inbox.PostApplied(_applied, new AppliedBatch(cost, _newestProposal, end), isUrgent: mattersToCore);
-        SnapshotIfDue();
+        _snapshots.SaveIfDue(_applied, bytes);
     }
 
     /// <summary>Applies one entry. Returns true if the member loop has to handle the result at once.</summary>
@@ -243,7 +258,7 @@ internal sealed partial class Applier : Worker
                 ApplyRequest(entry);
                 break;
             case EntryType.ConfChange:
-                ApplyConfiguration(RaftWire.DecodeConfChange(entry.Data), entry, hasEffects);
+                _configuration.Apply(entry, hasEffects);
                 mattersToCore = true;
                 break;
             case EntryType.ConfChangeV2:
@@ -291,9 +306,9 @@ internal sealed partial class Applier : Worker
             {
                 _log.Error("ignored a request that cannot be read", ("index", entry.Index));
             }
-            else if (!_options.DropsV2Keys && V2Keys.AreWrittenBy(entry))
+            else
             {
-                IgnoreV2Keys("the cluster's log", entry.Index);
+                _v2.Check(entry);
             }
 
             Finish(proposal, null, null);
@@ -326,8 +341,12 @@ internal sealed partial class Applier : Worker
 
         if (request.ClusterVersionSet is not null)
         {
-            // After a downgrade, the log must soon contain only what older versions can read.
-            _mustSnapshot |= _cluster.View.Version < version;
+            if (_cluster.View.Version < version)
+            {
+                // After a downgrade, the log must soon contain only what older versions can read.
+                _snapshots.Force();
+            }
+
             Inbox.Post(new LoopEvent(LoopEventKind.VersionApplied));
         }
 
@@ -356,28 +375,8 @@ internal sealed partial class Applier : Worker
     /// </summary>
     private void ForgetOldEntries(ulong through)
     {
-        _mustSnapshot = true;
-        _captures.Add(_ => Inbox.Call(node => node.LogEntries.Compact(Math.Min(through, node.LogEntries.Applied))));
-    }
-
-    /// <summary>
-    /// A member that is still joining stops. One that serves continues, because otherwise a single write to a member of etcd
-    /// would stop all members of Quorate at once.
-    /// </summary>
-    private void IgnoreV2Keys(string place, ulong index)
-    {
-        if (_cluster.View.StandingOf(_id) != Standing.Started)
-        {
-            throw new MemberFailedException(V2Keys.Refusal(place));
-        }
-
-        if (!_hasReportedV2Keys)
-        {
-            _hasReportedV2Keys = true;
-            new V2LossFile(_options.Files, _options.DataDirectory).Create();
-            _log.Error("ignored a write of the v2 API: this member lacks the key, and its snapshots delete it on other members",
-                ("found-in", place), ("index", index), ("remedy", V2Keys.Remedy));
-        }
+        _snapshots.Force();
+        _batches.Capture(_ => Inbox.Call(node => node.LogEntries.Compact(Math.Min(through, node.LogEntries.Applied))));
     }
 
     /// <summary>The write stays applied: only its caller gets an error, and the alarm is raised (spec 03 §5.2).</summary>
@@ -419,73 +418,5 @@ internal sealed partial class Applier : Worker
         {
             (response as LazyResponse)?.Dispose();
         }
-    }
-
-    private void ApplyConfiguration(ConfChange change, in Entry entry, bool hasEffects)
-    {
-        PendingProposal? proposal = change.Id == 0 ? null : _table.RemoveMatching(change.Id, entry.Data.Span);
-        EtcdException? error = null;
-        if (hasEffects)
-        {
-            ClusterMember? member = null;
-            bool isPromotion = false;
-            try
-            {
-                error = _cluster.Validate(change, out member, out isPromotion);
-            }
-            catch (FormatException malformed)
-            {
-                throw new MemberFailedException($"entry {entry.Index}: {malformed.Message}");
-            }
-
-            if (error is not null)
-            {
-                // Still report it to the core, without a member: the core accepts no other change until this one is done.
-                change = change with { NodeId = 0 };
-            }
-            else
-            {
-                _cluster.Apply(change, member, isPromotion);
-                if (isPromotion && _cluster.LearnersCalledVoters.Contains(change.NodeId) && !_cluster.View.IsAtLeast(7))
-                {
-                    _log.Warn("promoted a learner whose URLs were updated; members of etcd before 3.5.31 and 3.6.12 refuse that, "
-                        + "and count other majorities", ("promoted-member-id", change.NodeId.ToString("x")),
-                        ("remedy", "if the cluster has or had such members, remove the promoted member and add it again"));
-                }
-            }
-        }
-
-        ConfChangeV2 general = change.ToV2();
-        _configuration = _configuration.Apply(general);
-        ReportConfiguration();
-        if (hasEffects)
-        {
-            _backend.Put(Buckets.Meta, MetaKeys.ConfState, ConfStateJson.Encode(_configuration.ToConfState()));
-        }
-
-        if (proposal is not null && !proposal.TryFinish(_cluster.View, error))
-        {
-            proposal = null;
-        }
-
-        Inbox.Post(new LoopEvent(LoopEventKind.ConfigurationApplied, 0, new ConfigurationApplied(general, proposal)),
-            wake: false);
-        if (hasEffects && error is null)
-        {
-            _log.Info("applied a configuration change through raft", _log.Local, ("raft-conf-change", $"ConfChange{change.Type}"),
-                ("raft-conf-change-node-id", change.NodeId.ToString("x")));
-            if (change.Type == ConfChangeType.RemoveNode)
-            {
-                Inbox.Post(new LoopEvent(LoopEventKind.RemovalApplied, change.NodeId), wake: false);
-            }
-        }
-    }
-
-    private void ReportConfiguration()
-    {
-        static string Ids(IEnumerable<ulong> ids) => $"=({string.Join(' ', ids.Order().Select(id => id.ToString("x")))})";
-        ConfState state = _configuration.ToConfState();
-        string learners = state.Learners.Count > 0 ? $" learners{Ids(state.Learners)}" : "";
-        _log.Raft($"{_log.LocalId} switched to configuration voters{Ids(state.Voters)}{learners}");
     }
 }

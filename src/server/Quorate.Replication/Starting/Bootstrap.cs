@@ -6,7 +6,6 @@ using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage;
-using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 
@@ -16,11 +15,14 @@ namespace Quorate.Replication.Starting;
 /// Starts a member (spec 04 §8, 05 §7). If there is a log, the member continues from it; otherwise it forms a new cluster or
 /// joins an existing one. Throws a <see cref="BootstrapException"/> with etcd's message if that is impossible.
 /// </summary>
-internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport transport, MemberLog log)
+internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport, MemberLog log)
 {
     private readonly IFileSystem _files = options.Files;
     private readonly HistoryFile _history = new(options.Files, $"{options.DataDirectory}/member");
-    private bool _loggedWait;
+    private readonly DatabaseOpener _database = new(options, log);
+    private readonly FirstStartChecks _checks = new(options, transport, log);
+
+    private string Remedy => Refusals.RemedyForLostData(options);
 
     public async Task<Bootstrapped> RunAsync(CancellationToken cancellation)
     {
@@ -38,22 +40,22 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         if (isRestart)
         {
             Bootstrapped restarted = await RestartAsync(snapshots, cancellation).ConfigureAwait(false);
-            return await FinishFirstStartAsync(restarted, cancellation).ConfigureAwait(false);
+            return await new InterruptedStart(options, log, _checks).FinishAsync(restarted, cancellation).ConfigureAwait(false);
         }
 
         if (options.Enrolled is { } enrolled)
         {
-            WarnOfLowerQuota([enrolled]);
+            _checks.WarnOfLowerQuota([enrolled]);
             return Join(snapshots, enrolled, enrolled.Members.First(member => member.PeerUrls.Intersect(options.PeerUrls).Any()));
         }
 
         if (options.JoinsExisting)
         {
-            RemoteCluster remote = await FindClusterAsync(cancellation).ConfigureAwait(false);
+            RemoteCluster remote = await _checks.FindClusterAsync(cancellation).ConfigureAwait(false);
             return Join(snapshots, remote, remote.Members.Single(member => member.Name == options.Name));
         }
 
-        return FormCluster(snapshots, await CheckNewClusterAsync(cancellation).ConfigureAwait(false));
+        return FormCluster(snapshots, await _checks.CheckNewClusterAsync(cancellation).ConfigureAwait(false));
     }
 
     /// <summary>Throws if a directory without a log has a database with data, so that it does not count as empty.</summary>
@@ -61,7 +63,7 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
     {
         if (_files.FileExists(options.DatabasePath))
         {
-            OpenFirstDatabase().Dispose();
+            _database.OpenFirst().Dispose();
         }
     }
 
@@ -87,8 +89,8 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
     {
         ClusterMember own = members.Single(member => member.Name == options.Name);
         ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
-        Backend backend = OpenFirstDatabase();
-        (HardState state, Entry[] entries) = FirstEntries(members);
+        Backend backend = _database.OpenFirst();
+        (HardState state, Entry[] entries) = FirstEntries.Of(members);
         WriteAheadLog wal = CreateLog(own.Id, clusterId, History.Founded);
         wal.Append(state, entries);
         wal.Sync();
@@ -109,18 +111,10 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         };
     }
 
-    private static (HardState State, Entry[] Entries) FirstEntries(IReadOnlyList<ClusterMember> members)
-    {
-        Entry[] entries = [.. members.OrderBy(member => member.Id).Select((member, index) =>
-            new Entry(1, (ulong)index + 1, EntryType.ConfChange,
-            RaftWire.Encode(new ConfChange(0, ConfChangeType.AddNode, member.Id, member.ToJson()))))];
-        return (new HardState(1, 0, (ulong)entries.Length), entries);
-    }
-
     /// <summary>Joins a running cluster. The member only stores its ids; the leader sends the log or a snapshot.</summary>
     private Bootstrapped Join(SnapshotFiles snapshots, RemoteCluster remote, ClusterMember own)
     {
-        Backend backend = OpenFirstDatabase();
+        Backend backend = _database.OpenFirst();
         WriteAheadLog wal = CreateLog(own.Id, remote.ClusterId, remote.History);
         var cluster = new ClusterStore(remote.ClusterId, backend, options.MaxLearners);
         cluster.SetReported(remote.Members, own.Id);
@@ -142,9 +136,37 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
         };
     }
 
+    /// <summary>Continues from the log. If the database is lost, first takes that of another member.</summary>
+    private async Task<Bootstrapped> RestartAsync(SnapshotFiles snapshots, CancellationToken cancellation)
+    {
+        try
+        {
+            return Restart(snapshots);
+        }
+        catch (DatabaseLostException lost)
+        {
+            log.Warn("the database is lost; asking the other members for theirs", ("path", options.DatabasePath),
+                ("error", lost.Message));
+            try
+            {
+                var healing = new DatabaseHealing(options, transport, log, _history);
+                if (await healing.HealAsync(snapshots, cancellation).ConfigureAwait(false))
+                {
+                    return Restart(snapshots);
+                }
+            }
+            catch (Exception error) when (error is StorageException or FormatException or DatabaseLostException)
+            {
+                throw new BootstrapException($"{lost.Message}; {error.Message}; {Remedy}", error);
+            }
+
+            throw new BootstrapException($"{lost.Message}; no other member gave its database; {Remedy}", lost);
+        }
+    }
+
     private Bootstrapped Restart(SnapshotFiles snapshots)
     {
-        Backend backend = OpenDatabase();
+        Backend backend = _database.Open();
         WriteAheadLog? wal = null;
         try
         {
@@ -250,88 +272,6 @@ internal sealed partial class Bootstrap(MemberOptions options, IPeerTransport tr
 
         return view.Members.Count > 0 ? view.ToConfState() : start.ConfState ?? ConfState.Empty;
     }
-
-    /// <summary>
-    /// Waits while another process has the database open, without a time limit, and logs that once (spec 06 §7.3).
-    /// </summary>
-    private void WaitForLockHolder(long begin)
-    {
-        if (!_loggedWait && options.Time.GetElapsedTime(begin) >= TimeSpan.FromSeconds(10))
-        {
-            _loggedWait = true;
-            log.Info("db file is flocked by another process, or taking too long", ("path", options.DatabasePath),
-                ("took", options.Time.GetElapsedTime(begin)));
-        }
-
-        Thread.Sleep(100);
-    }
-
-    private Backend OpenDatabase()
-    {
-        long begin = options.Time.GetTimestamp();
-        try
-        {
-            // Without syncs, a power failure can leave a database that does not match its stored index.
-            Backend backend = Backend.Open(_files, options.DatabasePath,
-                DatabaseOptions() with { WaitForLock = () => WaitForLockHolder(begin) },
-                options.UnsafeNoSync ? null : options.StoredIndexPath);
-            if (options.BootstrapDefragThresholdBytes > 0)
-            {
-                // How much space is free is known only after the check.
-                while (backend.HasUncheckedPages)
-                {
-                    backend.CheckPages(Backend.PagesInStep);
-                }
-
-                if (backend.Size - backend.SizeInUse >= options.BootstrapDefragThresholdBytes)
-                {
-                    backend.Defragment();
-                }
-                else
-                {
-                    log.Info("Skipping defragmentation", ("current-db-size-bytes", backend.Size),
-                        ("current-db-size-in-use-bytes", backend.SizeInUse));
-                }
-            }
-
-            log.Info("opened backend db", ("path", options.DatabasePath), ("took", options.Time.GetElapsedTime(begin)));
-            if (backend.HasUncheckedPages)
-            {
-                log.Info("loaded the stored key index; checking the pages of the database in the background",
-                    ("path", options.StoredIndexPath));
-            }
-
-            return backend;
-        }
-        catch (StorageException error)
-        {
-            throw new DatabaseLostException($"failed to open database: {error.Message}", error);
-        }
-    }
-
-    /// <summary>
-    /// Opens the database of a member that has no log yet. If the database already contains the effects of entries, the log was
-    /// lost. The member must not start then: it would skip the first entries of the new log as already applied.
-    /// </summary>
-    private Backend OpenFirstDatabase()
-    {
-        Backend backend = OpenDatabase();
-        if (backend.ConsistentIndex is var index and > 0)
-        {
-            backend.Dispose();
-            throw new BootstrapException(
-                $"there is no log in {options.LogDirectory}, but the database {options.DatabasePath} has the effects "
-                + $"of entries up to {index}: the log is lost; {Remedy}");
-        }
-
-        return backend;
-    }
-
-    private BoltOptions DatabaseOptions() => new()
-    {
-        InitialMapSize = options.InitialMapSize,
-        UnsafeNoSync = options.UnsafeNoSync
-    };
 
     /// <summary>
     /// Completes the installation of a received snapshot if a crash came after its record in the log and before the exchange of

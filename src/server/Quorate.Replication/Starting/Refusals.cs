@@ -82,4 +82,10 @@ internal static class Refusals
 
     private static string Add(MemberOptions options) =>
         $"etcdctl member add {options.Name} --peer-urls={string.Join(',', options.PeerUrls)}";
+
+    /// <summary>Advice for the operator if the database or the log is lost and cannot be replaced automatically.</summary>
+    public static string RemedyForLostData(MemberOptions options) => "remedy: while a majority of the cluster runs, "
+        + (options.UsesJoin ? Rejoin(options) : "remove this member (etcdctl member remove), delete its data directory, "
+            + "add it again (etcdctl member add) and start it with --initial-cluster-state=existing")
+        + "; without a majority, run etcdutl recover on the data directories, or restore a snapshot (etcdutl snapshot restore)";
 }

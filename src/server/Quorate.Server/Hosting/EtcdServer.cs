@@ -1,13 +1,9 @@
-using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Quorate.Http.Callers;
 using Quorate.Http.Hosting;
-using Quorate.Http.Listening;
 using Quorate.Http.Tls;
-using Quorate.Replication.Joining;
 using Quorate.Server.Api;
 using Quorate.Server.Hosting.Diagnostics;
-using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Logging;
@@ -41,7 +37,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
     private BackgroundTasks? _backgroundTasks;
     private int _isStopped;
 
-    private EtcdServer(Member member, EtcdOptions options, EtcdLog log)
+    internal EtcdServer(Member member, EtcdOptions options, EtcdLog log)
     {
         _member = member;
         _options = options;
@@ -83,7 +79,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
     /// the cluster do not allow it.
     /// </summary>
     public static Task<EtcdServer> StartAsync(EtcdOptions options, EtcdLog log, CancellationToken cancellation = default) =>
-        StartAsync(options, log, new Start(LeaseTime: null, PortsBound: null, WaitsForVote: false), cancellation);
+        new ServerStart(log).RunAsync(options, cancellation);
 
     /// <summary>Starts a member inside another program, and returns when it serves clients.</summary>
     /// <exception cref="ArgumentException">A flag has an unknown name or an invalid value.</exception>
@@ -94,89 +90,16 @@ public sealed partial class EtcdServer : IAsyncDisposable
     /// Gets the client URLs before this method returns, unless the start has failed. The start waits for its task.
     /// </param>
     internal static Task<EtcdServer> StartAsync(EtcdServerOptions options, Func<IReadOnlyList<string>, Task>? portsBound,
-        CancellationToken cancellation) =>
-        StartAsync(options.ToFlags(), options.OpenLog(), new Start(options.LeaseTime, portsBound, WaitsForVote: true),
-            cancellation);
-
-    private static async Task<EtcdServer> StartAsync(EtcdOptions options, EtcdLog log, Start start,
         CancellationToken cancellation)
     {
-        options.Validate(log);
-        (options, IPAddress? chosen) =
-            options.Join.IsUsed ? await JoinUrls.ApplyAsync(options, log, cancellation).ConfigureAwait(false) : (options, null);
-        options = DefaultHost.Apply(options, log);
-        DataDirectory.Inspect(options.DataDirectory, log);
-        var tls = new TlsSettings(options, log);
-        TlsFiles peerTls = tls.ForPeers();
-        TlsFiles clientTls = tls.ForClients();
-        using var sockets = new BoundSockets(options.Member.SocketReusePort.Value);
-        var binder = new PortBinder(sockets, log);
-        options = binder.BindPeers(options, peerTls);
-        options = binder.BindClients(options, clientTls);
-        await (start.PortsBound?.Invoke(options.Clustering.AdvertiseClientUrls.Texts) ?? Task.CompletedTask)
-            .ConfigureAwait(false);
-        bool isInitialized = Storage.Wal.WriteAheadLog.Exists(Storage.Files.LocalFileSystem.Instance, options.WalDirectory);
-        StartLine.Write(options, isInitialized, log);
-        OperationsOptions operations = ComponentOptions.ForBackgroundTasks(options);
-        DataDirectory.Prepare(options.DataDirectory, log);
-        SettingNotes.Write(options, log);
-        if (options.Member.MemoryMlock.Value)
+        EtcdOptions flags = options.ToFlags();
+        var start = new ServerStart(options.OpenLog())
         {
-            MemoryLock.Apply(log);
-        }
-
-        options = await DiscoverAsync(options, isInitialized, log, cancellation).ConfigureAwait(false);
-        PeerTransport transport = PeerTransportFactory.Create(peerTls, options, log);
-        var listeners = new HttpListeners(sockets);
-        PeerCalls? calls = options.Join.IsUsed ? new PeerCalls(TimeProvider.System) : null;
-        await using PeerSide peers = PeerSide.Begin(listeners, options, peerTls, transport, log,
-            isNewCluster: !isInitialized && !options.Clustering.JoinsExisting, isInitialized ? null : calls);
-        MemberOptions settings = ComponentOptions.ForMember(options, isInitialized, log) with { LeaseTime = start.LeaseTime };
-        Joiner? joiner = calls is null ? null
-            : new Joiner(ComponentOptions.ForJoin(options), settings, new JoinNetwork(options.Join, clientTls, calls))
-            {
-                SpentId = start.SpentId,
-            };
-        await using var waiting = new WaitingPorts(sockets, new TlsGate(clientTls, "client", checksAddress: false, log));
-        if (joiner is not null && !isInitialized)
-        {
-            await waiting.OpenAsync(joiner, [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value],
-                options.Monitoring.ListenMetricsUrls.Value).ConfigureAwait(false);
-        }
-
-        Member member = await StartMemberAsync(settings, joiner, transport, log, cancellation).ConfigureAwait(false);
-        var server = new EtcdServer(member, options, log);
-        try
-        {
-            if (chosen is not null)
-            {
-                JoinUrls.Remember(options, chosen, log);
-            }
-
-            await server.ServeAsync(listeners, peers, waiting, clientTls, operations, transport, cancellation)
-                .ConfigureAwait(false);
-            if (joiner is not null && start.WaitsForVote)
-            {
-                await server.WaitUnlessStoppedAsync(joiner.Settled, cancellation).ConfigureAwait(false);
-            }
-
-            return server;
-        }
-        catch
-        {
-            await server.DisposeAsync().ConfigureAwait(false);
-            if (joiner is null || Joiner.DiscardIfSpent(member) is not (> 0 and ulong spent))
-            {
-                throw;
-            }
-
-            log.Warn("this member has run before under its id, and has lost that data; starting again to get a new id");
-            start = start with { PortsBound = null, SpentId = spent };
-        }
-
-        await waiting.DisposeAsync().ConfigureAwait(false);
-        sockets.Dispose();
-        return await StartAsync(options, log, start, cancellation).ConfigureAwait(false);
+            LeaseTime = options.LeaseTime,
+            PortsBound = portsBound,
+            WaitsForVote = true,
+        };
+        return start.RunAsync(flags, cancellation);
     }
 
     /// <summary>
@@ -224,63 +147,8 @@ public sealed partial class EtcdServer : IAsyncDisposable
 
     public ValueTask DisposeAsync() => new(StopAsync());
 
-    /// <summary>
-    /// Returns the options with the initial members that a first start finds through a discovery service or DNS.
-    /// </summary>
-    private static async Task<EtcdOptions> DiscoverAsync(EtcdOptions options, bool isInitialized, EtcdLog log,
-        CancellationToken cancellation)
-    {
-        if (!options.UsesDiscovery)
-        {
-            return options;
-        }
-
-        if (isInitialized)
-        {
-            log.Warn("discovery token is ignored since cluster already initialized; valid logs are found",
-                ("wal-dir", options.WalDirectory));
-            return options;
-        }
-
-        ClusteringFlags clustering = options.Clustering;
-        string token = options.Discovery.Token.Value;
-        if (token.Length > 0)
-        {
-            if (clustering.JoinsExisting)
-            {
-                throw new OptionsException("discovery URL should not be set when joining existing initial cluster");
-            }
-
-            using var service = new DiscoveryService(options.Name, clustering, log);
-            string registered = await service.FindAsync(cancellation).ConfigureAwait(false);
-            return options.With((clustering.InitialCluster, registered), (clustering.InitialClusterToken, token));
-        }
-
-        if (options.Discovery.Srv.Value.Length == 0)
-        {
-            return options;
-        }
-
-        string listed = await new DnsDiscovery(options.Name, clustering, log).FindAsync(cancellation).ConfigureAwait(false);
-        return options.With((clustering.InitialCluster, listed));
-    }
-
-    private static async Task<Member> StartMemberAsync(MemberOptions options, Joiner? joiner, PeerTransport transport,
-        EtcdLog log, CancellationToken cancellation)
-    {
-        try
-        {
-            return await (joiner?.StartAsync(transport, cancellation)
-                ?? Replication.Member.StartAsync(options, transport, cancellation)).ConfigureAwait(false);
-        }
-        catch (BootstrapException error)
-        {
-            log.Error("bootstrap failed", ("error", error.Message));
-            throw;
-        }
-    }
-
-    private async Task ServeAsync(HttpListeners listeners, PeerSide peerSide, WaitingPorts waiting, TlsFiles clientTls,
+    /// <summary>Opens the listeners: those for peers and metrics at once, those for clients when the member is ready.</summary>
+    internal async Task ServeAsync(HttpListeners listeners, PeerSide peerSide, WaitingPorts waiting, TlsFiles clientTls,
         OperationsOptions operations, PeerTransport transport, CancellationToken cancellation)
     {
         _member.Options.Metrics.Attach(_member);
@@ -320,7 +188,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
     }
 
     /// <summary>Waits for a part of the start. Throws the reason if the member ends meanwhile.</summary>
-    private async Task WaitUnlessStoppedAsync(Task part, CancellationToken cancellation)
+    internal async Task WaitUnlessStoppedAsync(Task part, CancellationToken cancellation)
     {
         await Task.WhenAny(part, _member.Stopped).WaitAsync(cancellation).ConfigureAwait(false);
         if (_member.Ending.IsCancellationRequested)
@@ -351,10 +219,4 @@ public sealed partial class EtcdServer : IAsyncDisposable
 
         _log.Info("initial corruption checking passed; no corruption", ("local-member-id", _member.Id.ToString("x")));
     }
-
-    /// <summary>What a start needs beside the flags.</summary>
-    /// <param name="WaitsForVote">Whether a start with --join returns only when the member is no learner any more.</param>
-    /// <param name="SpentId">See <see cref="Joiner.SpentId"/>.</param>
-    private sealed record Start(TimeProvider? LeaseTime, Func<IReadOnlyList<string>, Task>? PortsBound, bool WaitsForVote,
-        ulong SpentId = 0);
 }

@@ -84,7 +84,7 @@ internal sealed class PeerStreamTarget : Target
         try
         {
             // Waiting for the task does not block, because the whole request body is in memory.
-            Message message = PeerEndpoints.ReadSnapshotMessageAsync(body, CancellationToken.None).GetAwaiter().GetResult();
+            Message message = SnapshotHandler.ReadSnapshotMessageAsync(body, CancellationToken.None).GetAwaiter().GetResult();
             return $"{message.Type} {message.Snapshot is null} {body.Position == body.Length}";
         }
         catch (Exception error) when (error is FormatException or EndOfStreamException)

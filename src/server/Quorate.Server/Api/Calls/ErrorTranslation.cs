@@ -34,6 +34,19 @@ internal sealed class ErrorTranslation(ServiceBinderBase binder) : ServiceBinder
         binder.AddMethod(method, (requests, responses, call) =>
             TranslateAsync(method, () => handler!(requests, responses, call), call));
 
+    /// <summary>Translates an exception into the error that the client receives.</summary>
+    public static Exception Translate(Exception error, ServerCallContext call) => error switch
+    {
+        RpcException => error,
+        EtcdException { Advice: { } advice } etcd => new RpcException(new Status(etcd.Code, etcd.Message),
+            new Metadata { { EtcdException.AdviceTrailer, System.Text.Encoding.UTF8.GetBytes(advice) } }),
+        EtcdException etcd => new RpcException(new Status(etcd.Code, etcd.Message)),
+        OperationCanceledException when CallMetadata.IsOverdue(call) =>
+            new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded")),
+        OperationCanceledException => new RpcException(new Status(StatusCode.Cancelled, "context canceled")),
+        _ => new RpcException(new Status(StatusCode.Unknown, error.Message)),
+    };
+
     /// <summary>Runs the handler of a streaming method, and translates its exceptions.</summary>
     public static async Task TranslateAsync(IMethod method, Func<Task> handler, ServerCallContext call)
     {
@@ -54,5 +67,5 @@ internal sealed class ErrorTranslation(ServiceBinderBase binder) : ServiceBinder
         error is EtcdException { Kind: not (EtcdErrorKind.LimitExceeded or EtcdErrorKind.MemberDiverged) } etcd
             && method.ServiceName.StartsWith("v3", StringComparison.Ordinal)
             ? new RpcException(new Status(StatusCode.Unknown, etcd.Message))
-            : ServiceContext.Translate(error, call);
+            : Translate(error, call);
 }

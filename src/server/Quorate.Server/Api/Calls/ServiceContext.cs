@@ -1,17 +1,13 @@
 using System.ComponentModel;
 using System.Diagnostics;
-using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
-using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
-using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Replication;
-using Quorate.Replication.Applying;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Tenants;
 using Quorate.Server.Browser;
@@ -22,10 +18,10 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Api;
 
 /// <summary>
-/// What all services need for a call: the caller's identity and permissions, the response header, and the translation of errors.
+/// What all services need for a call: the caller's identity and permissions, the response header, and the way to the member.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ServiceContext(IMember member, ApiOptions options)
+public sealed partial class ServiceContext(IMember member, ApiOptions options)
 {
     private readonly RequestTimes _times = new(member.Options.Metrics);
     private int _endlessCalls;
@@ -44,7 +40,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     internal AccountFinder AccountFinder { get; } = new(options.Accounts ?? new Accounts(BudgetOf(member)))
     {
         RequiresLogin = () => member.Auth.IsEnabled,
-        UserOfToken = token => member.Auth.UserOfToken(WithoutScheme(token)),
+        UserOfToken = token => member.Auth.UserOfToken(CallMetadata.WithoutScheme(token)),
         UserOfCertificate = certificate => options.ClientCertAuth ? CommonName.Of(certificate) : null,
     };
 
@@ -116,7 +112,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
             throw AsOfVersion(EtcdErrors.NotSupportedForLearner);
         }
 
-        if (WantsLeader(call) && member.LeaderId == 0)
+        if (CallMetadata.WantsLeader(call) && member.LeaderId == 0)
         {
             throw EtcdErrors.NoLeader;
         }
@@ -128,34 +124,8 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     public EtcdException AsOfVersion(EtcdException error) =>
         member.Options.CompatVersion >= new Version(3, 6) ? error : new EtcdException(StatusCode.Unavailable, error.Message);
 
-    public static bool WantsLeader(ServerCallContext call) => MetadataOf(call, "hasleader") == "true";
-
-    /// <summary>
-    /// Returns a metadata value of a call; null if it is missing. It avoids gRPC's metadata collection, which would be created
-    /// from all headers for each call.
-    /// </summary>
-    public static string? MetadataOf(ServerCallContext call, string name) =>
-        call is ClientCall client ? client.MetadataOf(name) : call.RequestHeaders.GetValue(name);
-
-    public static HttpContext HttpOf(ServerCallContext call) =>
-        call is GrpcCall grpc ? grpc.Http : (HttpContext)call.UserState["__HttpContext"];
-
-    private static X509Certificate2? CertificateOf(ServerCallContext call) =>
-        call is GrpcCall grpc ? grpc.Stream.Tls?.ClientCertificate : HttpOf(call).Connection.ClientCertificate;
-
     public void Log(LogLevel level, string message, params (string Key, object? Value)[] fields) =>
         member.Options.Log?.Invoke(level, message, fields);
-
-    /// <summary>Returns the caller's token without its scheme; null if there is none.</summary>
-    public static string? TokenOf(ServerCallContext call)
-    {
-        string? token = MetadataOf(call, "token") ?? MetadataOf(call, "authorization");
-        return token is null ? null : WithoutScheme(token);
-    }
-
-    /// <summary>Removes the scheme "Bearer" from the value of a header.</summary>
-    internal static string WithoutScheme(string token) =>
-        token.StartsWith("Bearer ", StringComparison.Ordinal) ? token["Bearer ".Length..] : token;
 
     /// <summary>
     /// Returns the authenticated caller (spec 03 §6.6); null while auth is off, or if the call is not authenticated.
@@ -163,7 +133,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
     public async ValueTask<AuthInfo?> CallerAsync(ServerCallContext call)
     {
         // This comes first, because the member may not even have applied the entry that turned authentication on.
-        string? token = TokenOf(call);
+        string? token = CallMetadata.TokenOf(call);
         await member.CatchUpWithLoginAsync(token, call.CancellationToken).ConfigureAwait(false);
         if (!member.Auth.IsEnabled)
         {
@@ -184,7 +154,7 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
 
     /// <summary>Returns the user name from the caller's certificate, if certificates identify users; otherwise null.</summary>
     public string? CertifiedNameOf(ServerCallContext call) =>
-        options.ClientCertAuth && call is not GatewayCall && CertificateOf(call) is { } certificate
+        options.ClientCertAuth && call is not GatewayCall && CallMetadata.CertificateOf(call) is { } certificate
             ? CommonName.Of(certificate)
             : null;
 
@@ -307,63 +277,10 @@ public sealed class ServiceContext(IMember member, ApiOptions options)
 
     internal void CountEndless(int change) => Interlocked.Add(ref _endlessCalls, change);
 
-    /// <summary>Logs a call if it was slow, or if all calls are to be logged (spec 06 §12.6).</summary>
-    internal void LogIfSlow(GrpcCall call)
-    {
-        TimeSpan took = Stopwatch.GetElapsedTime(call.Start);
-        if (took <= options.SlowCall && !options.LogsCalls)
-        {
-            return;
-        }
-
-        // For calls that do not access keys, the log contains no details of their messages.
-        bool isOfKeys = call.Request is RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest;
-        int operations = call.Request is PutRequest ? 1 : (call.Response as TxnResponse)?.Responses.Count ?? 0;
-        long keys = (call.Response as DeleteRangeResponse)?.Deleted ?? call.Outcome.Keys;
-        Log(took > options.SlowCall ? LogLevel.Warn : LogLevel.Debug, "request stats",
-            ("start time", DateTimeOffset.Now - took),
-            ("time spent", took),
-            ("remote", call.Stream.RemoteEndPoint?.ToString() ?? ":0"),
-            ("response type", call.Method),
-            ("request count", isOfKeys ? operations : -1),
-            ("request size", isOfKeys ? ((Google.Protobuf.IMessage)call.Request!).CalculateSize() : -1),
-            ("response count", isOfKeys ? keys : -1),
-            ("response size", isOfKeys ? call.Outcome.Size : -1),
-            ("request content", isOfKeys ? RequestText.OfCall((Google.Protobuf.IMessage)call.Request!) : ""));
-    }
-
-    /// <summary>Whether a read took so long that it should be logged.</summary>
-    public bool IsSlowRead(long start, out TimeSpan took) =>
-        (took = Stopwatch.GetElapsedTime(start)) > member.Options.WarningApplyDuration;
-
-    public void LogSlowRead(string prefix, TimeSpan took, string request, string response)
-    {
-        member.Options.Metrics.SlowApplies.Add();
-        Log(LogLevel.Warn, "apply request took too long", ("took", GoDuration.Format(took)),
-            ("expected-duration", GoDuration.Format(member.Options.WarningApplyDuration)), ("prefix", prefix),
-            ("request", request), ("response", response));
-    }
-
     private static int MaxReceiveBytesOf(IMember member) => member.Options.MaxRequestBytes + (512 * 1024);
 
     /// <summary>
     /// The largest request must fit: as JSON it may take eight times its size, and it is parsed while that is held.
     /// </summary>
     private static long BudgetOf(IMember member) => Math.Max(MemoryBudget.DefaultLimit, 10L * MaxReceiveBytesOf(member));
-
-    /// <summary>Whether the client's deadline has passed. The tolerance covers timers that fire slightly early.</summary>
-    public static bool IsOverdue(ServerCallContext call) => call.Deadline.AddMilliseconds(-20) <= DateTime.UtcNow;
-
-    /// <summary>Translates an exception into the error that the client receives.</summary>
-    public static Exception Translate(Exception error, ServerCallContext call) => error switch
-    {
-        RpcException => error,
-        EtcdException { Advice: { } advice } etcd => new RpcException(new Status(etcd.Code, etcd.Message),
-            new Grpc.Core.Metadata { { EtcdException.AdviceTrailer, System.Text.Encoding.UTF8.GetBytes(advice) } }),
-        EtcdException etcd => new RpcException(new Status(etcd.Code, etcd.Message)),
-        OperationCanceledException when IsOverdue(call) =>
-            new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded")),
-        OperationCanceledException => new RpcException(new Status(StatusCode.Cancelled, "context canceled")),
-        _ => new RpcException(new Status(StatusCode.Unknown, error.Message)),
-    };
 }

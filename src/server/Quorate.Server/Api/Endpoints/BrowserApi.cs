@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
 using Quorate.Http.Tls;
 using Quorate.Replication;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Browser;
 
 namespace Quorate.Server.Api.Endpoints;
@@ -73,7 +74,7 @@ internal sealed class BrowserApi
     {
         try
         {
-            string token = ServiceContext.WithoutScheme(context.Request.Headers.Authorization.ToString());
+            string token = CallMetadata.WithoutScheme(context.Request.Headers.Authorization.ToString());
             await _services.Member.CatchUpWithLoginAsync(token, context.RequestAborted).ConfigureAwait(false);
             return _services.Member.Auth.IsEnabled ? _services.Member.Auth.Resolve(token) : null;
         }

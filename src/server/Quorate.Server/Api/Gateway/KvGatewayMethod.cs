@@ -39,7 +39,7 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
         }
         catch (Exception error)
         {
-            throw ServiceContext.Translate(error, call);
+            throw ErrorTranslation.Translate(error, call);
         }
     }
 

@@ -67,7 +67,7 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
 
         if (_metrics.IsUnary)
         {
-            context.LogIfSlow(call);
+            SlowCallLog.LogIfSlow(call, context.Member, context.Options);
         }
 
         if (_isLasting)
@@ -77,7 +77,7 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
     }
 
     public override Status Translate(Exception error, ServerCallContext call) =>
-        ServiceContext.Translate(error, call) is RpcException rpc ? rpc.Status : new Status(StatusCode.Unknown, error.Message);
+        ErrorTranslation.Translate(error, call) is RpcException rpc ? rpc.Status : new Status(StatusCode.Unknown, error.Message);
 
     /// <summary>
     /// Removes a stream from the count that the stopping server waits for. That happens when its client has received everything,

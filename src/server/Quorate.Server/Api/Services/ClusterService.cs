@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Protocol;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Hosting;
 using Quorate.Server.Membership;
 
@@ -71,7 +72,7 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
     {
         services.CheckCall(context);
         await services.CheckAdminAsync(context).ConfigureAwait(false);
-        await services.Member.PromoteMemberAsync(request.ID, ServiceContext.TokenOf(context), context.CancellationToken)
+        await services.Member.PromoteMemberAsync(request.ID, CallMetadata.TokenOf(context), context.CancellationToken)
             .ConfigureAwait(false);
         var response = new MemberPromoteResponse { Header = services.Header(0) };
         response.Members.AddRange(All());

@@ -157,7 +157,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
 
     /// <summary>Authenticating the caller, and checking limits and the <see cref="ProposalRules"/>, may all wait.</summary>
     private bool MayWaitBeforeProposing(InternalRaftRequest proposal, ServerCallContext context) =>
-        services.Member.Auth.IsEnabled || services.Limits.Exist || services.Member.MayLackLogin(ServiceContext.TokenOf(context))
+        services.Member.Auth.IsEnabled || services.Limits.Exist || services.Member.MayLackLogin(CallMetadata.TokenOf(context))
             || (proposal.Txn is { } txn && ProposalRules.MustCheck(services.Member, txn));
 
     private async Task<object> ProposeAsync(InternalRaftRequest proposal, ServerCallContext context)
@@ -194,10 +194,10 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         services.Times.ReadTxns.ObserveSince(start);
         services.Member.Options.Metrics.Ranges.Add(message.Responses.Count);
         services.Member.Options.Metrics.Txns.Add(message.Responses.Count > 1 ? 1 : 0);
-        if (services.IsSlowRead(readStart, out TimeSpan took))
+        if (SlowCallLog.IsSlowRead(services.Member, readStart, out TimeSpan took))
         {
             IEnumerable<string> counts = message.Responses.Select(each => CountText(response, each.ResponseRange));
-            services.LogSlowRead("read-only txn ", took, RequestText.Of(request),
+            SlowCallLog.LogSlowRead(services.Member, "read-only txn ", took, RequestText.Of(request),
                 $"responses:<{string.Join(' ', counts)}> size:{ResponseOutline.SizeOf(response, message)}");
         }
 
@@ -227,10 +227,10 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         services.Member.Options.Metrics.Ranges.Add();
         _rangeTimes.ObserveSince(start);
         services.HotPrefixes?.CountRead(request.Key.Span, response.RowsOf(response.Message)!.Size);
-        if (services.IsSlowRead(start, out TimeSpan took))
+        if (SlowCallLog.IsSlowRead(services.Member, start, out TimeSpan took))
         {
             var message = (RangeResponse)response.Message;
-            services.LogSlowRead("read-only range ", took, RequestText.OfCall(request),
+            SlowCallLog.LogSlowRead(services.Member, "read-only range ", took, RequestText.OfCall(request),
                 $"{CountText(response, message)} size:{ResponseOutline.SizeOf(response, message)}");
         }
     }

@@ -43,7 +43,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         var spans = new Dictionary<long, Activity>();
         Task requests = ReadRequestsAsync(requestStream, stream, spans, context, ended);
         Task progress = NotifyProgressAsync(stream, ended.Token);
-        Task<bool> leaderless = ServiceContext.WantsLeader(context) ? WatchLeaderAsync(ended) : Task.FromResult(false);
+        Task<bool> leaderless = CallMetadata.WantsLeader(context) ? WatchLeaderAsync(ended) : Task.FromResult(false);
         try
         {
             await new WatchSender(services, stream, writer).RunAsync(ended.Token).ConfigureAwait(false);
@@ -60,7 +60,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
 
             await requests.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw requests.Exception?.InnerException as RpcException
-                ?? (ServiceContext.IsOverdue(context) ? canceled : (Exception)EtcdErrors.WatchCanceled);
+                ?? (CallMetadata.IsOverdue(context) ? canceled : (Exception)EtcdErrors.WatchCanceled);
         }
         finally
         {

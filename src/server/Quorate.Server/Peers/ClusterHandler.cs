@@ -7,20 +7,22 @@ using Quorate.Mvcc;
 using Quorate.Replication;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+using static Quorate.Server.Peers.PeerHttp;
 
 namespace Quorate.Server.Peers;
 
 /// <summary>Requests of other members about the cluster and its data (spec 04 §4.3, §4.4, §4.7, §4.8).</summary>
-public sealed partial class PeerEndpoints
+internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerTransport transport, SenderCheck senders)
 {
-    private async Task GetMembersAsync(HttpContext context)
+    public async Task GetMembersAsync(HttpContext context)
     {
         if (!await IsVerbAsync(context, "GET"))
         {
             return;
         }
 
-        SetClusterId(context);
+        senders.SetClusterId(context);
         if (SenderOf(context) is var asker and not 0)
         {
             if (await FindStandingAsync(asker, context.RequestAborted) is not { } standing)
@@ -74,14 +76,14 @@ public sealed partial class PeerEndpoints
         return Encoding.UTF8.GetString(buffer.WrittenSpan) + "\n";
     }
 
-    private async Task PromoteAsync(HttpContext context, string id)
+    public async Task PromoteAsync(HttpContext context, string id)
     {
         if (!await IsVerbAsync(context, "POST"))
         {
             return;
         }
 
-        SetClusterId(context);
+        senders.SetClusterId(context);
         if (!ulong.TryParse(id, NumberStyles.None, CultureInfo.InvariantCulture, out ulong learner))
         {
             await ErrorAsync(context, 404, $"member {id} not found in cluster");
@@ -114,14 +116,14 @@ public sealed partial class PeerEndpoints
         }
     }
 
-    private async Task DowngradeEnabledAsync(HttpContext context)
+    public async Task DowngradeEnabledAsync(HttpContext context)
     {
         if (!await IsVerbAsync(context, "GET"))
         {
             return;
         }
 
-        SetClusterId(context);
+        senders.SetClusterId(context);
         try
         {
             await member.ReadBarrierAsync(context.RequestAborted);
@@ -134,7 +136,7 @@ public sealed partial class PeerEndpoints
         }
     }
 
-    private async Task HashAsync(HttpContext context)
+    public async Task HashAsync(HttpContext context)
     {
         if (!await IsVerbAsync(context, "GET"))
         {
@@ -152,7 +154,7 @@ public sealed partial class PeerEndpoints
         long revision;
         try
         {
-            using JsonDocument document = JsonDocument.Parse(await ReadBodyAsync(context, MaxLeaseBody));
+            using JsonDocument document = JsonDocument.Parse(await ReadBodyAsync(context, MaxSmallBody));
             revision = document.RootElement.TryGetProperty("revision", out JsonElement value) ? value.GetInt64() : 0;
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException or FormatException)
@@ -164,7 +166,7 @@ public sealed partial class PeerEndpoints
         try
         {
             KeyHash hash = await member.Keyspace.HashKvAsync(revision, transport.Time, context.RequestAborted);
-            SetClusterId(context);
+            senders.SetClusterId(context);
             await WriteJsonAsync(context, MemberJson.Object(writer =>
             {
                 writer.WriteStartObject("header");

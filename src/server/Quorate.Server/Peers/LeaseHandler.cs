@@ -3,13 +3,17 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Protocol.Leases;
+using Quorate.Server.Replication;
+using static Quorate.Server.Peers.PeerHttp;
 
 namespace Quorate.Server.Peers;
 
 /// <summary>Requests about leases that followers forward to the leader (spec 04 §4.6).</summary>
-public sealed partial class PeerEndpoints
+internal sealed class LeaseHandler(IMember member)
 {
-    private async Task RenewLeaseAsync(HttpContext context)
+    private static readonly TimeSpan s_applyWait = TimeSpan.FromSeconds(1);
+
+    public async Task RenewLeaseAsync(HttpContext context)
     {
         if (await ReadLeaseBodyAsync(context) is not { } body)
         {
@@ -42,7 +46,7 @@ public sealed partial class PeerEndpoints
         }
     }
 
-    private async Task LeaseTimeToLiveAsync(HttpContext context)
+    public async Task LeaseTimeToLiveAsync(HttpContext context)
     {
         if (await ReadLeaseBodyAsync(context) is not { } body)
         {
@@ -88,7 +92,7 @@ public sealed partial class PeerEndpoints
 
         try
         {
-            byte[] body = await ReadBodyAsync(context, MaxLeaseBody);
+            byte[] body = await ReadBodyAsync(context, MaxSmallBody);
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
             limit.CancelAfter(s_applyWait);
             await member.WaitAppliedAsync(member.CommittedIndex, limit.Token);

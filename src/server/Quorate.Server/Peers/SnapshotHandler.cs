@@ -6,25 +6,27 @@ using Microsoft.AspNetCore.Http.Features;
 using Quorate.Raft;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;
+using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
+using static Quorate.Server.Peers.PeerHttp;
 
 namespace Quorate.Server.Peers;
 
 /// <summary>Snapshots and databases from and for other members (spec 04 §6).</summary>
-public sealed partial class PeerEndpoints
+internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, PeerTransport transport, SenderCheck senders)
 {
     private const string UnknownCopy = "this member does not have the earlier pages of the database";
 
     private int _isReceivingSnapshot;
 
-    private async Task PostSnapshotAsync(HttpContext context)
+    public async Task PostSnapshotAsync(HttpContext context)
     {
-        if (!await IsVerbAsync(context, "POST") || !await IsCompatibleAsync(context))
+        if (!await IsVerbAsync(context, "POST") || !await senders.IsCompatibleAsync(context))
         {
             return;
         }
 
-        RegisterRemote(context);
+        senders.RegisterRemote(context);
         if (Interlocked.Exchange(ref _isReceivingSnapshot, 1) != 0)
         {
             // If the disk hangs, each further attempt would block a thread and take the space of another database.
@@ -34,7 +36,7 @@ public sealed partial class PeerEndpoints
 
         try
         {
-            await (context.Request.Path == PagesPath ? ReceivePagesAsync(context) : ReceiveSnapshotAsync(context));
+            await (context.Request.Path == PeerEndpoints.PagesPath ? ReceivePagesAsync(context) : ReceiveSnapshotAsync(context));
         }
         finally
         {
@@ -112,7 +114,7 @@ public sealed partial class PeerEndpoints
     /// Reads the message in front of a database, which follows its length in eight bytes. Throws a <see cref="FormatException"/>
     /// if it is malformed.
     /// </summary>
-    internal static async Task<Message> ReadSnapshotMessageAsync(Stream body, CancellationToken cancellation)
+    public static async Task<Message> ReadSnapshotMessageAsync(Stream body, CancellationToken cancellation)
     {
         var length = new byte[sizeof(ulong)];
         await body.ReadExactlyAsync(length, cancellation);
@@ -137,7 +139,7 @@ public sealed partial class PeerEndpoints
 
     private async Task SaveDatabaseAsync(HttpContext context, ulong index)
     {
-        if (context.Request.Path == FinishPath)
+        if (context.Request.Path == PeerEndpoints.FinishPath)
         {
             if (!await StagePagesAsync(context, index))
             {
@@ -189,14 +191,14 @@ public sealed partial class PeerEndpoints
     /// Sends a copy of the database to a member that has lost its own. The response contains no data: the copy goes only to the
     /// peer URLs that the cluster has stored for the member.
     /// </summary>
-    private async Task SendDatabaseAsync(HttpContext context)
+    public async Task SendDatabaseAsync(HttpContext context)
     {
         if (!await IsVerbAsync(context, "POST"))
         {
             return;
         }
 
-        SetClusterId(context);
+        senders.SetClusterId(context);
         string token = context.Request.Headers[PeerHeaders.DatabaseToken].ToString();
         if (context.Request.Headers[PeerHeaders.ClusterId] != transport.Identity.ClusterId.ToString("x"))
         {

@@ -4,14 +4,15 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Starting;
 
 /// <summary>Checks whether a first start can form or join the configured cluster (spec 04 §8.3, §8.5, 06 §7.3).</summary>
-internal sealed partial class Bootstrap
+internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport transport, MemberLog log)
 {
     private readonly InitialCluster _initial = new(options.InitialCluster);
 
     private static readonly TimeSpan s_queryTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_joinTimeout = TimeSpan.FromSeconds(10);
 
-    private async Task<IReadOnlyList<ClusterMember>> CheckNewClusterAsync(CancellationToken cancellation)
+    /// <summary>Returns the members of the new cluster that the flags describe.</summary>
+    public async Task<IReadOnlyList<ClusterMember>> CheckNewClusterAsync(CancellationToken cancellation)
     {
         await _initial.CheckAdvertisedAsync(options.Name, options.PeerUrls, options.ResolveUrl, cancellation)
             .ConfigureAwait(false);
@@ -35,7 +36,8 @@ internal sealed partial class Bootstrap
         return members;
     }
 
-    private async Task<RemoteCluster> FindClusterAsync(CancellationToken cancellation)
+    /// <summary>Returns the running cluster that the flags describe, with the ids of its members.</summary>
+    public async Task<RemoteCluster> FindClusterAsync(CancellationToken cancellation)
     {
         _initial.UrlsOf(options.Name);
         _initial.CheckDuplicates();
@@ -58,7 +60,7 @@ internal sealed partial class Bootstrap
     }
 
     /// <summary>The first member that reaches its quota stops the writes of all, even if it is a learner.</summary>
-    private void WarnOfLowerQuota(RemoteCluster[] answers)
+    public void WarnOfLowerQuota(RemoteCluster[] answers)
     {
         long own = Quota.Of(options.QuotaBackendBytes);
         if (answers.Min(answer => answer.Quota) is { } lowest && (ulong)own < lowest)

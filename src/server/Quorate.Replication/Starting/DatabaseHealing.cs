@@ -1,9 +1,9 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
-using Quorate.Storage;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 
@@ -13,41 +13,14 @@ namespace Quorate.Replication.Starting;
 /// Replaces a damaged database by a copy from another member. The member's votes and acknowledged entries are in its log, which
 /// is intact, so it can continue under the same id, as after a snapshot from the leader.
 /// </summary>
-internal sealed partial class Bootstrap
+internal sealed class DatabaseHealing(MemberOptions options, IPeerTransport transport, MemberLog log, HistoryFile history)
 {
-    /// <summary>Advice for the operator if the database cannot be replaced automatically.</summary>
-    private string Remedy => "remedy: while a majority of the cluster runs, "
-        + (options.UsesJoin ? Refusals.Rejoin(options) : "remove this member (etcdctl member remove), delete its data directory, "
-            + "add it again (etcdctl member add) and start it with --initial-cluster-state=existing")
-        + "; without a majority, run etcdutl recover on the data directories, or restore a snapshot (etcdutl snapshot restore)";
+    private static readonly TimeSpan s_queryTimeout = TimeSpan.FromSeconds(1);
 
-    private async Task<Bootstrapped> RestartAsync(SnapshotFiles snapshots, CancellationToken cancellation)
-    {
-        try
-        {
-            return Restart(snapshots);
-        }
-        catch (DatabaseLostException lost)
-        {
-            log.Warn("the database is lost; asking the other members for theirs", ("path", options.DatabasePath),
-                ("error", lost.Message));
-            try
-            {
-                if (await HealAsync(snapshots, cancellation).ConfigureAwait(false))
-                {
-                    return Restart(snapshots);
-                }
-            }
-            catch (Exception error) when (error is StorageException or FormatException or DatabaseLostException)
-            {
-                throw new BootstrapException($"{lost.Message}; {error.Message}; {Remedy}", error);
-            }
+    private readonly IFileSystem _files = options.Files;
 
-            throw new BootstrapException($"{lost.Message}; no other member gave its database; {Remedy}", lost);
-        }
-    }
-
-    private async Task<bool> HealAsync(SnapshotFiles snapshots, CancellationToken cancellation)
+    /// <summary>Returns false if no other member gave a database that fits.</summary>
+    public async Task<bool> HealAsync(SnapshotFiles snapshots, CancellationToken cancellation)
     {
         WalSnapshot start = WriteAheadLog.Snapshots(_files, options.LogDirectory).MaxBy(snapshot => snapshot.Index);
         (WriteAheadLog wal, WalContents contents) = WriteAheadLog.Open(_files, options.LogDirectory, start, options.UnsafeNoSync);
@@ -58,7 +31,7 @@ internal sealed partial class Bootstrap
             foreach (string url in OtherUrls(snapshots, start, contents.Entries))
             {
                 if (await transport.GetClusterAsync([url], s_queryTimeout, cancellation).ConfigureAwait(false) is { } other
-                    && !other.IsOf(metadata.ClusterID, _history.Read().History))
+                    && !other.IsOf(metadata.ClusterID, history.Read().History))
                 {
                     continue;
                 }
@@ -121,7 +94,7 @@ internal sealed partial class Bootstrap
     {
         SnapshotMetadata metadata;
         byte[] membership;
-        using (Backend received = Backend.Open(_files, copy, DatabaseOptions()))
+        using (Backend received = Backend.Open(_files, copy, DatabaseOpener.BoltOptionsOf(options)))
         {
             ClusterView view = new ClusterStore(clusterId, received, options.MaxLearners).View;
             metadata = new SnapshotMetadata(received.ConsistentIndex, received.ConsistentTerm, view.ToConfState());

@@ -8,12 +8,12 @@ namespace Quorate.Replication.Starting;
 /// Completes a first start that was interrupted after the log was created and before its first write. If that were treated as a
 /// restart, the member would know no other members and wait for a leader forever.
 /// </summary>
-internal sealed partial class Bootstrap
+internal sealed class InterruptedStart(MemberOptions options, MemberLog log, FirstStartChecks checks)
 {
     /// <summary>
     /// Completes the first start if the log shows that it was interrupted; otherwise returns the start unchanged.
     /// </summary>
-    private async Task<Bootstrapped> FinishFirstStartAsync(Bootstrapped start, CancellationToken cancellation)
+    public async Task<Bootstrapped> FinishAsync(Bootstrapped start, CancellationToken cancellation)
     {
         // Every later write contains a term. Without one, this member has neither voted nor acknowledged anything.
         if (!start.HardState.IsEmpty || start.SnapshotIndex > 0 || start.Applied > 0 || options.ForceNewCluster)
@@ -30,8 +30,9 @@ internal sealed partial class Bootstrap
                     [new ClusterMember(start.Id, [.. options.PeerUrls.Order(StringComparer.Ordinal)], options.Name, [], false)]);
             }
 
-            return options.JoinsExisting ? ResumeJoining(start, await FindClusterAsync(cancellation).ConfigureAwait(false))
-                : ResumeForming(start, await CheckNewClusterAsync(cancellation).ConfigureAwait(false));
+            return options.JoinsExisting
+                ? ResumeJoining(start, await checks.FindClusterAsync(cancellation).ConfigureAwait(false))
+                : ResumeForming(start, await checks.CheckNewClusterAsync(cancellation).ConfigureAwait(false));
         }
         catch (BootstrapException error)
         {
@@ -53,7 +54,7 @@ internal sealed partial class Bootstrap
     {
         ExpectSame(start, members.Single(member => member.Name == options.Name).Id,
             MemberIds.OfCluster(members.Select(member => member.Id)));
-        (HardState state, Entry[] entries) = FirstEntries(members);
+        (HardState state, Entry[] entries) = FirstEntries.Of(members);
         int known = (int)start.Entries.LastIndex;
         bool IsOther(int index) => !start.Entries[(ulong)index + 1].Data.Span.SequenceEqual(entries[index].Data.Span);
         if (known > entries.Length || Enumerable.Range(0, known).Any(IsOther))

@@ -3,20 +3,22 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Quorate.Http.Listening;
 using Quorate.Raft;
+using Quorate.Server.Replication;
+using static Quorate.Server.Peers.PeerHttp;
 
 namespace Quorate.Server.Peers;
 
 /// <summary>Raft messages and streams from other members (spec 04 §4.1, §4.2).</summary>
-public sealed partial class PeerEndpoints
+internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport, SenderCheck senders)
 {
-    private async Task PostMessageAsync(HttpContext context)
+    public async Task PostMessageAsync(HttpContext context)
     {
-        if (!await IsVerbAsync(context, "POST") || !await IsCompatibleAsync(context))
+        if (!await IsVerbAsync(context, "POST") || !await senders.IsCompatibleAsync(context))
         {
             return;
         }
 
-        RegisterRemote(context);
+        senders.RegisterRemote(context);
         Message message;
         try
         {
@@ -40,7 +42,7 @@ public sealed partial class PeerEndpoints
         context.Response.StatusCode = 204;
     }
 
-    private async Task StreamAsync(HttpContext context, string path)
+    public async Task StreamAsync(HttpContext context, string path)
     {
         if (!await IsVerbAsync(context, "GET"))
         {
@@ -48,7 +50,7 @@ public sealed partial class PeerEndpoints
         }
 
         context.Response.Headers[PeerHeaders.ServerVersion] = transport.Identity.Version;
-        if (!await IsCompatibleAsync(context))
+        if (!await senders.IsCompatibleAsync(context))
         {
             return;
         }
@@ -75,7 +77,7 @@ public sealed partial class PeerEndpoints
 
         if (transport.Find(from) is not { IsRemote: false } peer)
         {
-            RegisterRemote(context);
+            senders.RegisterRemote(context);
             await ErrorAsync(context, 404, "error sender not found");
             return;
         }
@@ -111,22 +113,5 @@ public sealed partial class PeerEndpoints
         {
             peer.Detach(stream);
         }
-    }
-
-    private void RegisterRemote(HttpContext context)
-    {
-        string? urls = context.Request.Headers[PeerHeaders.PeerUrls].FirstOrDefault();
-        if (!string.IsNullOrEmpty(urls) && SenderOf(context) is var id and not 0 && transport.Find(id) is null
-            && !handler.IsRemoved(id))
-        {
-            transport.AddRemote(id, urls.Split(','));
-        }
-    }
-
-    /// <summary>Returns the id that the sender has put into its request; 0 if there is none.</summary>
-    private static ulong SenderOf(HttpContext context)
-    {
-        string? text = context.Request.Headers[PeerHeaders.ServerFrom].FirstOrDefault();
-        return ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id) ? id : 0;
     }
 }

@@ -1,0 +1,100 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Server.Replication;
+using Quorate.Storage.Schema;
+
+namespace Quorate.Replication.Applying;
+
+/// <summary>
+/// Decides when the applier closes its batch of changes and gives it to the committer: when it is large or old, or when somebody
+/// needs the committed state. It belongs to the applier's thread.
+/// </summary>
+/// <param name="describe">Returns the state at the last applied entry.</param>
+internal sealed class Batches(MemberContext local, Backend backend, DatabaseCommitter committer, Func<CapturedState> describe)
+{
+    /// <summary>The size of rows at which a batch is committed.</summary>
+    private const int BatchBytes = 4 << 20;
+
+    /// <summary>The number of uncommitted batches at which the applier waits.</summary>
+    private const int ManyBatches = 10;
+
+    /// <summary>The last of those batches are kept for callers who write little, and for other members.</summary>
+    private const int SpareBatches = 2;
+
+    private readonly MemberOptions _options = local.Options;
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly MemberState _state = local.State;
+    private readonly List<Action<CapturedState>> _captures = [];
+    private long _lastFreeze = local.Options.Time.GetTimestamp();
+
+    /// <summary>Whether the current batch is full, or somebody waits for its commit.</summary>
+    public bool MustCommit => _captures.Count > 0 || HasBatches(1);
+
+    /// <summary>The time until the current batch is old enough, negative if it is overdue; null if none can be closed.</summary>
+    public TimeSpan? DueIn => backend.PendingOperations > 0 && committer.IsIdle
+        ? _options.BackendBatchInterval - _time.GetElapsedTime(_lastFreeze)
+        : null;
+
+    /// <summary>Like <see cref="Applier.Capture"/>, on the applier's thread.</summary>
+    public void Capture(Action<CapturedState> use) => _captures.Add(use);
+
+    public void FreezeIfDue()
+    {
+        bool isDue = HasBatches(1)
+            || (backend.PendingOperations > 0 && _time.GetElapsedTime(_lastFreeze) >= _options.BackendBatchInterval);
+        if (isDue && !TryFreeze([]) && HasBatches(ManyBatches))
+        {
+            // The disk is too slow: commit on this thread, so that the memory of uncommitted changes stays bounded.
+            backend.CommitFrozen();
+        }
+
+        long before = _state.BatchRoom;
+        if (PublishBatchRoom() > before)
+        {
+            local.Inbox.Wake();
+        }
+    }
+
+    /// <summary>Lets callers who write much wait before the applier has to, so that the others need not.</summary>
+    public long PublishBatchRoom() => _state.BatchRoom = HasBatches(ManyBatches - SpareBatches)
+        ? 0
+        : ((ManyBatches - SpareBatches) * (long)BatchBytes) - backend.PendingBytes;
+
+    /// <summary>Begins a commit for the actions that wait for the committed state, if there are any.</summary>
+    public void TryCapture()
+    {
+        if (_captures.Count == 0 || !committer.IsIdle)
+        {
+            // The committer wakes the applier when it is done.
+            return;
+        }
+
+        if (backend.PendingOperations == 0)
+        {
+            // Without changes there is no batch to commit: start one that contains only the index.
+            backend.Put(Buckets.Meta, MetaKeys.ConsistentIndex, MetaKeys.Encode(backend.ConsistentIndex));
+        }
+
+        Action<CapturedState>[] uses = [.. _captures];
+        CapturedState captured = describe();
+        if (TryFreeze([.. uses.Select(use => (Action)(() => use(captured)))]))
+        {
+            _captures.Clear();
+        }
+    }
+
+    /// <summary>Whether the uncommitted changes would fill this many batches.</summary>
+    private bool HasBatches(long count) =>
+        backend.PendingOperations >= count * _options.BackendBatchLimit || backend.PendingBytes >= count * BatchBytes;
+
+    private bool TryFreeze(Action[] afterwards)
+    {
+        if (!committer.IsIdle || !backend.Freeze())
+        {
+            return false;
+        }
+
+        _lastFreeze = _time.GetTimestamp();
+        committer.Begin(afterwards);
+        return true;
+    }
+}

@@ -1,0 +1,67 @@
+using Quorate.Diagnostics.Text;
+using Quorate.Mvcc;
+using Quorate.Mvcc.Backing;
+using Quorate.Server.Operations;
+
+namespace Quorate.Replication.Applying;
+
+/// <summary>The applier's part of a compaction: the changes in memory, in short steps. The committer does the reading.</summary>
+internal sealed class CompactionSteps(MemberContext local, ReplicatedState stores, DatabaseCommitter committer, Batches batches)
+{
+    /// <summary>The number of keys whose old revisions one step removes. Writes wait for it, some 0.2 ms.</summary>
+    private const int KeysCompacted = 256;
+
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(1);
+
+    private readonly Keyspace _keyspace = stores.Keyspace;
+    private readonly Backend _backend = stores.Backend;
+    private readonly MemberMetrics _metrics = local.Options.Metrics;
+    private readonly TimeProvider _time = local.Options.Time;
+    private long _lastStep = local.Options.Time.GetTimestamp();
+    private long _rowsBefore;
+    private long? _began;
+
+    /// <summary>Whether there are obsolete rows or revisions to remove. Any thread may read it.</summary>
+    public bool HasWork => _keyspace.CanRemoveCompacted;
+
+    /// <summary>The time until the next step may run; negative if it is overdue.</summary>
+    public TimeSpan DueIn => s_pause - _time.GetElapsedTime(_lastStep);
+
+    /// <summary>Forgets the running compaction, because a snapshot has replaced the database.</summary>
+    public void Forget() => _began = null;
+
+    public void StepIfDue()
+    {
+        if (_began is { } began && HasWork && DueIn <= TimeSpan.Zero)
+        {
+            long? finished = _keyspace.RemoveCompacted(KeysCompacted);
+            _lastStep = _time.GetTimestamp();
+            _metrics.IndexCompactionPause.Observe(_keyspace.LastIndexStep.TotalMilliseconds);
+            if (finished is { } revision)
+            {
+                End(revision, _time.GetElapsedTime(began));
+            }
+        }
+
+        if (_began is null && _keyspace.IsCompacting)
+        {
+            (_began, _rowsBefore) = (_time.GetTimestamp(), _keyspace.CompactedRows);
+            committer.Wake();
+        }
+    }
+
+    private void End(long revision, TimeSpan took)
+    {
+        _began = null;
+        _metrics.CompactionTotal.Observe(took.TotalMilliseconds);
+        _metrics.LastCompaction.Set(_time.GetUtcNow().ToUnixTimeSeconds());
+        long rows = _keyspace.CompactedRows - _rowsBefore;
+        uint hash = _keyspace.CompactionHashes.LastOrDefault().Hash;
+
+        // Commit at once: the line should have the new sizes, and a defragmentation may be waiting.
+        batches.Capture(_ => local.Log.Info("finished scheduled compaction", ("compact-revision", revision), ("took", took),
+            ("number-of-keys-compacted", rows), ("hash", hash), ("current-db-size-bytes", _backend.Size),
+            ("current-db-size", ByteSize.Format(_backend.Size)), ("current-db-size-in-use-bytes", _backend.SizeInUse),
+            ("current-db-size-in-use", ByteSize.Format(_backend.SizeInUse))));
+    }
+}

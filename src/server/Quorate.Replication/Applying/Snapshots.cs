@@ -1,0 +1,89 @@
+using Quorate.Raft;
+using Quorate.Replication.Queues;
+using Quorate.Replication.Starting;
+using Quorate.Server.Replication;
+using Quorate.Storage.Wal;
+
+namespace Quorate.Replication.Applying;
+
+/// <summary>
+/// The newest snapshot of a member: decides when to save the next one, and installs those of the leader. It belongs to the
+/// applier's thread.
+/// </summary>
+internal sealed class Snapshots(MemberContext local, ReplicatedState stores, Bootstrapped start, Batches batches, V2KeysGuard v2)
+{
+    private readonly MemberOptions _options = local.Options;
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly MemberLog _log = local.Log;
+    private readonly SnapshotFiles _files = start.Snapshots;
+    private ulong _snapshotIndex = start.SnapshotIndex;
+    private long _bytesSinceSnapshot;
+    private bool _mustSnapshot;
+
+    /// <summary>Makes the next snapshot due, however few entries it replaces.</summary>
+    public void Force() => _mustSnapshot = true;
+
+    /// <summary>Called after some entries were applied.</summary>
+    /// <param name="bytes">The size of these entries.</param>
+    public void SaveIfDue(ulong applied, long bytes)
+    {
+        _bytesSinceSnapshot += bytes;
+        bool isDue = applied > _snapshotIndex + _options.SnapshotCount
+            || _bytesSinceSnapshot >= _options.SnapshotBytes
+            || (_mustSnapshot && applied > _snapshotIndex);
+        if (!isDue)
+        {
+            return;
+        }
+
+        _log.Info("triggering snapshot", _log.Local, ("local-member-applied-index", applied),
+            ("local-member-snapshot-index", _snapshotIndex),
+            ("local-member-snapshot-count", _options.SnapshotCount), ("snapshot-forced", _mustSnapshot));
+        _snapshotIndex = applied;
+        _bytesSinceSnapshot = 0;
+        _mustSnapshot = false;
+        batches.Capture(captured =>
+        {
+            Snapshot snapshot = captured.ToSnapshot();
+            long began = _time.GetTimestamp();
+            _options.Metrics.SnapshotEncoding.Observe(_files.Save(snapshot));
+            _options.Metrics.SnapshotSync.Observe(_time.GetElapsedTime(began));
+            _options.Metrics.SnapshotSave.Observe(_time.GetElapsedTime(began));
+            local.Inbox.Post(new LoopEvent(LoopEventKind.SnapshotSaved, 0, snapshot.Metadata));
+            _log.Info("saved snapshot to disk", ("snapshot-index", snapshot.Metadata.Index));
+        });
+    }
+
+    /// <summary>
+    /// Replaces the member's database by the leader's (spec 05 §7.1). Readers see the old state until the new one is complete.
+    /// </summary>
+    public void BeginInstall(Snapshot snapshot, ulong applied)
+    {
+        SnapshotMetadata metadata = snapshot.Metadata;
+        _options.Metrics.SnapshotsApplying.Set(1);
+        LogInstall("applying snapshot", metadata, applied);
+        v2.Check(snapshot);
+        string path = _files.DatabasePathOf(metadata.Index);
+        if (!_options.Files.FileExists(path))
+        {
+            throw new MemberFailedException(
+                "failed to open snapshot backend: failed to find database snapshot file (snap: snapshot file doesn't exist)");
+        }
+
+        stores.Restore(snapshot, path);
+        _snapshotIndex = metadata.Index;
+        _bytesSinceSnapshot = 0;
+    }
+
+    /// <summary>Deletes the databases of older snapshots. Call it after waiting reads were released, as it may be slow.</summary>
+    public void EndInstall(SnapshotMetadata metadata)
+    {
+        _files.RemoveDatabasesBefore(metadata.Index);
+        _options.Metrics.SnapshotsApplying.Set(0);
+        LogInstall("applied snapshot", metadata, metadata.Index);
+    }
+
+    private void LogInstall(string message, SnapshotMetadata metadata, ulong applied) =>
+        _log.Info(message, ("current-snapshot-index", _snapshotIndex), ("current-applied-index", applied),
+            ("incoming-leader-snapshot-index", metadata.Index), ("incoming-leader-snapshot-term", metadata.Term));
+}

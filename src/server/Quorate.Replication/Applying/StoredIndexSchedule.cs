@@ -1,0 +1,37 @@
+using Quorate.Mvcc;
+using Quorate.Mvcc.Backing;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Applying;
+
+/// <summary>Decides when the key index is stored for the next start. It belongs to the applier's thread.</summary>
+internal sealed class StoredIndexSchedule(MemberOptions options, Backend backend, Keyspace keyspace, DatabaseCommitter committer)
+{
+    /// <summary>With this many times the usual number of bytes, storing the index is urgent.</summary>
+    private const int UrgentBytesFactor = 4;
+
+    /// <summary>If it is urgent, the usual interval is divided by this.</summary>
+    private const int UrgentIntervalDivisor = 30;
+
+    private long? _lastStored;
+
+    /// <summary>Lets the committer store the key index, if the next start would have to read many rows without it.</summary>
+    public void StoreIfDue()
+    {
+        // A start after a crash has to be quick even if much was written, or compacted, within the usual interval.
+        long many = UrgentBytesFactor * options.StoredIndexBytes;
+        bool isUrgent = backend.NeedsStoredIndex(many)
+            || (backend.Size >= many && backend.IsStoredIndexOlderThan(keyspace.CompactedRevision));
+        TimeSpan interval = isUrgent ? options.StoredIndexInterval / UrgentIntervalDivisor : options.StoredIndexInterval;
+        if ((isUrgent || backend.NeedsStoredIndex(options.StoredIndexBytes))
+            && (_lastStored is not { } last || options.Time.GetElapsedTime(last) >= interval))
+        {
+            _lastStored = options.Time.GetTimestamp();
+            keyspace.BeginStoringIndex();
+            committer.Wake();
+        }
+    }
+
+    /// <summary>Stores the key index at a clean stop, unless the next start has little to read without it.</summary>
+    public void StoreAtStop() => keyspace.StoreIndex(options.StoredIndexBytes);
+}

@@ -1,0 +1,50 @@
+using Quorate.Raft;
+using Quorate.Replication.Membership;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Applying;
+
+/// <summary>Notices keys of etcd's v2 API, which Quorate does not store, in what the applier receives.</summary>
+internal sealed class V2KeysGuard(MemberContext local, ClusterStore cluster)
+{
+    private bool _hasReported;
+
+    /// <summary>Checks an entry of the v2 API that has no counterpart in the v3 API.</summary>
+    public void Check(in Entry entry)
+    {
+        if (!local.Options.DropsV2Keys && V2Keys.AreWrittenBy(entry))
+        {
+            StopOrReport("the cluster's log", entry.Index);
+        }
+    }
+
+    public void Check(Snapshot snapshot)
+    {
+        if (!local.Options.DropsV2Keys && V2Keys.AreIn(snapshot))
+        {
+            StopOrReport("the leader's snapshot", snapshot.Metadata.Index);
+        }
+    }
+
+    /// <summary>
+    /// A member that is still joining stops. One that serves continues, because otherwise a single write to a member of etcd
+    /// would stop all members of Quorate at once.
+    /// </summary>
+    private void StopOrReport(string place, ulong index)
+    {
+        if (cluster.View.StandingOf(local.Id) != Standing.Started)
+        {
+            throw new MemberFailedException(V2Keys.Refusal(place));
+        }
+
+        if (!_hasReported)
+        {
+            _hasReported = true;
+            new V2LossFile(local.Options.Files, local.Options.DataDirectory).Create();
+            local.Log.Error(
+                "ignored a write of the v2 API: this member lacks the key, and its snapshots delete it on other members",
+                ("found-in", place), ("index", index), ("remedy", V2Keys.Remedy));
+        }
+    }
+}

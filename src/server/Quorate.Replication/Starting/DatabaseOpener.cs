@@ -1,0 +1,94 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Server.Replication;
+using Quorate.Storage;
+using Quorate.Storage.Bolt;
+
+namespace Quorate.Replication.Starting;
+
+/// <summary>Opens the database of a member at its start.</summary>
+internal sealed class DatabaseOpener(MemberOptions options, MemberLog log)
+{
+    private bool _loggedWait;
+
+    public Backend Open()
+    {
+        long begin = options.Time.GetTimestamp();
+        try
+        {
+            // Without syncs, a power failure can leave a database that does not match its stored index.
+            Backend backend = Backend.Open(options.Files, options.DatabasePath,
+                BoltOptionsOf(options) with { WaitForLock = () => WaitForLockHolder(begin) },
+                options.UnsafeNoSync ? null : options.StoredIndexPath);
+            if (options.BootstrapDefragThresholdBytes > 0)
+            {
+                // How much space is free is known only after the check.
+                while (backend.HasUncheckedPages)
+                {
+                    backend.CheckPages(Backend.PagesInStep);
+                }
+
+                if (backend.Size - backend.SizeInUse >= options.BootstrapDefragThresholdBytes)
+                {
+                    backend.Defragment();
+                }
+                else
+                {
+                    log.Info("Skipping defragmentation", ("current-db-size-bytes", backend.Size),
+                        ("current-db-size-in-use-bytes", backend.SizeInUse));
+                }
+            }
+
+            log.Info("opened backend db", ("path", options.DatabasePath), ("took", options.Time.GetElapsedTime(begin)));
+            if (backend.HasUncheckedPages)
+            {
+                log.Info("loaded the stored key index; checking the pages of the database in the background",
+                    ("path", options.StoredIndexPath));
+            }
+
+            return backend;
+        }
+        catch (StorageException error)
+        {
+            throw new DatabaseLostException($"failed to open database: {error.Message}", error);
+        }
+    }
+
+    /// <summary>
+    /// Opens the database of a member that has no log yet. If the database already contains the effects of entries, the log was
+    /// lost. The member must not start then: it would skip the first entries of the new log as already applied.
+    /// </summary>
+    public Backend OpenFirst()
+    {
+        Backend backend = Open();
+        if (backend.ConsistentIndex is var index and > 0)
+        {
+            backend.Dispose();
+            throw new BootstrapException(
+                $"there is no log in {options.LogDirectory}, but the database {options.DatabasePath} has the effects "
+                + $"of entries up to {index}: the log is lost; {Refusals.RemedyForLostData(options)}");
+        }
+
+        return backend;
+    }
+
+    public static BoltOptions BoltOptionsOf(MemberOptions options) => new()
+    {
+        InitialMapSize = options.InitialMapSize,
+        UnsafeNoSync = options.UnsafeNoSync
+    };
+
+    /// <summary>
+    /// Waits while another process has the database open, without a time limit, and logs that once (spec 06 §7.3).
+    /// </summary>
+    private void WaitForLockHolder(long begin)
+    {
+        if (!_loggedWait && options.Time.GetElapsedTime(begin) >= TimeSpan.FromSeconds(10))
+        {
+            _loggedWait = true;
+            log.Info("db file is flocked by another process, or taking too long", ("path", options.DatabasePath),
+                ("took", options.Time.GetElapsedTime(begin)));
+        }
+
+        Thread.Sleep(100);
+    }
+}

@@ -1,0 +1,40 @@
+using System.Security.Cryptography.X509Certificates;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using Quorate.Http.Callers;
+using Quorate.Http.Rpc;
+
+namespace Quorate.Server.Api.Calls;
+
+/// <summary>What a client has sent beside its request, by whichever route the call has arrived.</summary>
+internal static class CallMetadata
+{
+    public static bool WantsLeader(ServerCallContext call) => ValueOf(call, "hasleader") == "true";
+
+    /// <summary>
+    /// Returns a metadata value of a call; null if it is missing. It avoids gRPC's metadata collection, which would be created
+    /// from all headers for each call.
+    /// </summary>
+    public static string? ValueOf(ServerCallContext call, string name) =>
+        call is ClientCall client ? client.MetadataOf(name) : call.RequestHeaders.GetValue(name);
+
+    public static HttpContext HttpOf(ServerCallContext call) =>
+        call is GrpcCall grpc ? grpc.Http : (HttpContext)call.UserState["__HttpContext"];
+
+    public static X509Certificate2? CertificateOf(ServerCallContext call) =>
+        call is GrpcCall grpc ? grpc.Stream.Tls?.ClientCertificate : HttpOf(call).Connection.ClientCertificate;
+
+    /// <summary>Returns the caller's token without its scheme; null if there is none.</summary>
+    public static string? TokenOf(ServerCallContext call)
+    {
+        string? token = ValueOf(call, "token") ?? ValueOf(call, "authorization");
+        return token is null ? null : WithoutScheme(token);
+    }
+
+    /// <summary>Removes the scheme "Bearer" from the value of a header.</summary>
+    public static string WithoutScheme(string token) =>
+        token.StartsWith("Bearer ", StringComparison.Ordinal) ? token["Bearer ".Length..] : token;
+
+    /// <summary>Whether the client's deadline has passed. The tolerance covers timers that fire slightly early.</summary>
+    public static bool IsOverdue(ServerCallContext call) => call.Deadline.AddMilliseconds(-20) <= DateTime.UtcNow;
+}

@@ -1,0 +1,26 @@
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using Quorate.Server.Api.Calls;
+
+namespace Quorate.Server.Api;
+
+/// <summary>Methods that remain only because they were released. The server calls the classes that they forward to.</summary>
+public sealed partial class ServiceContext
+{
+    public static bool WantsLeader(ServerCallContext call) => CallMetadata.WantsLeader(call);
+
+    public static string? MetadataOf(ServerCallContext call, string name) => CallMetadata.ValueOf(call, name);
+
+    public static HttpContext HttpOf(ServerCallContext call) => CallMetadata.HttpOf(call);
+
+    public static string? TokenOf(ServerCallContext call) => CallMetadata.TokenOf(call);
+
+    public static bool IsOverdue(ServerCallContext call) => CallMetadata.IsOverdue(call);
+
+    public static Exception Translate(Exception error, ServerCallContext call) => ErrorTranslation.Translate(error, call);
+
+    public bool IsSlowRead(long start, out TimeSpan took) => SlowCallLog.IsSlowRead(member, start, out took);
+
+    public void LogSlowRead(string prefix, TimeSpan took, string request, string response) =>
+        SlowCallLog.LogSlowRead(member, prefix, took, request, response);
+}

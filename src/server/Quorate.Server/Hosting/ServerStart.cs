@@ -1,0 +1,211 @@
+using System.Net;
+using Quorate.Http.Hosting;
+using Quorate.Http.Listening;
+using Quorate.Http.Tls;
+using Quorate.Replication.Joining;
+using Quorate.Server.Hosting.Diagnostics;
+using Quorate.Server.Hosting.Discovery;
+using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Joining;
+using Quorate.Server.Logging;
+using Quorate.Server.Operations;
+using Quorate.Server.Peers;
+using Quorate.Server.Replication;
+using Quorate.Server.Security;
+using Quorate.Storage.Files;
+using Quorate.Storage.Wal;
+
+namespace Quorate.Server.Hosting;
+
+/// <summary>The steps from the flags to an <see cref="EtcdServer"/> that serves clients.</summary>
+internal sealed class ServerStart(EtcdLog log)
+{
+    /// <inheritdoc cref="Joiner.SpentId"/>
+    private ulong _spentId;
+
+    /// <inheritdoc cref="MemberOptions.LeaseTime"/>
+    public TimeProvider? LeaseTime { get; init; }
+
+    /// <summary>Gets the client URLs once, as soon as their ports are bound. The start waits for its task.</summary>
+    public Func<IReadOnlyList<string>, Task>? PortsBound { get; init; }
+
+    /// <summary>Whether a start with --join returns only when the member is no learner any more.</summary>
+    public bool WaitsForVote { get; init; }
+
+    public async Task<EtcdServer> RunAsync(EtcdOptions options, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            using var sockets = new BoundSockets(options.Member.SocketReusePort.Value);
+            Prepared prepared = await PrepareAsync(options, sockets, cancellation).ConfigureAwait(false);
+            if (await TryStartAsync(prepared, sockets, cancellation).ConfigureAwait(false) is { } server)
+            {
+                return server;
+            }
+
+            log.Warn("this member has run before under its id, and has lost that data; starting again to get a new id");
+
+            // Keep the ports that the system has chosen.
+            options = prepared.Options;
+        }
+    }
+
+    /// <summary>Checks the flags, binds the ports, creates the data directory, and finds the initial members.</summary>
+    private async Task<Prepared> PrepareAsync(EtcdOptions given, BoundSockets sockets, CancellationToken cancellation)
+    {
+        given.Validate(log);
+        (EtcdOptions unbound, IPAddress? joinAddress) = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
+        DataDirectory.Inspect(unbound.DataDirectory, log);
+
+        var tls = new TlsSettings(unbound, log);
+        TlsFiles peerTls = tls.ForPeers();
+        TlsFiles clientTls = tls.ForClients();
+        var binder = new PortBinder(sockets, log);
+        EtcdOptions bound = binder.BindClients(binder.BindPeers(unbound, peerTls), clientTls);
+        if (PortsBound is not null && _spentId == 0)
+        {
+            await PortsBound(bound.Clustering.AdvertiseClientUrls.Texts).ConfigureAwait(false);
+        }
+
+        bool isInitialized = WriteAheadLog.Exists(LocalFileSystem.Instance, bound.WalDirectory);
+        StartLine.Write(bound, isInitialized, log);
+        OperationsOptions operations = ComponentOptions.ForBackgroundTasks(bound);
+        DataDirectory.Prepare(bound.DataDirectory, log);
+        SettingNotes.Write(bound, log);
+        if (bound.Member.MemoryMlock.Value)
+        {
+            MemoryLock.Apply(log);
+        }
+
+        EtcdOptions complete = await DiscoverAsync(bound, isInitialized, cancellation).ConfigureAwait(false);
+        return new Prepared(complete, operations, peerTls, clientTls, isInitialized, joinAddress);
+    }
+
+    /// <summary>Starts the member, and then its listeners.</summary>
+    /// <returns>Null if the member has joined under an id whose data it has lost, and needs another start.</returns>
+    private async Task<EtcdServer?> TryStartAsync(Prepared prepared, BoundSockets sockets, CancellationToken cancellation)
+    {
+        (EtcdOptions options, OperationsOptions operations, TlsFiles peerTls, TlsFiles clientTls, bool isInitialized,
+            IPAddress? joinAddress) = prepared;
+        PeerTransport transport = PeerTransportFactory.Create(peerTls, options, log);
+        var listeners = new HttpListeners(sockets);
+        PeerCalls? calls = options.Join.IsUsed ? new PeerCalls(TimeProvider.System) : null;
+        await using PeerSide peers = PeerSide.Begin(listeners, options, peerTls, transport, log,
+            isNewCluster: !isInitialized && !options.Clustering.JoinsExisting, isInitialized ? null : calls);
+
+        MemberOptions settings = ComponentOptions.ForMember(options, isInitialized, log) with { LeaseTime = LeaseTime };
+        Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls);
+        await using var waiting = new WaitingPorts(sockets, new TlsGate(clientTls, "client", checksAddress: false, log));
+        if (joiner is not null && !isInitialized)
+        {
+            await waiting.OpenAsync(joiner, [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value],
+                options.Monitoring.ListenMetricsUrls.Value).ConfigureAwait(false);
+        }
+
+        Member member = await StartMemberAsync(settings, joiner, transport, cancellation).ConfigureAwait(false);
+        var server = new EtcdServer(member, options, log);
+        try
+        {
+            if (joinAddress is not null)
+            {
+                JoinUrls.Remember(options, joinAddress, log);
+            }
+
+            await server.ServeAsync(listeners, peers, waiting, clientTls, operations, transport, cancellation)
+                .ConfigureAwait(false);
+            if (joiner is not null && WaitsForVote)
+            {
+                await server.WaitUnlessStoppedAsync(joiner.Settled, cancellation).ConfigureAwait(false);
+            }
+
+            return server;
+        }
+        catch
+        {
+            await server.DisposeAsync().ConfigureAwait(false);
+            _spentId = joiner is null ? 0 : Joiner.DiscardIfSpent(member);
+            if (_spentId == 0)
+            {
+                throw;
+            }
+
+            return null;
+        }
+    }
+
+    /// <summary>Fills in the URLs that the flags leave open. Also returns the address that --join has chosen, if any.</summary>
+    private async Task<(EtcdOptions, IPAddress?)> ChooseAddressesAsync(EtcdOptions given, CancellationToken cancellation)
+    {
+        (EtcdOptions options, IPAddress? chosen) =
+            given.Join.IsUsed ? await JoinUrls.ApplyAsync(given, log, cancellation).ConfigureAwait(false) : (given, null);
+        return (DefaultHost.Apply(options, log), chosen);
+    }
+
+    /// <summary>
+    /// Returns the options with the initial members that a first start finds through a discovery service or DNS.
+    /// </summary>
+    private async Task<EtcdOptions> DiscoverAsync(EtcdOptions options, bool isInitialized, CancellationToken cancellation)
+    {
+        if (!options.UsesDiscovery)
+        {
+            return options;
+        }
+
+        if (isInitialized)
+        {
+            log.Warn("discovery token is ignored since cluster already initialized; valid logs are found",
+                ("wal-dir", options.WalDirectory));
+            return options;
+        }
+
+        ClusteringFlags clustering = options.Clustering;
+        string token = options.Discovery.Token.Value;
+        if (token.Length > 0)
+        {
+            if (clustering.JoinsExisting)
+            {
+                throw new OptionsException("discovery URL should not be set when joining existing initial cluster");
+            }
+
+            using var service = new DiscoveryService(options.Name, clustering, log);
+            string registered = await service.FindAsync(cancellation).ConfigureAwait(false);
+            return options.With((clustering.InitialCluster, registered), (clustering.InitialClusterToken, token));
+        }
+
+        if (options.Discovery.Srv.Value.Length == 0)
+        {
+            return options;
+        }
+
+        string listed = await new DnsDiscovery(options.Name, clustering, log).FindAsync(cancellation).ConfigureAwait(false);
+        return options.With((clustering.InitialCluster, listed));
+    }
+
+    private Joiner CreateJoiner(Prepared prepared, MemberOptions settings, PeerCalls calls) =>
+        new(ComponentOptions.ForJoin(prepared.Options), settings,
+            new JoinNetwork(prepared.Options.Join, prepared.ClientTls, calls))
+        {
+            SpentId = _spentId,
+        };
+
+    private async Task<Member> StartMemberAsync(MemberOptions options, Joiner? joiner, PeerTransport transport,
+        CancellationToken cancellation)
+    {
+        try
+        {
+            return await (joiner?.StartAsync(transport, cancellation)
+                ?? Member.StartAsync(options, transport, cancellation)).ConfigureAwait(false);
+        }
+        catch (BootstrapException error)
+        {
+            log.Error("bootstrap failed", ("error", error.Message));
+            throw;
+        }
+    }
+
+    /// <param name="Options">The flags, completed with the bound ports and the initial members.</param>
+    /// <param name="IsInitialized">Whether the data directory has a log.</param>
+    /// <param name="JoinAddress">The address that --join has chosen for this member; null if it has chosen none.</param>
+    private sealed record Prepared(EtcdOptions Options, OperationsOptions Operations, TlsFiles PeerTls, TlsFiles ClientTls,
+        bool IsInitialized, IPAddress? JoinAddress);
+}
