@@ -1,30 +1,26 @@
-using System.Buffers.Binary;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Bolt;
 
-/// <summary>Opening a database file: locking it, reading its meta pages, and checking every page in use.</summary>
+/// <summary>Opening a database, and checking that its file is still intact.</summary>
 public sealed unsafe partial class BoltDatabase
 {
-    private const int MinPageSize = 1024;
-    private const int MaxPageSize = 1024 << 14;
-
     /// <summary>Opens a database. Creates an empty one if the file does not exist.</summary>
     public static BoltDatabase Open(IFileSystem files, string path, BoltOptions? options = null)
     {
         options ??= new BoltOptions();
-        IFile file = options.ReadOnly ? files.Open(path, OpenMode.Read) : OpenLocked(files, path, options.WaitForLock);
+        IFile file = options.ReadOnly ? files.Open(path, OpenMode.Read) : BoltFile.OpenLocked(files, path, options.WaitForLock);
         BoltDatabase? database = null;
         try
         {
-            if (!options.ReadOnly && IsUnfinished(file, options.PageSize))
+            if (!options.ReadOnly && BoltFile.IsUnfinished(file, options.PageSize))
             {
-                Initialize(file, options.PageSize);
+                BoltFile.Initialize(file, options.PageSize);
                 files.SyncDirectory(System.IO.Path.GetDirectoryName(path) is { Length: > 0 } parent ? parent : ".");
             }
 
             database = new BoltDatabase(files, file, options);
-            database.RewriteMeta();
+            BoltFile.RewriteMeta(file, database._meta, options);
             if (database.StoredIndexId is var id && id != 0 && options.HasStoredIndex?.Invoke(id) == true)
             {
                 database._search = new FreePageSearch(database, database._meta.HighWater);
@@ -52,116 +48,38 @@ public sealed unsafe partial class BoltDatabase
         }
     }
 
-    private static IFile OpenLocked(IFileSystem files, string path, Action? waitForLock)
-    {
-        while (true)
-        {
-            IFile file = files.Open(path, OpenMode.Create);
-            if (file.TryLock(LockKind.Whole))
-            {
-                return file;
-            }
-
-            file.Dispose();
-            if (waitForLock is null)
-            {
-                throw new BoltException($"{path}: the file is locked by another process");
-            }
-
-            waitForLock();
-        }
-    }
-
-    private BoltMeta ReadMeta()
-    {
-        var buffer = new byte[BoltMeta.SizeWithMarks];
-        string firstError = "file size too small";
-        BoltMeta? first = null, second = null;
-        IOException? cause = null;
-        if (TryRead(_file, BoltMeta.Offset, buffer, ref cause))
-        {
-            first = BoltMeta.TryRead(buffer, out firstError);
-        }
-
-        if (first is { } known)
-        {
-            second = ReadSecondMeta(known.PageSize, buffer);
-        }
-        else
-        {
-            for (int size = MinPageSize; size <= MaxPageSize && second is null; size *= 2)
-            {
-                second = ReadSecondMeta(size, buffer);
-            }
-        }
-
-        if (first is null && second is null)
-        {
-            throw new BoltException($"{cause?.Message ?? firstError}: {Path} at offset {BoltMeta.Offset}: "
-                + "neither of the two meta pages is valid", cause)
-            {
-                MetaPageError = cause is null ? firstError : null,
-            };
-        }
-
-        if (first is { } one && second is { } other)
-        {
-            return one.Transaction >= other.Transaction ? one : other;
-        }
-
-        return first ?? second!.Value;
-    }
-
-    private BoltMeta? ReadSecondMeta(int pageSize, byte[] buffer)
-    {
-        IOException? cause = null;
-        return TryRead(_file, pageSize + BoltMeta.Offset, buffer, ref cause) && BoltMeta.TryRead(buffer, out _) is { } meta
-            && meta.PageSize == pageSize
-            ? meta
-            : null;
-    }
+    /// <summary>
+    /// Starts a new round of checks: each page is read and compared with its checksum again when it is next used. This finds
+    /// damage that happened after the last check.
+    /// </summary>
+    public void Recheck() => _seals.Recheck();
 
     /// <summary>
-    /// Fills the buffer from the file. Returns false if the file is too short, or if the read failed; then sets
-    /// <paramref name="cause"/>.
+    /// Checks that the file was not truncated below the pages in use. This is cheap enough to do once a second.
     /// </summary>
-    private static bool TryRead(IFile file, long offset, Span<byte> target, ref IOException? cause)
+    /// <exception cref="BoltException">The file is shorter than the newest state.</exception>
+    public void CheckLength()
     {
+        long needed = Size;
+        long length;
         try
         {
-            return file.Read(offset, target) == target.Length;
+            length = _file.Length;
         }
-        catch (IOException error)
+        catch (Exception error) when (error is IOException or ObjectDisposedException)
         {
-            cause ??= error;
-            return false;
-        }
-    }
-
-    /// <summary>
-    /// Makes the newest commit durable before the pages of the previous one are reused. The data pages of the newest commit are
-    /// durable, because they were synced before its meta page was written. The meta page may not be: after a failed sync the page
-    /// cache can contain it although the disk does not, and a later sync would not write it again. So this writes it once more.
-    /// </summary>
-    private void RewriteMeta()
-    {
-        if (_options.ReadOnly || _options.UnsafeNoSync || IsPlanted(Bug.LastCommitIsTrusted))
-        {
+            // The file was replaced, or the database is closed.
             return;
         }
 
-        var page = new byte[PageSize];
-        foreach (long offset in (long[])[0, PageSize])
+        if (length < needed && Size >= needed)
         {
-            IOException? cause = null;
-            if (TryRead(_file, offset, page, ref cause) && BoltMeta.TryRead(page.AsSpan(BoltMeta.Offset), out _) == _meta)
-            {
-                _file.Write(offset, page);
-            }
+            throw Damaged((ulong)(length / PageSize), $"the file has {length} bytes, {needed} are in use: it was cut off");
         }
-
-        _file.Sync();
     }
+
+    /// <inheritdoc cref="PageReader.Damaged"/>
+    internal BoltException Damaged(ulong page, string what) => Reader.Damaged(page, what);
 
     /// <summary>
     /// Checks every page in use, so that damage is found before new data is built on it, and computes the free pages: those that
@@ -169,7 +87,7 @@ public sealed unsafe partial class BoltDatabase
     /// </summary>
     private void FindFreePages()
     {
-        byte[] leaves = CheckInOrder();
+        byte[] leaves = Reader.CheckInOrder(_meta.HighWater);
         var used = new System.Collections.BitArray(checked((int)_meta.HighWater));
         bool isSealed = true;
         using (BoltReadTransaction transaction = BeginRead())
@@ -196,52 +114,5 @@ public sealed unsafe partial class BoltDatabase
         // because the tree does not reach them.
         _meta = _meta with { FreeList = BoltMeta.NoFreeList, IsSealed = isSealed, FreeCount = _free.Count };
         _seals.AreComplete = isSealed;
-    }
-
-    /// <summary>
-    /// Whether the file is a new database whose creation was interrupted. Its meta pages are written last, so they contain only
-    /// zeros, and the other two pages have no elements. A database with data that has lost both meta pages does not match.
-    /// </summary>
-    private static bool IsUnfinished(IFile file, int pageSize)
-    {
-        const int MetaPages = 2, Pages = 4, CountOffset = 10;
-        if (file.Length > Pages * pageSize)
-        {
-            return false;
-        }
-
-        var content = new byte[Pages * pageSize];
-        IOException? cause = null;
-        if (file.Length > 0 && !TryRead(file, 0, content.AsSpan(0, (int)file.Length), ref cause))
-        {
-            return false;
-        }
-
-        bool HasElements(int page) => BinaryPrimitives.ReadUInt16LittleEndian(
-            content.AsSpan((page * pageSize) + CountOffset)) > 0;
-        return !content.AsSpan(0, MetaPages * pageSize).ContainsAnyExcept((byte)0) && !HasElements(MetaPages)
-            && !HasElements(MetaPages + 1);
-    }
-
-    private static void Initialize(IFile file, int pageSize)
-    {
-        var content = new byte[4 * pageSize];
-        for (ulong id = 0; id < 2; id++)
-        {
-            new BoltMeta(pageSize, 3, 2, 4, id) { IsSealed = true }.WritePage(content.AsSpan((int)id * pageSize, pageSize), id);
-        }
-
-        BinaryPrimitives.WriteUInt64LittleEndian(content.AsSpan(2 * pageSize), 2);
-        BinaryPrimitives.WriteUInt16LittleEndian(content.AsSpan((2 * pageSize) + 8), (ushort)PageKind.FreeList);
-        BinaryPrimitives.WriteUInt64LittleEndian(content.AsSpan(3 * pageSize), 3);
-        BinaryPrimitives.WriteUInt16LittleEndian(content.AsSpan((3 * pageSize) + 8), (ushort)PageKind.Leaf);
-        PageChecksums.Seal(content.AsSpan(3 * pageSize, pageSize), 3);
-        file.Write(2 * pageSize, content.AsSpan(2 * pageSize));
-        file.Sync();
-
-        // Each meta page is written on its own and fits into one sector, so a crash leaves either all or nothing of it.
-        file.Write(pageSize, content.AsSpan(pageSize, pageSize));
-        file.Write(0, content.AsSpan(0, pageSize));
-        file.Sync();
     }
 }

@@ -49,8 +49,9 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _files = files;
         _file = file;
         _options = options;
-        _meta = ReadMeta();
+        _meta = BoltFile.ReadMeta(file);
         PageSize = _meta.PageSize;
+        Reader = new PageReader(file, PageSize, _seals, options);
         _fileLength = file.Length;
         long needed = (long)_meta.HighWater * PageSize;
         if (_fileLength < needed)
@@ -153,6 +154,8 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     internal ulong FreeCount => _free.Count + _unfoundCount;
 
     internal PageChecksums Seals => _seals;
+
+    internal PageReader Reader { get; }
 
     /// <summary>The number of open read transactions.</summary>
     public int OpenReads

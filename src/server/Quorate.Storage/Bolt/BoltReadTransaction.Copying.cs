@@ -104,7 +104,7 @@ public sealed unsafe partial class BoltReadTransaction
             }
 
             Span<byte> run = part.AsSpan((int)(start - first) * pageSize, (int)(page - start) * pageSize);
-            _database.ReadPages(start, run);
+            _database.Reader.ReadPages(start, run);
             Check(start, run);
         }
 
@@ -128,7 +128,7 @@ public sealed unsafe partial class BoltReadTransaction
             if (BinaryPrimitives.ReadUInt64LittleEndian(rest) != page || pages > end - page)
             {
                 // Either the page is damaged or it continues after this run. Read it as a whole to find out.
-                _database.CheckPage(page, _meta.HighWater);
+                _database.Reader.CheckPage(page, _meta.HighWater);
             }
             else if (_database.Seals.Check(rest[..(int)(pages * (ulong)pageSize)], page) is { } fault)
             {

@@ -110,7 +110,7 @@ public sealed class IncrementalCopy : IDisposable
                 return true;
             }
 
-            ArraySegment<byte> node = _database.ReadNode((ulong)_next, state.HighWater);
+            ArraySegment<byte> node = _database.Reader.ReadNode((ulong)_next, state.HighWater);
             long offset = (long)_next * _database.PageSize;
             record = offset == end ? record : BeginRecord(part, offset);
             Extend(part, record, node);

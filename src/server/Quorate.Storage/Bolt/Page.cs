@@ -68,7 +68,7 @@ internal readonly unsafe struct Page
 
         if (!database.Seals.IsChecked(id))
         {
-            database.CheckPage(id, highWater);
+            database.Reader.CheckPage(id, highWater);
         }
 
         byte* start = mapping + ((long)id * database.PageSize);

@@ -1,4 +1,3 @@
-using Quorate.Raft;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Wal;
@@ -27,7 +26,7 @@ public sealed partial class WriteAheadLog
                     segments.Add((name, OpenLocked(files, $"{directory}/{name}")));
                 }
 
-                var reading = new Reading(start);
+                var reading = new WalReplay(start);
                 WalReader last = reading.ReadAll(segments.ConvertAll(segment => segment.Item2), acceptTorn: false);
                 IFile current = segments[^1].Item2;
 
@@ -38,7 +37,7 @@ public sealed partial class WriteAheadLog
                 current.Preallocate(length);
                 if (!unsafeNoSync)
                 {
-                    if (!RewriteLastBatch(current, last))
+                    if (!WalRepair.RewriteLastBatch(current, last))
                     {
                         Close(segments);
                         continue;
@@ -60,7 +59,7 @@ public sealed partial class WriteAheadLog
             }
             catch (WalTornException torn) when (!repaired && !IsPlanted(Bug.TornLogIsRefused))
             {
-                Repair(files, segments[^1].Item2, torn.Offset);
+                WalRepair.RemoveTornRecord(files, segments[^1].Item2, torn.Offset);
                 repaired = true;
                 Close(segments);
             }
@@ -80,7 +79,7 @@ public sealed partial class WriteAheadLog
         {
             opened.AddRange(Select(files, directory, start.Index)
                 .Select(name => files.Open($"{directory}/{name}", OpenMode.Read)));
-            var reading = new Reading(start);
+            var reading = new WalReplay(start);
             reading.ReadAll(opened, acceptTorn: true);
             return new WalContents(reading.Metadata!, reading.State, reading.Entries, false);
         }
@@ -88,6 +87,32 @@ public sealed partial class WriteAheadLog
         {
             opened.ForEach(file => file.Dispose());
         }
+    }
+
+    /// <summary>
+    /// Reads a damaged log without changing it, and skips the records whose checksums are wrong. Returns the entries after an
+    /// index up to the first one that is lost. The member's last votes and entries may be missing, so it must never continue in
+    /// its cluster with the result.
+    /// </summary>
+    /// <param name="index">The last entry whose effects are in the database.</param>
+    /// <param name="term">The term of that entry; 0 if it is unknown.</param>
+    /// <exception cref="WalException">No record says which member the log belongs to.</exception>
+    public static WalContents Salvage(IFileSystem files, string directory, ulong index, ulong term)
+    {
+        var salvaging = new WalSalvage(index, term);
+        ulong next = 0;
+        foreach (string name in files.List(directory))
+        {
+            if (WalSegmentName.TryParse(name, out WalSegmentName segment))
+            {
+                using IFile file = files.Open($"{directory}/{name}", OpenMode.Read);
+                salvaging.Read(file, followsGap: segment.Sequence != next);
+                next = segment.Sequence + 1;
+            }
+        }
+
+        return new WalContents(salvaging.Metadata ?? throw new WalException($"wal: no metadata: {directory}"), salvaging.State,
+            salvaging.Entries, WasRepaired: false);
     }
 
     /// <summary>
@@ -101,7 +126,7 @@ public sealed partial class WriteAheadLog
         try
         {
             opened.AddRange(Select(files, directory, 0).Select(name => files.Open($"{directory}/{name}", OpenMode.Read)));
-            var reading = new Reading(null);
+            var reading = new WalReplay(null);
             reading.ReadAll(opened, acceptTorn: true);
             return [.. reading.Snapshots.Where(snapshot => snapshot.Index <= reading.State.Commit)];
         }
@@ -133,43 +158,6 @@ public sealed partial class WriteAheadLog
         }
 
         return purged;
-    }
-
-    /// <summary>
-    /// Writes the last batch again, so that the next sync makes it durable. When a sync fails, Linux reports that only once and
-    /// marks the pages as written. The next process then reads them from the cache, and its own syncs succeed without writing
-    /// them (Rebello et al., "Can Applications Recover from fsync Failures?", 2020). Earlier batches are safe, because nothing is
-    /// appended after a failed sync. Returns false if the cache has dropped such pages in the meantime; the log then has a
-    /// different end and must be read again.
-    /// </summary>
-    private static bool RewriteLastBatch(IFile segment, WalReader read)
-    {
-        if (IsPlanted(Bug.LastBatchIsTrusted))
-        {
-            return true;
-        }
-
-        var chunk = new byte[(int)Math.Min(read.Offset - read.LastBatch, 1024 * 1024)];
-        for (long offset = read.LastBatch; offset < read.Offset; offset += chunk.Length)
-        {
-            Span<byte> part = chunk.AsSpan(0, (int)Math.Min(chunk.Length, read.Offset - offset));
-            segment.Read(offset, part);
-            segment.Write(offset, part);
-        }
-
-        try
-        {
-            var written = new WalReader(segment, isLast: true, checksum: 0, read.LastBatch);
-            while (written.Offset < read.Offset && written.TryRead(out _, out _))
-            {
-            }
-
-            return written.Offset == read.Offset && written.Checksum == read.Checksum;
-        }
-        catch (WalException)
-        {
-            return false;
-        }
     }
 
     private static void Close(List<(WalSegmentName, IFile File)> segments) => segments.ForEach(segment => segment.File.Dispose());
@@ -211,177 +199,5 @@ public sealed partial class WriteAheadLog
         }
 
         return all;
-    }
-
-    private static void Repair(IFileSystem files, IFile segment, long offset)
-    {
-        using (IFile copy = files.Open(segment.Path + ".broken", OpenMode.Create))
-        {
-            copy.SetLength(0);
-            var chunk = new byte[1024 * 1024];
-            for (long position = 0; ;)
-            {
-                int count = segment.Read(position, chunk);
-                if (count == 0)
-                {
-                    break;
-                }
-
-                copy.Write(position, chunk.AsSpan(0, count));
-                position += count;
-            }
-
-            copy.Sync();
-        }
-
-        segment.SetLength(offset);
-        segment.Sync();
-    }
-
-    /// <summary>Collects the content of a log while its records are read.</summary>
-    /// <param name="start">The snapshot after which entries are collected; null to collect only snapshot records.</param>
-    private sealed class Reading(WalSnapshot? start)
-    {
-        private ulong? _termAtStart;
-
-        public byte[]? Metadata { get; private set; }
-
-        public HardState State { get; private set; }
-
-        public List<Entry> Entries { get; } = [];
-
-        public List<WalSnapshot> Snapshots { get; } = [];
-
-        public ulong LastIndex { get; private set; }
-
-        public WalReader ReadAll(IReadOnlyList<IFile> segments, bool acceptTorn)
-        {
-            WalReader? reader = null;
-            for (int index = 0; index < segments.Count; index++)
-            {
-                bool isLast = index == segments.Count - 1;
-                reader = new WalReader(segments[index], isLast, reader?.Checksum ?? 0);
-                try
-                {
-                    while (reader.TryRead(out WalRecordType type, out ReadOnlyMemory<byte> data))
-                    {
-                        Handle(type, data, segments[index].Path, reader.Offset);
-                    }
-                }
-                catch (WalTornException torn)
-                {
-                    if (!isLast)
-                    {
-                        throw new WalException(torn.Message);
-                    }
-
-                    if (!acceptTorn)
-                    {
-                        throw;
-                    }
-                }
-            }
-
-            if (Metadata is null)
-            {
-                throw new WalException($"wal: no metadata: {segments[0].Path}");
-            }
-
-            if (start is { Index: > 0 } wanted && !Snapshots.Any(snapshot => snapshot.Index == wanted.Index))
-            {
-                throw new WalException($"wal: snapshot not found: {segments[0].Path} and after it, index {wanted.Index}");
-            }
-
-            return reader!;
-        }
-
-        private void Handle(WalRecordType type, ReadOnlyMemory<byte> data, string path, long offset)
-        {
-            try
-            {
-                switch (type)
-                {
-                    case WalRecordType.Metadata:
-                        if (Metadata is not null && !data.Span.SequenceEqual(Metadata))
-                        {
-                            throw new WalException($"wal: conflicting metadata found: {path} before offset {offset}");
-                        }
-
-                        Metadata = data.ToArray();
-                        break;
-                    case WalRecordType.Entry:
-                        ReadEntry(data, path, offset);
-                        break;
-                    case WalRecordType.State:
-                        State = RaftWire.DecodeHardState(data);
-                        break;
-                    case WalRecordType.Checksum:
-                        break;
-                    case WalRecordType.Snapshot:
-                        ReadSnapshot(data, path, offset);
-                        break;
-                    default:
-                        throw new WalException($"unexpected block type {(long)type}: {path} before offset {offset}");
-                }
-            }
-            catch (FormatException error)
-            {
-                throw new WalException($"{error.Message}: {path} before offset {offset}");
-            }
-        }
-
-        private void ReadEntry(ReadOnlyMemory<byte> data, string path, long offset)
-        {
-            Entry entry = RaftWire.DecodeEntry(data);
-            LastIndex = entry.Index;
-            if (start is { } at && entry.Index == at.Index)
-            {
-                _termAtStart = entry.Term;
-            }
-
-            if (start is not { } from)
-            {
-                return;
-            }
-
-            if (entry.Index <= from.Index)
-            {
-                // An entry replaces all later ones, even if its own index is covered by the snapshot.
-                Entries.Clear();
-                return;
-            }
-
-            ulong position = entry.Index - from.Index - 1;
-            if (position > (ulong)Entries.Count)
-            {
-                throw new WalException($"wal: slice bounds out of range, snapshot[Index: {from.Index}, Term: {from.Term}], "
-                    + $"current entry[Index: {entry.Index}, Term: {entry.Term}], len(ents): {Entries.Count}: "
-                    + $"{path} before offset {offset}");
-            }
-
-            // An entry replaces an earlier record of the same index and all entries after it.
-            Entries.RemoveRange((int)position, Entries.Count - (int)position);
-            Entries.Add(entry);
-        }
-
-        private void ReadSnapshot(ReadOnlyMemory<byte> data, string path, long offset)
-        {
-            (ulong index, ulong term, ConfState? state) = RaftWire.DecodeSnapshotRecord(data);
-            var snapshot = new WalSnapshot(index, term, state);
-            if (start is { } wanted && wanted.Index == snapshot.Index && wanted.Term != snapshot.Term)
-            {
-                throw new WalException($"wal: snapshot mismatch: {path} before offset {offset}");
-            }
-
-            Snapshots.Add(snapshot);
-            LastIndex = Math.Max(LastIndex, snapshot.Index);
-
-            // If the entry at the snapshot's index had another term, the snapshot came from a leader and replaced the log. The
-            // entries read so far are obsolete; if they came back as the end of the log, they would count in elections.
-            if (start is { Index: > 0 } from && snapshot.Index == from.Index && _termAtStart != snapshot.Term)
-            {
-                Entries.Clear();
-            }
-        }
     }
 }

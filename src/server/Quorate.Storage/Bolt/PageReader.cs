@@ -1,78 +1,50 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
-/// Detection of damaged pages. Every page is read from the file and compared with its checksum before it is used through the
-/// memory mapping, and again in each round started by <see cref="Recheck"/>. Reason: if a sector is unreadable or the file was
+/// Reads pages from the file and detects damaged ones. Every page is compared with its checksum here before it is used through
+/// the memory mapping, and again after each <see cref="BoltDatabase.Recheck"/>. Reason: if a sector is unreadable or the file was
 /// truncated, reading the file returns an error that names the place, but touching the mapping raises SIGBUS, which ends the
 /// process. Managed code cannot handle that signal, because it may have interrupted other managed code.
 /// </summary>
-public sealed unsafe partial class BoltDatabase
+internal sealed class PageReader(IFile file, int pageSize, PageChecksums seals, BoltOptions options)
 {
     /// <summary>The number of bytes per read in a check of the whole file. They fit into the processor's cache.</summary>
     private const int BytesPerRead = 256 * 1024;
 
-    /// <summary>
-    /// Starts a new round of checks: each page is read and compared with its checksum again when it is next used. This finds
-    /// damage that happened after the last check.
-    /// </summary>
-    public void Recheck() => _seals.Recheck();
-
-    /// <summary>
-    /// Checks that the file was not truncated below the pages in use. This is cheap enough to do once a second.
-    /// </summary>
-    /// <exception cref="BoltException">The file is shorter than the newest state.</exception>
-    public void CheckLength()
+    /// <summary>Reports a damaged page to <see cref="BoltOptions.FoundDamage"/>, and returns the error to throw.</summary>
+    public BoltException Damaged(ulong page, string what, Exception? cause = null)
     {
-        long needed = Size;
-        long length;
-        try
-        {
-            length = _file.Length;
-        }
-        catch (Exception error) when (error is IOException or ObjectDisposedException)
-        {
-            // The file was replaced, or the database is closed.
-            return;
-        }
-
-        if (length < needed && Size >= needed)
-        {
-            throw Damaged((ulong)(length / PageSize), $"the file has {length} bytes, {needed} are in use: it was cut off");
-        }
-    }
-
-    internal BoltException Damaged(ulong page, string what, Exception? cause = null)
-    {
-        var error = new BoltException($"{Path}: page {page} at offset {page * (ulong)PageSize}: {what}", cause);
-        _options.FoundDamage?.Invoke(error);
+        var error = new BoltException($"{file.Path}: page {page} at offset {page * (ulong)pageSize}: {what}", cause);
+        options.FoundDamage?.Invoke(error);
         return error;
     }
 
     /// <summary>Reads a page from the file and compares it with its checksum.</summary>
     /// <exception cref="BoltException">The page is unreadable, missing or damaged.</exception>
-    internal void CheckPage(ulong id, ulong highWater) => ArrayPool<byte>.Shared.Return(ReadNode(id, highWater).Array!);
+    public void CheckPage(ulong id, ulong highWater) => ArrayPool<byte>.Shared.Return(ReadNode(id, highWater).Array!);
 
     /// <summary>Reads and checks a page with its overflow pages. The caller returns the array to the shared pool.</summary>
     /// <exception cref="BoltException">The page is unreadable, missing or damaged.</exception>
-    internal ArraySegment<byte> ReadNode(ulong id, ulong highWater)
+    public ArraySegment<byte> ReadNode(ulong id, ulong highWater)
     {
-        byte[] node = ArrayPool<byte>.Shared.Rent(PageSize);
-        ReadPages(id, node.AsSpan(0, PageSize));
+        byte[] node = ArrayPool<byte>.Shared.Rent(pageSize);
+        ReadPages(id, node.AsSpan(0, pageSize));
         ulong pages = 1UL + BinaryPrimitives.ReadUInt32LittleEndian(node.AsSpan(12));
         if (BinaryPrimitives.ReadUInt64LittleEndian(node) is var found && found != id)
         {
             throw Damaged(id, $"page {id} says that it is page {found}");
         }
 
-        if (pages > highWater - id || pages > (ulong)(Array.MaxLength / PageSize))
+        if (pages > highWater - id || pages > (ulong)(Array.MaxLength / pageSize))
         {
             throw Damaged(id, $"page {id} with {pages - 1} more is out of bounds, the high-water mark is {highWater}");
         }
 
-        int length = (int)pages * PageSize;
+        int length = (int)pages * pageSize;
         if (pages > 1)
         {
             ArrayPool<byte>.Shared.Return(node);
@@ -80,7 +52,7 @@ public sealed unsafe partial class BoltDatabase
             ReadPages(id, node.AsSpan(0, length));
         }
 
-        return _seals.Check(node.AsSpan(0, length), id) is { } fault ? throw Damaged(id, fault) : new(node, 0, length);
+        return seals.Check(node.AsSpan(0, length), id) is { } fault ? throw Damaged(id, fault) : new(node, 0, length);
     }
 
     /// <summary>
@@ -88,18 +60,18 @@ public sealed unsafe partial class BoltDatabase
     /// caller finds that out when it walks the tree, and checks pages that are in use again. Returns an array that has, for the
     /// first page of each valid leaf, the number of pages that the leaf occupies, and 0 for all other pages.
     /// </summary>
-    private byte[] CheckInOrder()
+    public byte[] CheckInOrder(ulong highWater)
     {
-        var leaves = new byte[_meta.HighWater];
-        ulong perRead = (ulong)Math.Max(BytesPerRead / PageSize, 1);
-        byte[] buffer = ArrayPool<byte>.Shared.Rent((int)perRead * PageSize);
-        for (ulong start = 2; start < _meta.HighWater;)
+        var leaves = new byte[highWater];
+        ulong perRead = (ulong)Math.Max(BytesPerRead / pageSize, 1);
+        byte[] buffer = ArrayPool<byte>.Shared.Rent((int)perRead * pageSize);
+        for (ulong start = 2; start < highWater;)
         {
             int count = 0;
             try
             {
-                count = _file.Read((long)start * PageSize, buffer.AsSpan(0,
-                    (int)Math.Min(perRead, _meta.HighWater - start) * PageSize)) / PageSize;
+                count = file.Read((long)start * pageSize, buffer.AsSpan(0,
+                    (int)Math.Min(perRead, highWater - start) * pageSize)) / pageSize;
             }
             catch (IOException)
             {
@@ -109,7 +81,7 @@ public sealed unsafe partial class BoltDatabase
             int at = 0;
             while (at < count)
             {
-                ReadOnlySpan<byte> page = buffer.AsSpan(at * PageSize, (count - at) * PageSize);
+                ReadOnlySpan<byte> page = buffer.AsSpan(at * pageSize, (count - at) * pageSize);
                 long pages = 1L + BinaryPrimitives.ReadUInt32LittleEndian(page[12..]);
                 bool isPage = BinaryPrimitives.ReadUInt64LittleEndian(page) == start + (ulong)at;
                 if (isPage && pages > count - at && pages <= (long)perRead)
@@ -119,13 +91,13 @@ public sealed unsafe partial class BoltDatabase
                 }
 
                 ulong id = start + (ulong)at;
-                if (!isPage || pages > count - at || _seals.Check(page[..(int)(pages * PageSize)], id) is not null)
+                if (!isPage || pages > count - at || seals.Check(page[..(int)(pages * pageSize)], id) is not null)
                 {
                     at++;
                     continue;
                 }
 
-                if (BinaryPrimitives.ReadUInt16LittleEndian(page[8..]) == (ushort)PageKind.Leaf && !_seals.IsUnsealed(id)
+                if (BinaryPrimitives.ReadUInt16LittleEndian(page[8..]) == (ushort)PageKind.Leaf && !seals.IsUnsealed(id)
                     && pages <= byte.MaxValue)
                 {
                     leaves[id] = (byte)pages;
@@ -143,12 +115,12 @@ public sealed unsafe partial class BoltDatabase
 
     /// <summary>Reads consecutive pages from the file.</summary>
     /// <exception cref="BoltException">The pages are unreadable, or the file is too short.</exception>
-    internal void ReadPages(ulong id, Span<byte> target)
+    public void ReadPages(ulong id, Span<byte> target)
     {
         int count;
         try
         {
-            count = _file.Read((long)id * PageSize, target);
+            count = file.Read((long)id * pageSize, target);
         }
         catch (IOException error)
         {
