@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Quorate.Http.Callers;
 using Quorate.Http.Hosting;
-using Quorate.Http.Tls;
 using Quorate.Server.Api;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Flags;

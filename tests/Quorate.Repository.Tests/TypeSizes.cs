@@ -1,0 +1,47 @@
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp.Syntax;
+
+namespace Quorate.Repository.Tests;
+
+/// <summary>Limits the size of a type, summed over all its files, so that partial files cannot hide a large one.</summary>
+internal static class TypeSizes
+{
+    public const int MaxLines = 500;
+
+    /// <summary>The types that may be larger, each with the reason why it has one job all the same.</summary>
+    public static IReadOnlyDictionary<string, string> Exceptions { get; } = new Dictionary<string, string>
+    {
+        ["Quorate.Auth.AuthStore"] =
+            "It owns the users and roles. Its checks are released methods that only read the current view of them.",
+        ["Quorate.Client.EtcdClient"] =
+            "It is the one object through which users call etcd's API. Other classes connect, retry and watch.",
+        ["Quorate.Mvcc.Backing.Backend"] =
+            "It owns the database and its uncommitted batches. Commits, views and maintenance share the same two locks.",
+        ["Quorate.Mvcc.Keyspace"] =
+            "It has the operations on keys. They all read or extend the same index and the same unfinished revision.",
+        ["Quorate.Raft.RaftNode"] =
+            "It is the state machine of Raft. Every message may change its term, its role and its log together.",
+        ["Quorate.Raft.RaftWire"] =
+            "It is the released codec of Raft's messages: a pair of functions for each, without state.",
+        ["Quorate.Storage.Bolt.BoltDatabase"] =
+            "It decides when pages and mappings may be reused, which depends on all open transactions at once.",
+    };
+
+    /// <summary>Returns the full names of the types that have too many lines. A nested type counts for its outer type.</summary>
+    public static IEnumerable<string> FindLarge(IEnumerable<SourceFile> files) => files
+        .SelectMany(file => file.Syntax.DescendantNodes(node => node is not TypeDeclarationSyntax)
+            .OfType<TypeDeclarationSyntax>()
+            .Select(type => (file.Project, Name: FullNameOf(type), Lines: CountLines(type))))
+        .GroupBy(part => (part.Project, part.Name), part => part.Lines)
+        .Where(type => type.Sum() > MaxLines)
+        .Select(type => type.Key.Name);
+
+    private static string FullNameOf(TypeDeclarationSyntax type) =>
+        $"{(type.Parent as BaseNamespaceDeclarationSyntax)?.Name}.{type.Identifier}{type.TypeParameterList}";
+
+    private static int CountLines(TypeDeclarationSyntax type)
+    {
+        FileLinePositionSpan span = type.GetLocation().GetLineSpan();
+        return span.EndLinePosition.Line - span.StartLinePosition.Line + 1;
+    }
+}
