@@ -6,7 +6,7 @@ namespace Quorate.Client.Tests;
 public sealed class LockTests : MemberTests
 {
     [Fact]
-    public async Task Releasing_a_lock_of_an_explicit_session_does_not_cancel_its_Lost_token_but_ending_the_session_does()
+    public async Task With_an_explicit_session_the_Lost_token_of_a_lock_is_cancelled_when_the_session_ends_and_not_on_release()
     {
         EtcdSession session = await Etcd.OpenSessionAsync();
         EtcdLock held = await session.LockAsync("build");

@@ -17,7 +17,7 @@ public sealed class RefusalTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public async Task A_lock_key_whose_put_was_rejected_is_not_recorded_for_later_cleanup(StatusCode code, string text)
+    public async Task A_lock_key_stays_reusable_if_the_server_rejects_its_put(StatusCode code, string text)
     {
         await using FakeServer server = await FakeServer.StartAsync(new Keys(new Status(code, text)), new FakeLeases());
         await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = [server.Endpoint], CallTimeout = null });

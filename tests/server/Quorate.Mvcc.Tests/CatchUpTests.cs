@@ -48,8 +48,8 @@ public sealed class CatchUpTests : IDisposable
         Watch(near, "k", 6_000);
         Assert.True(near.TryRead()!.Created && far.TryRead()!.Created);
 
-        // Reading either stream drives the catch-up of both watchers, 1000 revisions per step. By the time "near" has caught up
-        // (six steps), "far" has been given one step.
+        // Reading either stream makes both watchers catch up, in batches of 1000 revisions. While "near" gets the six batches
+        // that it needs, "far" gets one.
         Assert.Equal(Enumerable.Range(6_000, 6_002).Select(revision => (long)revision), Revisions(Read(near)));
         Assert.Equal(Enumerable.Range(2, 1000).Select(revision => (long)revision), Revisions([far.TryRead()!]));
         Assert.Equal(Enumerable.Range(1_002, 11_000).Select(revision => (long)revision), Revisions(Read(far)));

@@ -39,7 +39,7 @@ public sealed class LessorTests
     }
 
     [Fact]
-    public void Reloading_leases_includes_uncommitted_grants_and_revocations()
+    public void Reloaded_leases_reflect_grants_and_revocations_that_the_backend_has_not_committed_yet()
     {
         using Backend backend = Open();
         Lessor lessor = LessorWith(backend, 3);
@@ -50,7 +50,7 @@ public sealed class LessorTests
         Assert.Equal([1, 3, 4], lessor.List());
     }
 
-    /// <summary>A client that holds locks briefly revokes many leases long before their TTL ends.</summary>
+    /// <summary>With short-lived locks, many leases are revoked long before they would expire.</summary>
     [Fact]
     public void Revoked_leases_do_not_stay_in_memory_until_they_would_have_expired()
     {

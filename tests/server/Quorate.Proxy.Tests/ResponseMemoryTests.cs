@@ -19,7 +19,7 @@ public sealed class ResponseMemoryTests
     [InlineData(1)]
     [InlineData(7)]
     [InlineData(1 << 20)]
-    public async Task GatedStream_passes_small_messages_unchanged_and_buffers_a_large_one_separately_at_any_read_size(int size)
+    public async Task GatedStream_passes_small_messages_through_and_replaces_a_large_one_with_a_placeholder(int size)
     {
         byte[] body = [.. Message(0), .. Message(20_000), .. Message(3), 0, 0];
         using var memory = new ResponseMemory(_accounts.Create(), Cancellation);

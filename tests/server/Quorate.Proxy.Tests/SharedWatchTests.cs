@@ -116,7 +116,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await ExpectProgressAsync(await JoinAsync(nextId));
     }
 
-    /// <summary>A member behaves in the same way (spec 02 §7.4).</summary>
+    /// <summary>The proxy matches the behavior of an etcd server (spec 02 §7.4).</summary>
     [Fact]
     public async Task A_compacted_watch_keeps_its_id_until_the_client_cancels_it()
     {
@@ -131,7 +131,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task After_a_malformed_response_to_a_shared_watch_its_watcher_continues_with_a_watch_of_its_own()
+    public async Task After_a_malformed_response_on_a_shared_watch_the_proxy_moves_the_watcher_to_a_dedicated_watch()
     {
         MemberStream shared = await JoinAsync(id: 1);
         await shared.Responses.WriteAsync(new WatchResponse { Header = null });
@@ -143,7 +143,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task After_a_malformed_response_to_the_own_watch_of_a_watcher_the_proxy_cancels_the_watch_with_a_reason()
+    public async Task After_a_malformed_response_on_a_dedicated_watch_the_proxy_cancels_the_watcher_with_a_reason()
     {
         Create(id: 1, startRevision: 1);
         MemberStream own = await AcceptAsync(startRevision: 1);
@@ -180,7 +180,9 @@ public sealed class SharedWatchTests : IAsyncLifetime
         Assert.Equal(Progress(2), await NextAsync());
     }
 
-    /// <summary>Waits until the proxy opens its next watch on the member, and confirms that watch at revision 1.</summary>
+    /// <summary>
+    /// Waits until the proxy opens its next watch on the member, and sends the Created response with revision 1.
+    /// </summary>
     private async Task<MemberStream> AcceptAsync(long startRevision)
     {
         MemberStream stream = await _member.Streams.Reader.ReadAsync(_ending.Token);
@@ -204,7 +206,10 @@ public sealed class SharedWatchTests : IAsyncLifetime
         return shared;
     }
 
-    /// <summary>Creates watcher 1. The member then cancels the shared watch, and the watch that the watcher opens next.</summary>
+    /// <summary>
+    /// Creates watcher 1 and makes the member cancel its shared watch. The proxy then opens a dedicated watch for the watcher,
+    /// which the member cancels too.
+    /// </summary>
     private async Task CancelAtMemberAsync(WatchResponse end)
     {
         MemberStream shared = await JoinAsync(id: 1);

@@ -62,8 +62,8 @@ public sealed class ElectionTimeoutTests
 
     /// <param name="syncTicks">How long the candidate's own vote takes to reach its disk.</param>
     /// <param name="rivalIndex">The last index in the rival's log. The candidate's log is empty.</param>
-    /// <param name="rivalId">The candidate's own id is 2.</param>
-    /// <param name="requests">How many requests for a vote the rival sends.</param>
+    /// <param name="rivalId">The rival's node id. The candidate's id is 2.</param>
+    /// <param name="requests">How many vote requests the rival sends.</param>
     private static int TicksToNextCampaign(int syncTicks, ulong rivalIndex, ulong rivalId = 1, int requests = 1)
     {
         TestNode node = CreateNode(new Random(4));

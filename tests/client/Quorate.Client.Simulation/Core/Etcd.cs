@@ -35,8 +35,8 @@ internal sealed class Etcd
     public IReadOnlyList<History> Histories => _histories;
 
     /// <summary>
-    /// The number of restores that used a new cluster token. Adding this number to the cluster id gives clients a new id after
-    /// each such restore.
+    /// The number of restores that used a new cluster token. It is added to the cluster id in response headers, so that clients
+    /// see a new id after each such restore.
     /// </summary>
     public ulong NewTokens { get; private set; }
 
@@ -44,8 +44,8 @@ internal sealed class Etcd
     public int Rewinds { get; private set; }
 
     /// <summary>
-    /// Cancelled by a restore that watches cannot detect, because it neither bumps the revision nor changes the cluster id. The
-    /// watchers must then be restarted.
+    /// Cancelled when a snapshot is restored without a revision bump and without a new cluster id. Watches cannot detect such a
+    /// restore, so they must be restarted.
     /// </summary>
     public CancellationTokenSource HiddenRestore { get; private set; } = new();
 

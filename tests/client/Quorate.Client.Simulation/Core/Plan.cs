@@ -1,11 +1,10 @@
 namespace Quorate.Client.Simulation.Core;
 
 /// <summary>
-/// The parameters of a simulation run. The random seed chooses for each fault whether and how often it occurs, so that runs
-/// differ widely.
+/// The parameters of a simulation run. The random seed determines which faults occur and how often, so that runs differ widely.
 /// </summary>
 /// <param name="CallFaultRate">
-/// The fraction of messages that each enabled message fault, such as a delay or a loss, affects.
+/// The probability that a message is hit by a fault, such as a delay or a loss. It applies to each enabled fault separately.
 /// </param>
 internal sealed record Plan(int Members, TimeSpan Ttl, TimeSpan Duration, TimeSpan FaultInterval, double CallFaultRate,
     IReadOnlyList<Fault> Faults)

@@ -12,7 +12,7 @@ internal enum JoiningFault
     CrashInWrite,
 
     /// <summary>
-    /// Just before or after a call that a joining member makes, the caller or the callee crashes or loses its disk.
+    /// A joining member calls another member. Just before or after the call, one of the two crashes or loses its disk.
     /// </summary>
     CrashAtStep,
 

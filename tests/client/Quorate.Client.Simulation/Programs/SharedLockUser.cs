@@ -3,7 +3,7 @@ using Quorate.DistributedLock;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>Uses a semaphore and a reader-writer lock of DistributedLock.</summary>
+/// <summary>A simulated application that uses the semaphore and the reader-writer lock of Quorate.DistributedLock.</summary>
 internal sealed class SharedLockUser(Scene scene, string name) : ClientProgram(scene, name)
 {
     private const int Places = 2;

@@ -26,12 +26,12 @@ internal sealed class Timeline(HostClock clock)
         _promises.Add(new Promise(_moments[^2], history));
     }
 
-    /// <summary>The true time at which a moment ended; the current time if it has not ended.</summary>
+    /// <summary>Returns the true time at which the given period ended, or the current time if it has not ended.</summary>
     public long EndOf(Moment moment) => moment == Last ? clock.Now : _moments[moment.Index + 1].Start;
 
     /// <summary>
-    /// Returns the moments (periods with one cluster state) during which the host's clock showed the given time. Also returns
-    /// those that ended up to <paramref name="tolerance"/> milliseconds earlier.
+    /// Returns the periods during which the host's clock showed the given time. Also returns periods that ended at most
+    /// <paramref name="tolerance"/> milliseconds earlier.
     /// </summary>
     public IEnumerable<Moment> At(long shown, long tolerance) =>
         _moments.Where(moment => moment.Start <= shown - moment.Offset).SelectMany(moment =>
@@ -40,16 +40,16 @@ internal sealed class Timeline(HostClock clock)
                 : []).Distinct();
 
     /// <summary>
-    /// Returns the backup history that must contain a moment, because that history has saved states of the same cluster from
-    /// before and after the moment; null if there is no such history.
+    /// Returns the name of the backup history that must contain the given period, or null if there is none. A history must
+    /// contain every period between the first and the last state that it saved of the same cluster.
     /// </summary>
     public string? HistoryOf(Moment moment) => _promises.Where(promise => promise.Moment.Cluster == moment.Cluster)
         .GroupBy(promise => promise.History)
         .FirstOrDefault(group => group.First().Moment.Index <= moment.Index && moment.Index <= group.Last().Moment.Index)?.Key;
 
     /// <summary>
-    /// Whether the given time is so close to an adjustment of the host's clock that it may be ambiguous. The backup cannot tell
-    /// exactly when the clock was adjusted, only between which two of its records.
+    /// Whether the given time is so close to an adjustment of the host's clock that it may be ambiguous. The backup knows only
+    /// that the clock was adjusted at some point between two of its writes.
     /// </summary>
     public bool IsNearClockStep(long shown) => _moments.Zip(_moments.Skip(1)).Any(step => step.First.Offset != step.Second.Offset
         && shown >= (_promises.LastOrDefault(each => each.Moment.Index < step.Second.Index)?.Moment ?? _moments[0]).Start
@@ -72,7 +72,7 @@ internal sealed class Timeline(HostClock clock)
     }
 
     /// <summary>
-    /// Records that the backup reported a moment as saved, and that the moment could be restored from the given history.
+    /// A period whose cluster state the backup reported as saved, and the backup history from which that state was restorable.
     /// </summary>
     public sealed record Promise(Moment Moment, string History);
 }

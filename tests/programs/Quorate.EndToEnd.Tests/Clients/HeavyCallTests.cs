@@ -18,8 +18,8 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
     private const string Shortages = "quorate_memory_budget_shortages_total";
 
     /// <summary>
-    /// How many calls the test waits for once the server reports a memory shortage. Without a shortage, the test waits for all
-    /// calls.
+    /// The test normally waits until all calls have reached the server. If the server reports a memory shortage, this many calls
+    /// are enough.
     /// </summary>
     private const int FewCalls = 4;
 

@@ -149,7 +149,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task An_etcdctl_elect_listener_prints_the_winning_candidate_and_both_processes_exit_cleanly_on_SIGTERM()
+    public async Task Etcdctl_elect_in_listen_mode_prints_the_leader_and_both_listener_and_leader_exit_cleanly_on_SIGTERM()
     {
         await using RunningProgram candidate = member.Start("elect", "chair", "one");
         await Eventually.HoldsAsync(() => Task.FromResult(candidate.Output.EndsWith("one\n", StringComparison.Ordinal)),

@@ -7,8 +7,8 @@ namespace Quorate.EndToEnd.Tests.Differential;
 internal sealed record Step(string Request, Func<Side, Task<string>> AskAsync)
 {
     /// <summary>
-    /// Whether this request may be sent only to the Quorate member of a mixed cluster. Go etcd would propose the request to Raft,
-    /// and the two members would then apply it differently. Quorate avoids proposing such a request.
+    /// Whether, in a mixed cluster, this request may be sent only to the Quorate member. The Go etcd member would propose it to
+    /// Raft, and the two members would apply it differently. Quorate does not propose such a request.
     /// </summary>
     public bool IsForOurs { get; init; }
 

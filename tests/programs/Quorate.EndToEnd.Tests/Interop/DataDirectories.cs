@@ -40,8 +40,7 @@ public sealed partial class DataDirectories
             Ctl admin = step == 1 ? ctl : ctl with { Options = [.. patience, "--user=root:secret"] };
             if (step > 1)
             {
-                // Start and stop this step's server without writing, to check that switching between Go etcd and Quorate changes
-                // no data.
+                // Start and stop the server without writing, to check that switching between Go etcd and Quorate changes no data.
                 await StartAsync(member, admin);
                 await member.Program!.StopAsync();
                 Assert.DoesNotContain(UsesStoredIndex, member.Program!.Output);

@@ -16,7 +16,7 @@ internal sealed class CertifiedMembers : IDisposable
         _authority.Sign("client").Dispose();
     }
 
-    /// <summary>The folder with ca.crt, client.crt, client.key, and a certificate and key for each signed name.</summary>
+    /// <summary>The folder with ca.crt, client.crt, client.key, and the certificate and key of each member.</summary>
     public string Folder => _files.FullName;
 
     /// <summary>The TLS flags for etcdctl.</summary>

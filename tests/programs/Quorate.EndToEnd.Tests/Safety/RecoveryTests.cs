@@ -156,7 +156,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recover_accepts_restored_data_directories_as_one_cluster_only_if_their_snapshots_had_the_same_data()
+    public async Task Recover_treats_restored_members_as_one_cluster_only_if_they_were_restored_from_the_same_data()
     {
         ClusterMember[] members = await StartAsync(2);
         await Ctl.To(members[0]).RunAsync("snapshot", "save", $"{_folder}/same.db");

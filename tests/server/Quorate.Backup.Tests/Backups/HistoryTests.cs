@@ -86,7 +86,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task Verification_detects_a_backup_that_mixes_data_of_two_clusters_whose_latest_writes_were_identical()
+    public async Task Verification_detects_a_backup_that_mixes_two_clusters_even_if_their_latest_writes_were_identical()
     {
         await using var member = await BackedUpMember.StartAsync();
         await WriteAsync("first");
@@ -141,7 +141,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task Restoring_with_the_point_flag_reproduces_the_first_restore_even_after_the_restored_cluster_was_backed_up()
+    public async Task A_restore_can_be_repeated_exactly_with_the_point_flag_even_after_the_restored_cluster_was_backed_up()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();

@@ -4,7 +4,7 @@ using Quorate.Server.Logging;
 
 namespace Quorate.Backup.Tests.Backups;
 
-/// <summary>Keeps the log of a running backup.</summary>
+/// <summary>Collects the log messages of a running backup in memory.</summary>
 internal sealed class RecordedReport : RunReport
 {
     private readonly ConcurrentQueue<string> _lines = new();

@@ -6,7 +6,7 @@ namespace Quorate.Backup.Tests.Stores;
 public sealed class S3ClaimTests : S3Fixture
 {
     [Fact]
-    public void A_second_writer_is_refused_until_the_first_one_ends()
+    public void A_second_writer_is_refused_until_the_first_one_releases_the_lock()
     {
         using S3Store first = Open(), second = Open();
         using (first.Claim())

@@ -70,7 +70,7 @@ public sealed class TestNode
         var log = new RaftLog(snapshot.Index, snapshot.Term, Disk.Entries);
         Raft = new RaftNode(_options(), Disk.HardState, log, snapshot.ConfState)
         {
-            // Give a follower a fresh snapshot, because an older one may predate the follower's addition to the cluster.
+            // Always take a new snapshot to send, because an older one may be from before the receiver joined the cluster.
             SnapshotSource = () => NoSnapshot || Applied == 0 ? null : TakeSnapshot(),
         };
         Install(Disk.Snapshot);
@@ -168,8 +168,8 @@ public sealed class TestNode
     /// <summary>Takes a snapshot of the state machine, and compacts the log up to an index.</summary>
     public void Compact(ulong keepFrom)
     {
-        // Skip the compaction while a newer received snapshot is still being written, or while the commit index on disk is too
-        // low. Otherwise a restart would find a commit index below the snapshot's index.
+        // Do not compact while a snapshot from the leader is still being written, or while the commit index on disk is below the
+        // applied index. Otherwise a restart would find a commit index below the snapshot's index.
         if (Raft.LogEntries.TermAt(Applied) is not { } term || Disk.TermAt(Applied) != term
             || Applied <= Disk.Snapshot.Metadata.Index || Disk.HardState.Commit < Applied)
         {

@@ -111,7 +111,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_joining_member_that_was_already_added_as_an_unstarted_voter_replaces_that_voter_and_gets_a_new_id()
+    public void A_member_that_was_added_as_a_voter_before_it_joins_replaces_its_member_list_entry_and_gets_a_new_id()
     {
         VirtualMember added = _cluster.AddMachine("d");
         ClusterMember listed = Add(added, isLearner: false);
@@ -240,8 +240,8 @@ public sealed class JoinTests
         {
             _cluster.Wait(_joining.Start(added));
 
-            // Report the removal as the transport does when a peer rejects a removed member. A member with an empty log contacts
-            // no peer, so it gets no such report.
+            // Imitate the transport, which calls ReportRemoved when a peer replies that this member was removed. A member with an
+            // empty log contacts no peer, so it never gets that reply.
             if (!hasEmptyLog)
             {
                 added.Running.ReportRemoved();
@@ -278,7 +278,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void The_cause_of_a_failure_decides_whether_the_log_is_discarded_and_its_text_does_not()
+    public void Whether_a_failed_member_discards_its_Raft_log_does_not_depend_on_the_text_of_the_exception()
     {
         MemberOptions options = _cluster[0].Running.Options;
         Exception shortLog = Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, []).CommitTo(1));

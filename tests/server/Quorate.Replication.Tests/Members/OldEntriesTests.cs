@@ -6,8 +6,8 @@ using Quorate.Storage.Wal;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// etcd 3.7 stops when it reads a log entry of the v2 API. After an upgrade from 3.5 or older to 3.6 or newer, no such entry may
-/// remain that could be sent to a 3.7 member or be read from a data directory.
+/// etcd 3.7 stops when it reads a log entry of the v2 API. An upgrade from 3.5 or older to 3.6 or newer must therefore remove
+/// these entries, so that a 3.7 member can neither receive one from a peer nor find one in its data directory.
 /// </summary>
 public sealed class OldEntriesTests
 {

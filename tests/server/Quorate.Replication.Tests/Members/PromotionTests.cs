@@ -4,9 +4,9 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// Old patch releases of etcd treat a learner as a voter after its peer URLs were updated, and then reject the promotion that the
-/// other members apply. The members would disagree on the quorum, so a Quorate leader rejects such a promotion before proposing
-/// it.
+/// Old patch releases of etcd treat a learner as a voter once its peer URLs have been updated. They then reject its promotion,
+/// while the other members apply it, so the members would disagree on the quorum. A Quorate leader therefore does not propose
+/// such a promotion.
 /// </summary>
 public sealed class PromotionTests
 {

@@ -74,14 +74,20 @@ public sealed class ProposalRulesTests
             (answer, cluster[0].Running.CommittedIndex));
     }
 
-    /// <param name="ends">Each letter grants a permission for the range from the key "m" to that letter, in this order.</param>
+    /// <summary>
+    /// etcd releases differ in whether they permit a delete of an empty key range. If they would disagree, the request is denied
+    /// before it is proposed. If it is already in the log, the rules of the cluster's version apply.
+    /// </summary>
+    /// <param name="ends">
+    /// One letter per permission to grant, in order. Each permission covers the keys from "m" to that letter.
+    /// </param>
     [Theory]
     [InlineData(5, "npo", "done", "done")]
     [InlineData(6, "npo", Denied, "done")]
     [InlineData(7, "npo", Denied, Denied)]
     [InlineData(7, "pnq", Denied, "done")]
     [InlineData(7, "npq", "done", "done")]
-    public void Permission_for_an_empty_range_is_checked_as_in_the_cluster_version_and_denied_early_if_etcd_releases_disagree(
+    public void The_permission_check_for_an_empty_key_range_depends_on_the_cluster_version(
         int minor, string ends,
         string proposed, string applied)
     {
@@ -116,7 +122,7 @@ public sealed class ProposalRulesTests
         Assert.Equal(applied, Apply(cluster, request));
     }
 
-    /// <summary>A member proposes entries without a user if it has not yet applied the entry that enables auth.</summary>
+    /// <summary>An entry has no user name if the member that proposed it had not yet applied AuthEnable.</summary>
     [Theory]
     [InlineData(5)]
     [InlineData(7)]

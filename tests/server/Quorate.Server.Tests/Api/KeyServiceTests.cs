@@ -169,7 +169,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     [Theory]
     [InlineData(1)]
     [InlineData(1_000_000)]
-    public void A_delete_returns_a_previous_value_of_any_size_and_a_complete_header(int size)
+    public void A_delete_response_has_a_complete_header_and_the_previous_value_whatever_its_size(int size)
     {
         Put("a", new string('x', size));
         DeleteRangeResponse response = _server.Keys.DeleteRange(new DeleteRangeRequest { Key = Bytes("a"), PrevKv = true });

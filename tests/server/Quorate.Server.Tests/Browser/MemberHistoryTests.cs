@@ -7,7 +7,8 @@ namespace Quorate.Server.Tests.Browser;
 public sealed class MemberHistoryTests
 {
     /// <summary>
-    /// A member remembers the times of a limited number of revisions. If queries added timestamps, they would evict older ones.
+    /// A member stores timestamps for a limited number of revisions. If each query stored one, queries would evict the older
+    /// timestamps.
     /// </summary>
     [Fact]
     public void A_query_for_revision_timestamps_includes_the_current_revision_but_stores_no_timestamp_for_it()

@@ -66,7 +66,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
         }
     }
 
-    /// <summary>Checks a member between two of its steps.</summary>
+    /// <summary>Checks the invariants against the current state of a member's Raft node.</summary>
     public void Check(Machine machine, RaftNode core)
     {
         if (!_previousStates.TryGetValue(machine.Number, out PreviousState? last) || last.Core != core)
@@ -183,8 +183,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
         ulong own = log.TermAt(log.Committed) ?? core.Term;
         Require(own == core.Term, $"leader {core.Id:x} of term {core.Term} commits {log.Committed}@{own} by counting");
 
-        // Also accept a majority of only the voters common to the old and new configuration: one step may have applied a removal,
-        // committed this entry, and then applied an addition.
+        // Since the last check, the leader may have removed a voter, committed this entry, and then added a voter. So also accept
+        // a majority of the voters that are in both the old and the new configuration.
         ulong[] kept = [.. last.Configuration.Voters.Intersect(core.ConfState.Voters)];
         Require(IsDurable(core.ConfState, core.Term, log.Committed, own)
             || IsDurable(last.Configuration, core.Term, log.Committed, own)
@@ -197,7 +197,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
         bool Has(ulong voter) => cluster.Machines.Select(machine => machine.Core).Concat(_lostCores).Any(core => core?.Id == voter
             && (core.LogEntries.Durable >= index
                 ? core.LogEntries.CompactedIndex >= index || core.LogEntries.TermAt(index) == term
-                // A voter's Raft node may not know yet that its write is durable, so also accept an acknowledgement it sent.
+                // A write can be durable before the voter's Raft node learns of it, so an acknowledgement also counts.
                 : _acknowledged.GetValueOrDefault(voter) is var (inTerm, upTo) && inTerm == leading && upTo >= index));
         bool Agrees(IReadOnlyList<ulong> voters) => voters.Count == 0 || voters.Count(Has) > voters.Count / 2;
         return Agrees(configuration.Voters) && Agrees(configuration.VotersOutgoing);

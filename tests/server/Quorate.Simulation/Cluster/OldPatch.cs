@@ -9,8 +9,8 @@ namespace Quorate.Simulation.Cluster;
 internal static class OldPatch
 {
     /// <summary>
-    /// Strips from a request the parts whose permissions older etcd releases do not check: nested transactions, and the lease and
-    /// prev_kv of a put in a transaction (spec 04 §7.6).
+    /// Returns a request without the parts that older etcd releases skip in their permission check. These are nested
+    /// transactions, and the lease and prev_kv fields of a put in a transaction (spec 04 §7.6).
     /// </summary>
     public static InternalRaftRequest CheckedParts(InternalRaftRequest request)
     {

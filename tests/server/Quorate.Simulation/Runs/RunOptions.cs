@@ -2,12 +2,12 @@ using Quorate.Simulation.Reporting;
 
 namespace Quorate.Simulation.Runs;
 
-/// <summary>The options of one run.</summary>
+/// <summary>The options of one simulation run.</summary>
 /// <param name="Only">The numbers of the planned faults to inject; null for all.</param>
-/// <param name="Seconds">The length of the phase with faults; null to derive it from the seed.</param>
+/// <param name="Seconds">How long faults are injected; null to derive the duration from the seed.</param>
 /// <param name="Lines">Receives one line per event.</param>
 /// <param name="Failing">
-/// The file system call that fails in the fixed scenario of <see cref="EveryCall"/>; null for a random run.
+/// For a run of the fixed <see cref="EveryCall"/> scenario, the file system call to fail; null for a random run.
 /// </param>
 public sealed record RunOptions(int Seed, IReadOnlySet<int>? Only = null, int? Seconds = null, TextWriter? Lines = null,
     Timeline? Timeline = null,
