@@ -15,7 +15,9 @@ internal static class Checkout
 
     public static string Read(string path) => File.ReadAllText(Path.Combine(Root, path));
 
-    /// <summary>Returns the files below a folder, relative to the root, excluding build output.</summary>
+    /// <summary>
+    /// Returns the matching files below a folder, except build output. All paths are relative to the repository root.
+    /// </summary>
     public static IEnumerable<string> Find(string folder, string pattern) => Directory
         .EnumerateFiles(Path.Combine(Root, folder), pattern, SearchOption.AllDirectories)
         .Select(path => Path.GetRelativePath(Root, path).Replace('\\', '/'))

@@ -4,8 +4,8 @@ using System.Net.Sockets;
 namespace Quorate.Tests.Systems;
 
 /// <summary>
-/// Addresses for the servers of tests: Unix sockets, which need no port. Wine has none, so on Windows they are loopback ports
-/// that the system chooses.
+/// Provides addresses for test servers. These are Unix sockets, which need no port. On Windows they are loopback ports chosen by
+/// the system, because Wine does not support Unix sockets.
 /// </summary>
 internal static class LocalSocket
 {

@@ -17,8 +17,8 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
         { 3, false, true, "remove 3, add 9, promote 9" },
         { 5, false, true, "remove 5, add 9, promote 9" },
 
-        // Go etcd cannot confirm that the old member is dead. With five members it still accepts a learner, so the new member is
-        // added and promoted before the old one is removed.
+        // Go etcd members do not report when they last heard from a peer, so the client cannot be sure that the old member is
+        // dead. A cluster of five accepts a learner even with one member down, so the old member is removed last.
         { 5, false, false, "add 9, promote 9, remove 5" },
     };
 
@@ -108,7 +108,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_its_peers_can_reach_but_the_client_cannot_is_removed_only_after_its_replacement_is_added(
+    public void A_member_that_is_unreachable_only_for_the_client_is_not_removed_before_its_replacement_is_added(
         bool tellsContacts)
     {
         var cluster = new ModelCluster(3) { TellsContacts = tellsContacts };
@@ -210,7 +210,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void The_initial_cluster_flag_lists_the_old_member_by_id_if_its_replacement_has_the_same_name()
+    public void If_the_old_and_new_member_share_a_name_the_initial_cluster_flag_lists_the_old_one_by_id()
     {
         Replace(new ModelCluster(1), "m1", NewHost);
 
@@ -256,7 +256,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_voter_whose_disk_hangs_counts_as_down_unless_reads_fail_on_the_leader_too()
+    public void A_voter_with_a_stalled_disk_counts_as_down_unless_the_leader_is_stalled_too()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsStalled = true;
@@ -301,7 +301,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void WaitForMemberAsync_keeps_waiting_while_the_cluster_needs_the_new_member_for_a_quorum()
+    public void WaitForMemberAsync_keeps_waiting_while_the_cluster_has_no_quorum_without_the_new_member()
     {
         var cluster = new ModelCluster(1);
         using EtcdClient client = cluster.Connect(1);

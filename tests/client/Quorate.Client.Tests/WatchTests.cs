@@ -209,7 +209,7 @@ public sealed class WatchTests
             }
         });
 
-        // This loop does not pause, so that the read begins while the other task is still writing.
+        // Poll without a delay, so that ReadAndWatchAsync below starts while the writer task is still running.
         while (await client.CountAsync(KeyRange.Prefix("dir/")) == 0)
         {
             await Task.Yield();

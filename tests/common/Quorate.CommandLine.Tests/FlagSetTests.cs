@@ -23,7 +23,7 @@ public sealed class FlagSetTests
     [InlineData("--write-out json")]
     [InlineData("--write-out=json")]
     [InlineData("-iwjson")]
-    public void A_flag_value_may_be_attached_or_follow_a_space_or_an_equals_sign(string line)
+    public void A_value_may_follow_its_flag_directly_or_after_a_space_or_an_equals_sign(string line)
     {
         FlagSet flags = New();
         Assert.Empty(flags.Parse(line.Split(' '), out _));

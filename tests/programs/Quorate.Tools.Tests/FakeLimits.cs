@@ -5,8 +5,8 @@ using Quorate.Protocol.Tenants;
 namespace Quorate.Tools.Tests;
 
 /// <summary>
-/// A fake Limits service that echoes the requested limits with a fixed usage. An empty list request fails with Unimplemented,
-/// as on Go etcd, which has no such service.
+/// A fake Limits service that echoes the requested limits with a fixed usage. A LimitList request without any limits fails with
+/// Unimplemented, to imitate Go etcd, which has no such service.
 /// </summary>
 public sealed class FakeLimits : Limits.LimitsBase
 {

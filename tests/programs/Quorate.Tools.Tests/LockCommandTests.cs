@@ -34,7 +34,7 @@ public sealed class LockCommandTests
     }
 
     [Fact]
-    public async Task The_lease_grant_is_retried_after_a_timeout_and_a_TTL_of_zero_means_one_minute()
+    public async Task Etcdctl_lock_retries_a_timed_out_lease_grant_and_treats_a_TTL_of_zero_as_one_minute()
     {
         var leases = new Leases { FailsOnce = true };
         await using FakeServer server = await FakeServer.StartAsync(new Keys(), leases);

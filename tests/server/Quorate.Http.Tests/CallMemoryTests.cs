@@ -93,7 +93,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task If_idle_streams_fill_the_memory_budget_a_connection_with_such_streams_is_closed_to_serve_another_caller()
+    public async Task A_connection_whose_idle_streams_fill_the_memory_budget_is_closed_to_make_room_for_another_caller()
     {
         var time = new FakeTimeProvider();
         Accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(Limit, time));
@@ -222,7 +222,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_caller_whose_new_streaming_calls_are_refused_for_lack_of_memory_can_still_make_a_unary_call()
+    public async Task A_caller_can_still_make_a_unary_call_after_its_streaming_calls_are_refused_for_lack_of_memory()
     {
         await BeginAsync();
         for (uint stream = 1; stream < 400; stream += 2)

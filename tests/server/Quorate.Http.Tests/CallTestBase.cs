@@ -7,7 +7,7 @@ using static Quorate.Http.Tests.Calls;
 
 namespace Quorate.Http.Tests;
 
-/// <summary>A client that calls the service <see cref="Calls"/> frame by frame.</summary>
+/// <summary>Base class for tests that call the test service <see cref="Calls"/> by sending raw HTTP/2 frames.</summary>
 public abstract class CallTestBase : IAsyncDisposable
 {
     private protected const string StatusOk = "grpc-status=0";
@@ -18,7 +18,7 @@ public abstract class CallTestBase : IAsyncDisposable
 
     private protected Calls Service { get; } = new();
 
-    /// <summary>The accounts (shares of memory and processor time) that new connections are charged to.</summary>
+    /// <summary>Tracks each caller's use of memory and processor time. New connections are charged to these accounts.</summary>
     private protected Accounts Accounts { get; set; } = new(256 << 20);
 
     /// <summary>The connection that was opened last.</summary>
@@ -118,7 +118,7 @@ public abstract class CallTestBase : IAsyncDisposable
     }
 
     /// <summary>
-    /// Keeps completing calls to the test service's Wait method, including calls that start later, until the given task is done.
+    /// Repeatedly unblocks all calls that are blocked in the test service's Wait method, until the given task is done.
     /// </summary>
     private protected async Task ReleaseUntilAsync(Task done)
     {

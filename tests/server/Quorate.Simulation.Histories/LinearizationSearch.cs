@@ -1,9 +1,9 @@
 namespace Quorate.Simulation.Histories;
 
 /// <summary>
-/// Searches for a linearization of the operations on one key, by backtracking. Calls and responses form a list in time order. A
-/// call that can take effect next is removed together with its response. If the search reaches a response whose call it could not
-/// remove, it undoes its last choice.
+/// Searches for a linearization of the operations on one key, by backtracking. Calls and responses form a list in time order. The
+/// search picks a call that can take effect next, and removes that call and its response from the list. If no call before the
+/// first remaining response can take effect, the search undoes its last choice.
 /// </summary>
 internal sealed class LinearizationSearch
 {
@@ -131,7 +131,7 @@ internal sealed class LinearizationSearch
 
     private sealed class Node(KeyStep? step, int number)
     {
-        /// <summary>The step of a call; null if this node is a response.</summary>
+        /// <summary>The operation that this node starts; null if this node is a response.</summary>
         public KeyStep? Step => step;
 
         public int Number => number;

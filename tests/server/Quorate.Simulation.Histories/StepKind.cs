@@ -1,6 +1,8 @@
 namespace Quorate.Simulation.Histories;
 
-/// <summary>What a <see cref="KeyStep"/> requires of the key's state, and how it changes it.</summary>
+/// <summary>
+/// The kind of a <see cref="KeyStep"/>: which state the key must have before the step, and which it has afterwards.
+/// </summary>
 internal enum StepKind
 {
     Put,

@@ -27,7 +27,7 @@ internal sealed class JoiningRun : IRun
     private readonly CancellationTokenSource _stop = new();
     private bool _isWriting = true;
 
-    /// <summary>Must be called on the only thread of the thread pool.</summary>
+    /// <summary>The thread pool must be limited to one thread, and this constructor must run on that thread.</summary>
     /// <param name="lines">The writer for the trace of the simulation; null turns tracing off.</param>
     public JoiningRun(int seed, TextWriter? lines)
     {
@@ -118,7 +118,8 @@ internal sealed class JoiningRun : IRun
             return new Finding("after the faults, a removed host is listed", listed.Name);
         }
 
-        // A removed member must stop, unless all voters that it knows were removed too and so cannot confirm its removal.
+        // A removed member must stop once a voter confirms the removal. If none of its known peers is still a voter, it gets no
+        // confirmation and may keep running.
         return _site.Leaving.FirstOrDefault(host => host is { IsUp: true, Member: { } member }
             && member.Cluster.Sorted.Any(peer => !peer.IsLearner && _rules.Voters.Contains(peer.Id))) is { } running
             ? new Finding("after the faults, a removed member keeps running", $"{running}")

@@ -58,7 +58,7 @@ internal sealed class ElectedHost(Scene scene, string name) : ClientProgram(scen
         protected override Task ExecuteAsync(CancellationToken stoppingToken) => host.WorkAsync(leadership, stoppingToken);
     }
 
-    /// <summary>Replaces the usual lifetime, which would handle the signals of the simulator's process.</summary>
+    /// <summary>Replaces the default host lifetime, which would install signal handlers in the simulator's process.</summary>
     private sealed class NoSignals : IHostLifetime
     {
         public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;

@@ -45,7 +45,7 @@ public sealed class OfflineCommandTests : IDisposable
         await File.WriteAllTextAsync($"{_folder}/etcdutl", "#!/bin/sh\nprintf '%s|' $$ \"$@\"\necho failed >&2\nexit 7\n");
         File.SetUnixFileMode($"{_folder}/etcdutl", UnixFileMode.UserRead | UnixFileMode.UserExecute);
 
-        // The shell prints its process id, which etcdctl inherits. etcdutl must keep that id too, so that signals reach it.
+        // The shell prints its process id and then execs etcdctl. etcdutl must run under the same id, so that signals reach it.
         Command command = await Command.RunAsync("/bin/sh",
             ["-c", "echo $$; exec \"$@\"", "sh", etcdctl, "snapshot", "restore", "--name", "a b", "--hex", "--", "-file"]);
 

@@ -23,7 +23,7 @@ internal static partial class KnownDifferences
         || LacksLeases(step, ours, theirs);
 
     /// <summary>
-    /// Whether the two responses differ only in that Go etcd's has no lease IDs. etcd 3.7 omits lease IDs with keys_only
+    /// Whether the only difference is that the response from Go etcd lacks lease IDs. etcd 3.7 omits them if keys_only is set
     /// (spec 02 §3).
     /// </summary>
     private static bool LacksLeases(Step step, string ours, string theirs) =>

@@ -4,8 +4,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// Generates random lease requests. While auth is enabled, root sends them if the etcd release does not check lease
-/// permissions (spec 03 §6.7).
+/// Generates random lease requests. Some etcd releases do not check lease permissions (spec 03 §6.7). Against those, the requests
+/// are sent as root while auth is enabled.
 /// </summary>
 internal static class RandomLeases
 {

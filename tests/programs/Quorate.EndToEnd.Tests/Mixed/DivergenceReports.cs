@@ -9,8 +9,7 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 internal static class DivergenceReports
 {
     /// <summary>
-    /// Makes a member compare its data with its peers 200 times as often as by default, so that even a short test would reveal
-    /// false alarms.
+    /// Runs the divergence check 200 times as often as by default, so that even a short test would reveal false alarms.
     /// </summary>
     public const string FrequentChecks = "--divergence-check-time=50ms";
 
@@ -19,7 +18,8 @@ internal static class DivergenceReports
 
     /// <summary>
     /// Waits for the member's next hash comparison, and asserts that the member has never logged a divergence or counted a hash
-    /// mismatch. A single mismatch fails the test, because it would have been logged as a divergence if writes had paused then.
+    /// mismatch. One mismatch is enough to fail, because without further writes the member would have reported it as a
+    /// divergence.
     /// </summary>
     /// <returns>The number of comparisons so far.</returns>
     public static async Task<long> AssertNoneAsync(ClusterMember member)

@@ -22,9 +22,9 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private readonly Queue<string> _recent = [];
 
     /// <summary>
-    /// Whether all members must apply an auth change before the next request is sent. Old etcd patch releases check some
-    /// permissions differently when applying entries. Quorate rejects the affected requests before proposing them, but needs the
-    /// current auth state to do so.
+    /// Whether the test waits for both members to apply an auth change before it sends the next request. Old etcd patch releases
+    /// check some permissions differently than Quorate when they apply entries. Quorate avoids a divergence by rejecting the
+    /// affected requests before proposing them, which works only if its auth state is up to date.
     /// </summary>
     private bool NeedsWaits => !rules.JudgesTransactions;
 
@@ -114,8 +114,9 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         {
             if (kind is nameof(AuthEnableRequest) or nameof(AuthDisableRequest))
             {
-                // Discard all tokens, because etcd 3.4 rejects old tokens even after auth is disabled. With an old token the test
-                // could not clear alarms, and 3.4 skips permission checks while an alarm is active.
+                // Discard all tokens, because etcd 3.4 rejects old tokens even after auth is disabled. A rejected token would
+                // keep the test from clearing alarms. Alarms must be cleared, because 3.4 skips permission checks while one is
+                // active.
                 Array.ForEach(sides, each => each.LogOut());
             }
 
@@ -143,8 +144,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private static bool IsLogged(Step step) => !NotLogged().IsMatch(step.Request);
 
     /// <summary>
-    /// Whether a request may be sent only to the Quorate member, which rejects the request before proposing it. If Go etcd
-    /// proposed the request, even Go etcd members would diverge from each other (spec 04 §7.6).
+    /// Whether a request must not be sent to the Go etcd member. Quorate rejects such a request before proposing it. Go etcd
+    /// would propose it, and applying it makes even Go etcd members diverge from each other (spec 04 §7.6).
     /// </summary>
     private bool IsForOurs(Step step) => step.IsForOurs
         || (!rules.KeepsLearners && Has(step, nameof(MemberUpdateRequest)))

@@ -38,7 +38,8 @@ public sealed class SameRefusals
     }
 
     /// <summary>
-    /// Returns the exit code and the error: the last "error" field in the log, or else the first line of plain text.
+    /// Starts a server with invalid arguments, and returns its exit code and error message. The message is the last "error" field
+    /// in the log, or else the first line of plain text.
     /// </summary>
     private static async Task<(string Arguments, int ExitCode, string Error)> StartErrorAsync(string program, string arguments)
     {

@@ -61,8 +61,8 @@ public sealed class DamagedFilesTests
         await PutMarkAsync(cluster.Members[0]);
         ClusterMember member = cluster.Members[1];
 
-        // Save a snapshot to force a database commit before truncating. The first commit extends the file, and could undo a
-        // truncation that races with it.
+        // Saving a snapshot forces a database commit. Otherwise the first commit, which extends the file, could race with the
+        // truncation below and undo it.
         await Ctl.To(member).RunAsync("get", "marked");
         await Ctl.To(member).RunAsync("snapshot", "save", $"{member.DataDirectory}.db");
         await TruncateAsync(Path.Combine(member.DataDirectory, "member", "snap", "db"), 9000);
@@ -107,7 +107,7 @@ public sealed class DamagedFilesTests
     }
 
     [Fact]
-    public async Task A_request_on_the_peer_port_for_a_copy_of_the_database_never_returns_the_copy_in_the_HTTP_response()
+    public async Task The_peer_port_never_returns_the_database_in_an_HTTP_response()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         using var client = new HttpClient();
@@ -125,8 +125,8 @@ public sealed class DamagedFilesTests
         Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database", other));
         Assert.Equal((404, "member not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database/request", "1234"));
 
-        // The request carries the ID of another, healthy member. The server sends the database to that member instead of the
-        // caller, and that member declines the transfer.
+        // The request claims to come from another, healthy member. The server sends the database to that member, not to the
+        // actual caller. That member has not asked for the database, and declines it.
         Assert.Equal((202, ""), await AskAsync(HttpMethod.Post, "/quorate/database/request", other));
         await Eventually.HoldsAsync(() => Task.FromResult(cluster.Members[0].Program!.Output.Contains("the member answered 404",
             StringComparison.Ordinal)),

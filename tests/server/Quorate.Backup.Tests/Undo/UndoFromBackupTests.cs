@@ -17,7 +17,7 @@ public sealed class UndoFromBackupTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task A_compacted_deletion_is_found_in_the_backup_and_undone_without_undoing_later_changes()
+    public async Task Undo_finds_a_compacted_deletion_in_the_backup_and_reverts_it_but_keeps_later_changes()
     {
         await using var member = await BackedUpMember.StartAsync();
         await BackUpMistakeAsync(member);
@@ -38,7 +38,7 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     [Fact]
-    public async Task The_state_to_restore_can_be_selected_by_time_and_a_compaction_during_planning_does_no_harm()
+    public async Task Undo_restores_the_state_at_a_given_time_even_if_the_cluster_compacts_while_the_undo_is_planned()
     {
         await using var member = await BackedUpMember.StartAsync();
         string good = Moments.Text(await BackUpMistakeAsync(member));
@@ -73,7 +73,7 @@ public sealed class UndoFromBackupTests : IDisposable
     [InlineData("/x=1", false, "it has revision 5, and this cluster is only at 2")]
     [InlineData("/x=1 /x=2 /x=3 /x=4 /x=5", false, "the key \"/q\" at revision 5 is not the same in both")]
     [InlineData("/p/x=1 /x=2 /x=3 /x=4 /x=5", true, "the key \"/p/x\" at revision 4 is not the same in both")]
-    public async Task Undo_compares_keys_to_detect_a_backup_of_another_cluster_with_the_same_cluster_ID(
+    public async Task Undo_rejects_a_backup_that_has_the_same_cluster_ID_but_a_different_key_history(
         string puts, bool compacts, string expected)
     {
         await using var member = await BackedUpMember.StartAsync();

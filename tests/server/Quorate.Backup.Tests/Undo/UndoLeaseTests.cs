@@ -25,7 +25,7 @@ public sealed class UndoLeaseTests
     [Theory]
     [InlineData("permanent", "(no lease in place of lease 0000000000000002)", 0)]
     [InlineData("2h", "(a new lease in place of lease 0000000000000002)", 2)]
-    public async Task The_ended_leases_flag_restores_a_key_whose_lease_has_ended_and_a_second_undo_changes_nothing(
+    public async Task Undo_can_restore_a_key_whose_lease_has_ended_and_running_it_again_changes_nothing(
         string choice, string shown, int hours)
     {
         await using UndoCluster etcd = await StartAsync();
@@ -70,7 +70,7 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
-    public async Task Undo_continues_after_a_put_is_denied_because_its_lease_also_holds_keys_that_the_user_may_not_write()
+    public async Task Undo_skips_a_key_and_continues_if_the_user_may_not_write_another_key_with_the_same_lease()
     {
         await using UndoCluster etcd = await StartAsync();
         await etcd.Client.PutAsync("/q", "theirs", lease: 1);

@@ -60,8 +60,9 @@ internal sealed class RandomCluster
 
     /// <summary>
     /// Ends all faults and restarts all nodes. The cluster must then converge on equal logs (spec 08 §20.5). Returns false if no
-    /// leader can be elected because of a known flaw of etcd's Raft (B-12 in spec 08 §21): configuration changes take effect only
-    /// when applied, so the node with the longest log may know that it is no longer a voter while the others do not.
+    /// leader can be elected because of a known flaw of etcd's Raft (B-12 in spec 08 §21). Configuration changes take effect only
+    /// when applied. So the node with the longest log may have applied its own removal, while the others still count it as a
+    /// voter.
     /// </summary>
     public bool Heal()
     {

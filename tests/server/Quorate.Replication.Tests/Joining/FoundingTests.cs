@@ -69,7 +69,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Cluster_init_fails_if_a_member_still_has_data_from_a_cluster_that_lost_its_quorum()
+    public void Cluster_init_fails_if_one_member_still_has_its_data_after_the_others_have_lost_theirs()
     {
         Task<Member>[] starts = StartAll();
         _cluster.Wait(_joining.Found(_cluster[0]));

@@ -9,7 +9,7 @@ public sealed class LeftoverClusterTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void If_members_of_separate_single_member_clusters_restart_together_with_the_join_flag_at_most_one_keeps_running(
+    public void If_several_standalone_members_restart_with_the_join_flag_at_once_at_most_one_keeps_running(
         bool haveSameIds)
     {
         var cluster = new VirtualCluster("a", "b", "c");

@@ -13,7 +13,7 @@ public sealed class LostDiskTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_lost_its_data_and_started_while_its_peers_were_down_stops_without_voting_when_a_peer_returns(
+    public void A_wiped_member_that_starts_while_its_peers_are_down_never_votes_and_stops_once_a_peer_is_back(
         bool restartsWhilePeersAreDown)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember wiped, VirtualMember lagging) = LoseOneOfTwoCopies();
@@ -50,7 +50,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_peer_detects_that_a_member_lost_its_data_even_before_applying_the_entry_with_that_members_client_urls()
+    public void A_peer_recognizes_a_wiped_member_even_before_applying_that_members_published_attributes()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[0].Start();

@@ -7,7 +7,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class QuotaTests
 {
     [Fact]
-    public void Old_pages_kept_for_an_open_read_transaction_raise_NOSPACE_only_when_the_file_reaches_twice_the_quota()
+    public void With_an_open_read_transaction_the_file_may_grow_to_twice_the_quota_before_NOSPACE_is_raised()
     {
         const int Quota = 1_000_000;
         var cluster = new VirtualCluster("a");

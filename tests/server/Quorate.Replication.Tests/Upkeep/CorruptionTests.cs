@@ -56,7 +56,7 @@ public sealed class CorruptionTests
     }
 
     /// <summary>
-    /// etcd before 3.5.5 does not store compaction hashes, and would hash its keyspace for each request of the check.
+    /// etcd before 3.5.5 does not store compaction hashes. It would hash its whole keyspace each time the leader asks for one.
     /// </summary>
     [Fact]
     public void With_the_corruption_alarm_disabled_the_compaction_hash_check_is_skipped_in_a_3_5_cluster()

@@ -58,7 +58,7 @@ public sealed class DivergenceTests
             cluster.Plant(machine => machine.ImitatesGo == goIsAhead ? machine.Name[..(goAgrees ? 1 : 3)] : null);
         }
 
-        // The members with the lower revision reject this compaction, because they have not reached its revision.
+        // The writes above put some members ten revisions ahead. The others reject this compaction as a future revision.
         cluster.Compact(31);
         WriteDuringEachComparison(cluster);
         cluster.RunFor(s_minute);
@@ -76,7 +76,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void If_a_divergence_began_in_compacted_history_the_report_gives_the_latest_revision_at_which_it_can_have_begun()
+    public void If_the_first_diverged_revision_was_compacted_the_report_gives_an_upper_bound_for_it()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.PlantOtherValue();
@@ -110,7 +110,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_different_value_in_a_large_database_is_detected_by_the_hashes_stored_during_compactions()
+    public void In_a_large_database_a_diverged_value_is_detected_by_comparing_compaction_hashes()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2",
             machine => machine.Adjust = options => options with { DivergenceHashBytes = 1 });
@@ -147,7 +147,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void Peers_whose_data_differs_from_each_other_do_not_count_as_a_majority()
+    public void Peers_that_disagree_with_each_other_do_not_count_as_a_majority()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Plant(machine => machine.Name);

@@ -60,7 +60,7 @@ public sealed class JoinTests : IDisposable
         "--listen-peer-urls=http://0.0.0.0:7", "--listen-client-urls=http://10.0.0.1:8")]
     [InlineData("http://0.0.0.0:7 http://m.example:7 http://10.0.0.1:8 http://10.0.0.1:8",
         "--initial-advertise-peer-urls=http://m.example:7", "--advertise-client-urls=http://10.0.0.1:8")]
-    public async Task With_the_join_flag_omitted_listen_and_advertise_urls_are_derived_from_the_given_urls(
+    public async Task A_joining_member_derives_missing_listen_and_advertise_urls_from_the_given_urls(
         string expected, params string[] flags)
     {
         (EtcdOptions options, _) =
@@ -71,9 +71,9 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_member_waits_for_its_join_urls_to_resolve_unless_it_saved_its_own_IP_address_at_the_last_start()
+    public async Task A_member_waits_until_its_join_urls_resolve_unless_it_remembers_its_own_IP_address_from_the_last_start()
     {
-        // This host name is too long to be resolved. The second URL represents the member's own host.
+        // The first join URL has a host name that is too long to resolve. The second one stands for the member's own host.
         string gone = string.Join('.', Enumerable.Repeat(new string('a', 60), 5));
         EtcdOptions options = Parse($"--data-dir={_directory.FullName}", $"--join=http://{gone}:1,http://127.0.0.1:1");
         _directory.CreateSubdirectory("member");
@@ -92,7 +92,7 @@ public sealed class JoinTests : IDisposable
     [Theory]
     [InlineData("http", true)]
     [InlineData("https", false)]
-    public async Task The_password_is_sent_without_TLS_only_if_the_join_urls_do_not_use_TLS(string scheme, bool logsIn)
+    public async Task The_password_is_never_sent_in_plain_text_if_the_join_urls_use_TLS(string scheme, bool logsIn)
     {
         await using EtcdServer server = await EtcdServer.StartAsync(Embedded("plain"), _limit.Token);
         await using var root = new EtcdClient(new EtcdClientOptions { Endpoints = server.ClientUrls });

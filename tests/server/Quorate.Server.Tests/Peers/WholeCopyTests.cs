@@ -6,7 +6,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Server.Tests.Peers;
 
 /// <summary>
-/// A database is sent to a slow receiver as one file, unless the open read transaction makes the sender's file grow too much.
+/// Tests sending the whole database file to a slow receiver. The transfer keeps a read transaction open, so writes make the
+/// sender's file grow. If the file grows too much, the transfer is aborted.
 /// </summary>
 public sealed class WholeCopyTests : IDisposable
 {
@@ -50,7 +51,7 @@ public sealed class WholeCopyTests : IDisposable
     }
 
     [Fact]
-    public async Task A_copy_is_aborted_when_the_source_database_file_grows_too_much_and_retries_do_not_grow_it_further()
+    public async Task A_copy_is_aborted_if_the_source_file_grows_too_much_and_retrying_does_not_grow_the_file_further()
     {
         long size = _database.Size;
         for (int attempt = 0; attempt < 4; attempt++)

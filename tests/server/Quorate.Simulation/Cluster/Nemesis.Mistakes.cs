@@ -13,8 +13,8 @@ internal sealed partial class Nemesis
     private static readonly TimeSpan s_longChange = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// Whether a machine's disk may be wiped. All members must be running, and the others must form a majority and know that this
-    /// member has started before. Otherwise its restart on an empty disk would look like a first start.
+    /// Whether a machine's disk may be wiped. All members must be running, and a majority must remain without this machine. The
+    /// other members must also know that it has run before, or they would mistake its restart for a first start.
     /// </summary>
     public bool MayWipe(Machine machine) => MayChange && CanSpareOne() && machine.IsServing
         && cluster.Machines.Where(each => each.IsServing).All(each =>

@@ -4,8 +4,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// Makes each file system call of one member fail, one per run, in each possible way. After each failure, no acknowledged write
-/// may be lost, no response may be wrong, and the other members must continue.
+/// Repeats a simulation once for each file system call of one member and each kind of error, and makes that call fail. No
+/// acknowledged write may be lost, no response may be wrong, and the other members must keep working.
 /// </summary>
 /// <param name="seed">Selects the calls to try if there is not enough time for all.</param>
 internal sealed class EveryCall(int seed, TimeSpan time)

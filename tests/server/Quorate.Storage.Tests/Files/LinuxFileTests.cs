@@ -49,7 +49,7 @@ public sealed class LinuxFileTests : IDisposable
     }
 
     [Fact]
-    public void If_address_space_is_limited_the_database_maps_only_a_small_part_of_it()
+    public void The_database_maps_only_a_small_part_of_a_limited_address_space()
     {
         using var database = BoltDatabase.Open(s_files, _directory["db"], new BoltOptions { AddressSpaceLeft = () => 11L << 30 });
         Assert.InRange(database.MapSize, 1L << 30, 3L << 30);
