@@ -57,7 +57,7 @@ public sealed class LayoutTests
     [Theory]
     [InlineData("p", "p/Inner")]
     [InlineData("p/Api", "p/Api/Rpc")]
-    public void The_check_reports_a_dependency_cycle_through_the_root_or_a_nested_folder(string outer, string inner)
+    public void The_check_reports_a_dependency_cycle_between_a_folder_and_its_subfolder(string outer, string inner)
     {
         SourceFile[] project =
         [

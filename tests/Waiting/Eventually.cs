@@ -10,8 +10,8 @@ internal static class Eventually
     /// <inheritdoc cref="HoldsAsync(Func{bool}, Func{string})"/>
     public static Task HoldsAsync(Func<Task<bool>> condition) => PollAsync(condition, null, seconds: 60, pause: 5);
 
-    /// <summary>Waits for the state of another process. It polls less often, because asking a process is expensive.</summary>
-    /// <param name="describe">Returns the text for the failure.</param>
+    /// <summary>Waits for a condition in another process. Polls less often, because each check is expensive.</summary>
+    /// <param name="describe">Returns details for the failure message.</param>
     public static Task HoldsAsync(Func<Task<bool>> condition, Func<string> describe, int seconds = 60) =>
         PollAsync(condition, describe, seconds, pause: 50);
 

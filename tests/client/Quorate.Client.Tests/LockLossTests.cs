@@ -222,8 +222,8 @@ public sealed class LockLossTests : MemberTests
         await Eventually.HoldsAsync(() => !log.Lines.IsEmpty);
         await Etcd.DeleteAsync("me");
 
-        // Let real time pass while another registration recreates its deleted key five times. Without a back-off, the key "me"
-        // would be recreated during that time too.
+        // Let real time pass: delete another registered key five times, and wait each time until it is recreated. Without a
+        // back-off, that would be long enough for "me" to be recreated too.
         for (int round = 0; round < 5; round++)
         {
             await using EtcdRegistration other = await Etcd.RegisterAsync("other", "", s_ttl);
@@ -240,7 +240,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task Registering_a_key_succeeds_while_another_client_keeps_writing_that_key()
+    public async Task RegisterAsync_succeeds_while_another_client_keeps_writing_the_same_key()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         proxy.Holds = _ => Etcd.PutAsync("me", "other").GetAwaiter().GetResult() < 0;
@@ -252,7 +252,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task An_older_registration_puts_its_key_again_only_after_a_newer_registration_of_the_key_ends()
+    public async Task If_a_key_is_registered_twice_the_first_registration_restores_its_value_only_after_the_second_ends()
     {
         await using EtcdRegistration first = await Etcd.RegisterAsync("service/me", "first", s_ttl);
         await (await Etcd.RegisterAsync("service/me", "second", s_ttl)).DisposeAsync();

@@ -35,7 +35,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public async Task Settings_come_from_a_copy_in_a_local_file_until_the_cluster_is_reachable()
+    public async Task Settings_are_loaded_from_a_local_cache_file_until_the_cluster_is_reachable()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         string folder = Directory.CreateTempSubdirectory("quorate-state-").FullName;

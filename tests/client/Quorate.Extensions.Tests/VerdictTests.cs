@@ -1,10 +1,12 @@
 namespace Quorate.Extensions.Tests;
 
-/// <summary>Tests how a real cluster reports the health of its members to the client, in metrics and to the console.</summary>
+/// <summary>
+/// Tests how a real cluster reports the health of its members: to the client library, in metrics and over HTTP.
+/// </summary>
 public sealed class VerdictTests
 {
     [Fact]
-    public async Task The_client_the_metrics_and_the_console_all_report_a_stopped_member()
+    public async Task A_stopped_member_is_reported_by_GetVerdictAsync_the_metrics_and_the_HTTP_verdict_endpoint()
     {
         await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync(members: 3);
         using var http = new HttpClient { BaseAddress = new Uri(cluster.Endpoints[0]) };

@@ -4,7 +4,7 @@ using Quorate.Etcdctl.Diagnosis;
 
 namespace Quorate.Tools.Tests;
 
-/// <summary>Tests after which errors etcdctl checks the connection and the quorum.</summary>
+/// <summary>Tests which errors make etcdctl diagnose the connection and the quorum.</summary>
 public sealed class SymptomsTests
 {
     [Theory]
@@ -16,7 +16,7 @@ public sealed class SymptomsTests
     [InlineData(StatusCode.Unavailable, "etcdserver: unhealthy cluster", false, false)]
     [InlineData(StatusCode.Unknown, "etcdserver: too many requests", false, false)]
     [InlineData(StatusCode.NotFound, "no role is named \"no leader\"", false, false)]
-    public void The_error_of_a_call_decides_also_when_a_command_rewords_it(
+    public void A_gRPC_error_triggers_the_same_diagnosis_when_it_is_wrapped_in_a_CommandException(
         StatusCode code, string text, bool isUnanswered, bool mayLackQuorum)
     {
         var call = new RpcException(new Status(code, text));
@@ -25,6 +25,6 @@ public sealed class SymptomsTests
     }
 
     [Fact]
-    public void An_error_that_only_quotes_an_argument_starts_no_check() =>
+    public void A_usage_error_that_quotes_the_text_of_a_timeout_error_triggers_no_quorum_check() =>
         Assert.False(Symptoms.MayLackQuorum(CommandException.BadArguments("no member is named \"context deadline exceeded\"")));
 }

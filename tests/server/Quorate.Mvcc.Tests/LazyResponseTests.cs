@@ -9,7 +9,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// Tests which memory and read transactions a response holds while it waits to be scheduled or to be read by its client.
+/// Tests how much memory a pending response uses, and whether it keeps a read transaction open. A response is pending while it
+/// waits for the scheduler or for its client.
 /// </summary>
 public sealed class LazyResponseTests : IDisposable
 {

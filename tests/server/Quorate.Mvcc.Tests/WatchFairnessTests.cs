@@ -7,7 +7,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// Tests that the work and memory of watchers count against their caller's share of processor time and the memory budget.
+/// Tests that the processor time of watchers is charged to the caller that created them, and that their memory counts against the
+/// memory budget.
 /// </summary>
 public sealed class WatchFairnessTests : IDisposable
 {
@@ -42,7 +43,7 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.Equal(3, (await other.ReadAsync(Cancellation))!.Revision);
         Assert.InRange(_store.Watches.PendingEventCount, 0, Many / 10);
 
-        // The thread that dispatches watch events may not have scheduled the first job yet.
+        // Run the scheduler in a loop: another thread queues the work that delivers the events, and may not have done so yet.
         var ids = new List<long>();
         while (ids.Count < Many)
         {
@@ -100,7 +101,7 @@ public sealed class WatchFairnessTests : IDisposable
             events += more.Sum(output => output.Events.Count);
         }
 
-        // No output is a progress notification: the progress request was made while the watchers lagged, so it is ignored.
+        // Expect only events. The progress request was ignored, because the watchers were lagging when it was made.
         Assert.All(outputs.GroupBy(output => output.WatchId), own => Assert.Equal(Revisions(2, Puts), Revisions(own)));
     }
 
@@ -199,7 +200,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void The_event_lists_of_filtered_watchers_that_replay_history_are_charged_to_the_memory_budget()
+    public void Past_events_that_are_queued_for_a_watcher_with_a_filter_count_against_the_memory_budget()
     {
         const int Keys = 2000, Streams = 10;
         IEnumerable<PutRequest> puts =
@@ -222,7 +223,8 @@ public sealed class WatchFairnessTests : IDisposable
             return used;
         }
 
-        // More than eight watchers share one list of past events, but each watcher with a filter needs its own list.
+        // Watchers without a filter share one list of past events (if there are more than eight watchers, as here). Each watcher
+        // with a filter needs its own list.
         Assert.InRange(UsedBy(wantsAll: false) - UsedBy(wantsAll: true), Streams * Keys * 4, Budget);
         Assert.Equal(0, _budget.Used);
     }
@@ -273,7 +275,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task A_stream_accepts_no_request_and_queues_no_progress_notification_while_many_responses_are_unread()
+    public async Task A_watch_stream_with_many_unread_responses_pauses_requests_and_skips_progress_notifications()
     {
         using WatchStream stream = Open();
         stream.Create(new WatchCreateRequest { ProgressNotify = true });
@@ -302,7 +304,7 @@ public sealed class WatchFairnessTests : IDisposable
     public void A_range_watch_receives_only_keys_in_its_range_both_live_and_from_the_history(
         string key, string end, string expected)
     {
-        // The second iteration prepends 300 bytes to all keys, which exceeds the longest key prefix used to look up watchers.
+        // The second iteration prepends 300 bytes to all keys, because watchers are indexed by at most 256 bytes of a key.
         foreach (string start in end == "\0" ? [""] : (string[])["", new string('x', 300)])
         {
             var request = new WatchCreateRequest

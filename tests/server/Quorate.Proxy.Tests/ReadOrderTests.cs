@@ -81,7 +81,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_proxy_makes_RangeStream_linearizable_and_later_reads_never_return_an_older_revision()
+    public async Task The_proxy_forwards_RangeStream_as_linearizable_and_later_reads_never_return_an_older_revision()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5, 9);
 

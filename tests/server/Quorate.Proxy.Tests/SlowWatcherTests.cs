@@ -41,8 +41,8 @@ public sealed class SlowWatcherTests
             call.NoteProgress();
         }
 
-        // This new reservation would be the largest in the memory budget. Such a reservation may evict a watcher only if the
-        // watcher's client has stopped reading.
+        // Try to reserve more memory than the watcher holds. A request this large may evict the watcher only if the watcher's
+        // client has stopped reading.
         Assert.Equal(!isReading, accounts.Create().Reserve(evict: null).TryAdd(Limit - (ValueSize / 2)));
         await ending.CancelAsync();
         await Assert.ThrowsAsync<RpcException>(() => running);

@@ -142,7 +142,7 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
         }
     }
 
-    /// <summary>A process that has ended receives no responses, so its join loop never continues.</summary>
+    /// <summary>Delivers a response, unless the process that sent the request has crashed or exited.</summary>
     private void Complete(Action action)
     {
         if (own.Incarnation == _incarnation)

@@ -172,8 +172,8 @@ internal sealed class JoiningNemesis
             return false;
         }
 
-        // Stop sending "cluster init" once all hosts in --join have lost their data: the command would then rightly create a
-        // second cluster.
+        // This is the last host listed in --join that still has its data. Stop sending "cluster init" before that data is lost,
+        // because the command would then create a second cluster, as designed.
         if (machine.Id is not null && !_site.Founders.Any(other => other != machine && other is { IsGone: false, Id: not null }))
         {
             _site.MayFound &= _site.OpenFoundings > 0 || _rules.View is null;

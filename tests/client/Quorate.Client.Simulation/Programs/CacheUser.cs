@@ -3,8 +3,8 @@ using Quorate.Client.Simulation.Core;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// A client program that uses an EtcdCache. Each view must match the cluster's state at the view's revision, and be as recent as
-/// the cache method that returned it promises.
+/// A client program that uses an EtcdCache. It checks that each CacheView matches the cluster's state at the view's revision, and
+/// that no view is older than the cache's API guarantees.
 /// </summary>
 internal sealed class CacheUser(Scene scene, string name) : ClientProgram(scene, name)
 {

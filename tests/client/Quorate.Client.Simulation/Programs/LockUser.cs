@@ -3,8 +3,9 @@ using Quorate.Client.Simulation.Core;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// Acquires locks and leaderships, either with a new session for each or with one session that two tasks share. After the faults,
-/// this program may go idle with its session still open. That session must not block other programs.
+/// A client program that acquires locks and campaigns in elections. It either opens a new session each time or shares one session
+/// between two tasks. Once fault injection has ended, the program may go idle with its session still open. That session must not
+/// block other programs.
 /// </summary>
 internal sealed class LockUser(Scene scene, string name) : ClientProgram(scene, name)
 {

@@ -46,11 +46,11 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
             File.ReadAllText($"{DataDirectory}/member/history"));
     }
 
-    /// <param name="State">The restored state, with its revision from before the revision bump.</param>
+    /// <param name="State">The restored state. Its revision does not include the bump that a restore may add.</param>
     /// <param name="Identity">Identifies the restored data. Members with different identities refuse to form a cluster.</param>
     public sealed record Restored(ClusterState State, RestorePlan Plan, BackupRestore.Result Result, string Identity)
     {
-        /// <summary>The selected restore point; null if the restore used the --point token of an earlier restore.</summary>
+        /// <summary>The point in the backup that was restored; null if it was specified by a --point token.</summary>
         public RestorePoint? Point { get; init; }
 
         public override string ToString() => $"{Plan}\n{State}\n{string.Join('\n', [.. Point?.Notes ?? [], .. Result.Notes])}";

@@ -39,7 +39,7 @@ public sealed class ObjectStorageTests : IDisposable
     }
 
     [Fact]
-    public async Task An_encrypted_backup_in_a_bucket_continues_after_a_kill_and_is_verified_and_restored()
+    public async Task An_encrypted_backup_to_S3_resumes_after_its_process_is_killed_and_can_be_verified_and_restored()
     {
         await using S3Server server = await S3Server.StartAsync("rclone", $"{_folder}/s3");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);

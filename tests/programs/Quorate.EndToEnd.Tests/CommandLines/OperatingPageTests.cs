@@ -127,7 +127,8 @@ public sealed partial class OperatingPageTests : IDisposable
             .Single(section => section.StartsWith(heading, StringComparison.Ordinal)))];
 
     /// <summary>
-    /// Starts a cluster, and links its data directories as m1.etcd to m3.etcd, the names in the operating guide.
+    /// Starts a cluster, and creates symlinks to its data directories. The symlinks are named m1.etcd to m3.etcd, as in the
+    /// operating guide.
     /// </summary>
     private async Task<TestCluster> StartLinkedAsync()
     {

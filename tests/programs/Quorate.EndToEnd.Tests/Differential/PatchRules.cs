@@ -9,7 +9,9 @@ internal sealed record PatchRules(Version Version, Version Go)
 {
     private const int Never = int.MaxValue;
 
-    /// <summary>The rules of the Go etcd in a subdirectory of QUORATE_GO_ETCD: 3.4, 3.5 or next.</summary>
+    /// <summary>
+    /// Returns the rules for the Go etcd binary in the given subdirectory of $QUORATE_GO_ETCD: "3.4", "3.5" or "next".
+    /// </summary>
     public static Task<PatchRules> OfAsync(string directory) => OfProgramAsync(Programs.Go(directory, "etcd"));
 
     public static async Task<PatchRules> OfProgramAsync(string etcd)

@@ -14,7 +14,7 @@ public sealed partial class FoundingStory
 
     [Fact]
     [Interop]
-    public async Task A_fourth_member_is_added_and_removed_on_fixed_addresses_with_the_expected_IDs()
+    public async Task A_fourth_member_is_added_and_removed_in_network_namespaces_and_the_IDs_are_as_expected()
     {
         Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();

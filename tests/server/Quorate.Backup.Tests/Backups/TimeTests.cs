@@ -10,7 +10,7 @@ public sealed class TimeTests
     private static readonly TimeSpan s_day = TimeSpan.FromDays(1);
 
     [Fact]
-    public async Task A_storage_hang_stalls_the_backup_progress_metric_and_restoring_to_a_time_in_the_hang_prints_a_warning()
+    public async Task Hung_backup_storage_stalls_the_progress_metric_and_a_restore_to_that_period_prints_a_warning()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -42,7 +42,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public void A_lagging_backup_counts_as_complete_only_up_to_the_last_time_that_it_had_caught_up()
+    public void A_lagging_backup_is_complete_up_to_a_time_only_once_it_has_received_all_earlier_revisions()
     {
         var backlog = new Backlog(At(0), first: 1, TimeSpan.FromSeconds(1));
         backlog.Check(At(1), revision: 1, received: 1);
@@ -96,7 +96,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_restore_to_a_time_when_the_backup_was_stopped_works_even_if_the_clock_was_later_set_back()
+    public async Task A_restore_to_a_time_between_two_backup_runs_works_even_if_the_clock_was_later_set_back()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.PutAsync("a", "1");

@@ -3,7 +3,9 @@ using Quorate.Raft;
 
 namespace Quorate.Fuzzing.Targets;
 
-/// <summary>Fuzzes the decoder of raft messages, which peers send in POST requests and before a snapshot's database.</summary>
+/// <summary>
+/// Fuzzes the decoder of raft messages. Peers send these messages in POST requests and at the start of a snapshot transfer.
+/// </summary>
 internal sealed class RaftTarget : Target
 {
     private static readonly Entry[] s_entries =

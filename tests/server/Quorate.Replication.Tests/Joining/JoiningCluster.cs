@@ -23,7 +23,9 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     /// <summary>Whether membership changes take effect but their responses are lost.</summary>
     public bool LosesAnswers { get; set; }
 
-    /// <summary>Members that are still waiting to join delay their responses until this task completes.</summary>
+    /// <summary>
+    /// Delays the responses to DescribeAsync, which queries a member that is waiting to join, until this task completes.
+    /// </summary>
     public Task Delivery { get; set; } = Task.CompletedTask;
 
     public Joiner this[VirtualMember machine] => _joiners[machine];

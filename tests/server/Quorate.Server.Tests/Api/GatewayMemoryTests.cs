@@ -57,7 +57,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stalled_upload_ends_at_its_deadline()
+    public async Task A_request_whose_body_stalls_fails_at_its_deadline()
     {
         await using Stream stalled = await StallAsync(100, "Grpc-Timeout: 1m\r\n");
         await ExpectAsync(stalled, "504", "context deadline exceeded");

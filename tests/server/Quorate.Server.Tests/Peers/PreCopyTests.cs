@@ -80,8 +80,8 @@ public sealed class PreCopyTests
     }
 
     /// <summary>
-    /// Copies a database. After each chunk is sent, overwrites every value in the source database with the number of overwrite
-    /// rounds so far.
+    /// Copies a database, and overwrites all values in the source after each chunk is sent. The bytes of each value hold the
+    /// number of the overwrite: 1, 2, and so on.
     /// </summary>
     private static async Task CopyUnderWritesAsync(IFileSystem files, long capacity, Stream records)
     {

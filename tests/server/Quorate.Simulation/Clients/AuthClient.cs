@@ -71,7 +71,7 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
     }
 
     /// <summary>
-    /// Grants a short lease as root and attaches a key, which the restricted test user may lack permission to write.
+    /// As root, grants a short lease and attaches a key to it. The guest user may have no write permission for that key.
     /// </summary>
     private async Task<long> GrantLeaseAsync(IMember member)
     {

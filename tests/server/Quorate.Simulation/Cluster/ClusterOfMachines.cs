@@ -16,7 +16,7 @@ public sealed class ClusterOfMachines
     /// <summary>The ids of removed members whose address was reused. A member that lags behind may still list them.</summary>
     private readonly HashSet<ulong?> _formerMembers = [];
 
-    /// <param name="scheduler">The virtual time to continue; null to begin a new one.</param>
+    /// <param name="scheduler">An existing scheduler whose virtual time the cluster uses; null to create a new one.</param>
     public ClusterOfMachines(Settings settings, Random random, TextWriter? trace, Timeline? timeline = null,
         Scheduler? scheduler = null)
     {

@@ -5,7 +5,7 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// The part of a machine that starts its member with Quorate's <c>--join</c> flag, which adds the member to a running cluster.
+/// Starts a simulated machine with Quorate's <c>--join</c> flag, with which a member adds itself to a running cluster.
 /// </summary>
 public sealed partial class Machine
 {
@@ -28,7 +28,7 @@ public sealed partial class Machine
 
     public bool UsesJoin => _newJoiner is not null;
 
-    /// <summary>The object that performs the join for the most recently started process.</summary>
+    /// <summary>Runs the --join procedure for the machine's most recently started process.</summary>
     internal Joiner? Joiner { get; private set; }
 
     /// <summary>
@@ -37,7 +37,10 @@ public sealed partial class Machine
     internal IReadOnlyCollection<ulong> CalledIds =>
         [.. _peerCalls.Where(call => Now - call.Value <= s_callLifetime).Select(call => call.Key)];
 
-    /// <summary>Ends the process and empties the disk. Unlike after <see cref="Wipe"/>, the machine may get a new id.</summary>
+    /// <summary>
+    /// Stops the process and erases the disk. The machine may rejoin with a new member id, whereas <see cref="Wipe"/> restarts it
+    /// with its old flags.
+    /// </summary>
     public void LoseDisk()
     {
         Crash(CrashLoss.None);
@@ -76,7 +79,7 @@ public sealed partial class Machine
             }
             catch (Exception) when (incarnation != Incarnation)
             {
-                // Ignore the error: the process that was joining has crashed or exited since.
+                // Ignore the error: it comes from a process that has already crashed or exited.
             }
         });
         return member;

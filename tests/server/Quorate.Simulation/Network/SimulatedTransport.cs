@@ -36,8 +36,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// Connects to all peers once a second, as a real server does. A peer reports a connection from a member that it does not
-    /// know, and rejects a connection from a removed member.
+    /// Connects to all peers once a second, as a real server does. Each peer takes note of callers that it does not know, and
+    /// rejects callers that were removed from the cluster.
     /// </summary>
     private void Connect()
     {
@@ -69,8 +69,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// Records when a peer was last reachable or unreachable, which is used to detect dead members. Also tells the target machine
-    /// which member id it was addressed by, because a machine that is still joining has no id of its own yet.
+    /// Records when a peer was last reachable or unreachable, so that dead members can be detected. Also passes the peer's member
+    /// id to the target machine, which does not know its id while it is still joining.
     /// </summary>
     private void TrackContact(ulong id, int to)
     {
@@ -221,7 +221,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         }
         catch (EtcdException)
         {
-            // The other member has just stopped.
+            // The member that was asked for its database has just stopped.
             return false;
         }
     }

@@ -118,7 +118,7 @@ public sealed partial class SimulatedRun
         Task<ClusterMember> adding = leader.Member!.AddMemberAsync([late.Url], isLearner: false, CancellationToken.None);
         if (!_cluster.RunUntil(() => adding.IsCompleted, TimeSpan.FromSeconds(10)) || !adding.IsCompletedSuccessfully)
         {
-            // The request can be rejected if the existing members have not been connected for long enough.
+            // "member add" may be rejected if the existing members connected to each other only recently.
             return;
         }
 

@@ -142,7 +142,7 @@ public sealed class BoltShrinkerTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void After_a_restart_the_size_in_use_excludes_free_pages_even_before_the_background_search_finds_them(bool isCounted)
+    public void After_a_restart_DataSize_excludes_free_pages_even_before_the_search_for_them_has_finished(bool isCounted)
     {
         using var directory = new TemporaryDirectory();
         long size;
@@ -252,7 +252,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void A_reader_opened_before_the_free_page_search_ends_can_still_read_pages_without_checksums()
+    public void A_read_transaction_begun_during_the_search_for_free_pages_can_still_read_pages_without_checksums()
     {
         using var directory = new TemporaryDirectory();
         using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))

@@ -27,7 +27,7 @@ public sealed class ClusterErrorTests
     private static readonly RangeRequest s_range = new() { Key = Bytes("a") };
 
     [Fact]
-    public void Requests_fail_as_not_capable_until_the_cluster_version_is_known()
+    public void Requests_return_ErrNotCapable_until_the_cluster_version_is_known()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[1].CompatVersion = new Version(3, 5);
@@ -128,7 +128,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_write_lost_in_a_disconnect_times_out_with_an_error_that_names_the_lost_connection()
+    public void A_write_on_a_briefly_disconnected_follower_times_out_with_a_connection_lost_error()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);
