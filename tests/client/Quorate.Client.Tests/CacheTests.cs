@@ -18,7 +18,7 @@ public sealed class CacheTests : MemberTests
     }
 
     [Fact]
-    public async Task A_cache_loads_existing_keys_and_applies_later_changes_without_altering_earlier_views()
+    public async Task A_cache_loads_existing_keys_and_applies_later_changes_without_altering_an_earlier_CacheView()
     {
         await Etcd.PutAsync("c/1", "one");
         await Etcd.PutAsync("c/2", "two");

@@ -9,7 +9,7 @@ namespace Quorate.Client.Tests;
 public sealed class WatchHistoryTests : MemberTests
 {
     [Fact]
-    public async Task A_revision_one_below_that_of_the_watch_create_response_is_not_mistaken_for_a_cluster_restore()
+    public async Task A_response_one_revision_behind_the_watch_create_response_is_not_mistaken_for_a_cluster_restore()
     {
         long now = await Etcd.PutAsync("k", "v");
         WatchHistory history = await ConfirmAsync(KeyRange.Prefix("k"), now + 1);
@@ -17,7 +17,7 @@ public sealed class WatchHistoryTests : MemberTests
     }
 
     [Fact]
-    public async Task A_watch_of_an_unchanged_key_survives_a_compaction_even_if_its_initial_read_failed()
+    public async Task A_watch_survives_a_compaction_if_its_key_is_unchanged_even_without_an_initial_read_of_the_key()
     {
         long now = await Etcd.PutAsync("k", "v");
         WatchHistory history = await ConfirmAsync("k", now + 1);

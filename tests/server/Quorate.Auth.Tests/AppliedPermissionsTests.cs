@@ -24,9 +24,7 @@ public sealed class AppliedPermissionsTests
         _store.Enable();
     }
 
-    /// <summary>
-    /// etcd 3.5.16 and 3.5.30 let root revoke a lease with a JWT that was issued before the last change to the users.
-    /// </summary>
+    /// <summary>etcd 3.5.16 and 3.5.30 let root revoke a lease even if the auth revision in root's JWT is out of date.</summary>
     [Fact]
     public void Root_may_revoke_a_lease_with_a_token_of_an_old_auth_revision()
     {

@@ -25,7 +25,7 @@ public sealed class DirectoryCheckTests : IDisposable
     public void Dispose() => Directory.Delete(_path, recursive: true);
 
     [Fact]
-    public void The_snap_file_is_needed_only_by_etcd_3_6_and_older_if_the_WAL_and_the_database_list_the_same_members()
+    public void If_the_WAL_and_the_database_list_the_same_members_etcd_3_6_needs_the_snap_file_but_3_7_does_not()
     {
         DirectoryReport report = DirectoryReader.Read(_path, "", TimeSpan.Zero);
 

@@ -20,7 +20,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task To_make_room_the_least_recently_used_reservation_of_the_caller_with_the_most_memory_is_evicted()
+    public async Task When_memory_runs_out_the_caller_that_holds_the_most_loses_its_least_recently_used_reservation()
     {
         var evicted = new TaskCompletionSource();
         Reservation active = Hold("large", 45), idle = Hold("large", 45, evicted.SetResult);

@@ -3,8 +3,8 @@ using System.Reflection;
 namespace Quorate.Http.Tests;
 
 /// <summary>
-/// Checks the requirements of RFC 9113, 7541 and 9110 section by section, with the scripts of frames in the folder Exchanges.
-/// <see cref="Exchange"/> describes their syntax.
+/// Checks the requirements of RFC 9113, 7541 and 9110 section by section. Each test case is a script of HTTP/2 frames in the
+/// folder Exchanges. <see cref="Exchange"/> describes the script syntax.
 /// </summary>
 public sealed class ExchangeTests
 {

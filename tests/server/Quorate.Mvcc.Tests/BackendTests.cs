@@ -39,8 +39,8 @@ public class BackendTests
     }
 
     /// <summary>
-    /// The database file is deleted repeatedly. While the committer recreates it, the applier keeps writing and a client keeps
-    /// reading.
+    /// The database file is deleted repeatedly, and the next commit recreates it each time. Meanwhile one thread keeps writing
+    /// and another keeps reading.
     /// </summary>
     [Fact]
     public async Task Reads_see_the_latest_write_while_a_deleted_database_file_is_recreated()

@@ -195,7 +195,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void The_first_commit_after_a_start_does_not_delete_a_key_index_file_that_is_being_written()
+    public void The_first_commit_after_startup_does_not_delete_a_key_index_file_that_is_being_written()
     {
         SimulatedDisk disk = NewDisk();
         Fill(disk);

@@ -17,7 +17,7 @@ public sealed class RefusedResumeTests
     private const long WatchId = 7;
 
     [Fact]
-    public Task If_the_user_has_lost_read_permission_the_proxy_cancels_the_watch_under_the_id_that_the_client_knows() =>
+    public Task If_the_user_has_lost_read_permission_the_proxy_cancels_the_watch_with_its_original_watch_id() =>
         WatchAsync("rpc error: code = PermissionDenied desc = etcdserver: permission denied", async (_, next) =>
             Assert.True(await next is { WatchId: WatchId, Created: false, Canceled: true }));
 

@@ -9,7 +9,10 @@ internal sealed record KeyStep(string Key, TimeSpan Begun, TimeSpan Ended, StepK
 {
     public bool MayBeLeftOut => Ended == TimeSpan.MaxValue;
 
-    /// <summary>Returns the steps of an operation; none if the operation does not constrain the order.</summary>
+    /// <summary>
+    /// Splits an operation into its effects on single keys. Returns nothing if the operation is irrelevant to the linearizability
+    /// check.
+    /// </summary>
     /// <param name="revisions">The revision of each value that was ever stored.</param>
     public static IEnumerable<KeyStep> Of(Operation operation, IReadOnlyDictionary<string, long> revisions)
     {

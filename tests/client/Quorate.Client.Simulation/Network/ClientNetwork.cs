@@ -11,12 +11,15 @@ internal sealed class ClientNetwork(World world, Plan plan, Etcd etcd)
 {
     private readonly List<Link[]> _programs = [];
 
-    /// <summary>For each program, its links to the members.</summary>
+    /// <summary>For each client program, its simulated connections to the members.</summary>
     public IReadOnlyList<Link[]> Programs => _programs;
 
     public IEnumerable<Link> Links => _programs.SelectMany(links => links);
 
-    /// <summary>Creates the links of a program, and returns random options for a client that uses them.</summary>
+    /// <summary>
+    /// Creates a simulated connection from a client program to each member. Returns randomized client options that use these
+    /// connections.
+    /// </summary>
     public EtcdClientOptions Connect(string program)
     {
         Random random = world.NewRandom();
@@ -45,7 +48,7 @@ internal sealed class ClientNetwork(World world, Plan plan, Etcd etcd)
         public CallInvoker Connect(EndpointAddress address) => links[address.Uri.Port - Machine.FirstClientPort];
     }
 
-    /// <summary>Writes the log of a program to the trace.</summary>
+    /// <summary>Writes the log messages of an EtcdClient to the trace of the simulation.</summary>
     private sealed class TraceLogger(World world, string program) : ILoggerFactory, ILogger
     {
         public ILogger CreateLogger(string categoryName) => this;

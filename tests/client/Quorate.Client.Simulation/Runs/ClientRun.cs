@@ -5,7 +5,8 @@ using Quorate.Client.Simulation.Programs;
 namespace Quorate.Client.Simulation.Runs;
 
 /// <summary>
-/// One simulation run: client programs use a cluster while faults are injected. Afterwards, every program must work again.
+/// One simulation run: programs that use the client library call a cluster while faults are injected. When the faults have ended,
+/// every program must work again.
 /// </summary>
 internal sealed class ClientRun : IRun
 {
@@ -18,7 +19,7 @@ internal sealed class ClientRun : IRun
     private readonly CancellationTokenSource _stop = new();
     private int _running;
 
-    /// <summary>Must be called on the only thread of the thread pool.</summary>
+    /// <summary>The thread pool must be limited to one thread, and this constructor must be called on that thread.</summary>
     /// <param name="lines">The writer for the trace of the simulation; null turns tracing off.</param>
     public ClientRun(int seed, TextWriter? lines)
     {
@@ -104,7 +105,7 @@ internal sealed class ClientRun : IRun
             }
             catch (OperationCanceledException) when (_stop.IsCancellationRequested)
             {
-                // The program was stopped, which is how it normally ends.
+                // Cancellation is the normal way to stop a client program.
             }
 
             await program.Client.DisposeAsync();

@@ -27,12 +27,12 @@ internal sealed class BackupInProcess : RunReport, IAsyncDisposable
 
     public FaultyStore Store { get; }
 
-    /// <summary>The number of times that the backup has processed a change or a timer tick.</summary>
+    /// <summary>The number of iterations of the backup's main loop. Each handles a change or a timer tick.</summary>
     public long Rounds => Volatile.Read(ref _rounds);
 
     /// <summary>
-    /// Whether the backup is idle and caught up: Rounds exceeds the given round, the given revision has been received, and no
-    /// snapshot is in progress.
+    /// Whether the backup is idle and caught up: its main loop has run more than <paramref name="round"/> times, it has received
+    /// the given revision, and it is not taking a snapshot.
     /// </summary>
     public bool IsDone(long round, long revision) =>
         Rounds > round && Volatile.Read(ref _received) >= revision && !_takesSnapshot;
@@ -65,7 +65,7 @@ internal sealed class BackupInProcess : RunReport, IAsyncDisposable
         }
         catch (IOException) when (Store.HasFailed)
         {
-            // The store has failed, so the backup's last changes are lost, as after a kill.
+            // The test made writes to the backup store fail. Unsaved changes are lost, as if the backup had been killed.
         }
         finally
         {

@@ -13,7 +13,7 @@ internal sealed class HostClock : TimeProvider
     private long _offset;
     private long _lastDue;
 
-    /// <summary>The true time, in milliseconds since 1970.</summary>
+    /// <summary>The simulated time without the error of the host's clock, in Unix milliseconds.</summary>
     public long Now => _true.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>How many milliseconds the host's clock is ahead of the true time.</summary>

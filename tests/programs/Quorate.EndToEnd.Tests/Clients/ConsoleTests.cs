@@ -11,7 +11,7 @@ public sealed class ConsoleTests
 {
     [Fact]
     [Interop]
-    public async Task The_console_adds_promotes_removes_replaces_and_maintains_members()
+    public async Task The_web_console_can_add_promote_remove_and_replace_members_and_run_maintenance()
     {
         await NeedBrowserAsync();
         const string NoOtherSite = "--cors=http://console.example:80";
@@ -30,7 +30,7 @@ public sealed class ConsoleTests
 
     [Fact]
     [Interop]
-    public async Task The_console_shows_keys_watches_leases_and_load_and_never_renders_stored_data_as_HTML()
+    public async Task The_web_console_shows_keys_watches_leases_and_server_load_without_rendering_stored_data_as_HTML()
     {
         await NeedBrowserAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--max-request-bytes=12000000");

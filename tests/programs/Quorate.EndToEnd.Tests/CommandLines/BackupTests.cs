@@ -96,7 +96,8 @@ public sealed class BackupTests : IDisposable
         Command watch = await ctl.TryAsync("watch", "new", "--rev=8");
         Assert.Contains("required revision has been compacted", watch.Error, StringComparison.Ordinal);
 
-        // "backup verify" must compute the same hash as the cluster, even after a restore has bumped and compacted the revision.
+        // The restore has bumped the revision and marked it compacted. "backup verify" must still compute the same hash as the
+        // cluster.
         await ctl.RunAsync("put", "new", "9");
         backup.Start();
         await backup.HasHashAsync(2_000_000_001);

@@ -9,8 +9,8 @@ internal static class DeployFolder
     public static string PathOf(string name) => Path.Combine(Programs.Root, "deploy", name);
 
     /// <summary>
-    /// The environment variables that the image sets. PATH is left out, because the tests run programs of the host in the
-    /// containers.
+    /// The environment variables of the container image. PATH is left out, because the test containers run the host's
+    /// executables.
     /// </summary>
     public static Dictionary<string, string> ImageVariables() =>
         JsonNode.Parse(File.ReadAllText(PathOf("image/config.json")))!["Env"]!.AsArray()
@@ -21,7 +21,10 @@ internal static class DeployFolder
     public static string Block(string text) => File.ReadAllText(PathOf("README.md")).Split("```")
         .Where((part, index) => index % 2 == 1 && part.Contains(text, StringComparison.Ordinal)).Single();
 
-    /// <summary>Finds the line of the README that contains both texts, and returns its words starting at "etcdctl".</summary>
+    /// <summary>
+    /// Finds the README line that runs the given etcdctl command through a tool such as kubectl. Returns its words from "etcdctl"
+    /// on.
+    /// </summary>
     public static string[] Etcdctl(string tool, string command) =>
     [
         .. File.ReadLines(PathOf("README.md")).First(line => line.StartsWith(tool, StringComparison.Ordinal)

@@ -44,7 +44,7 @@ public sealed class KubernetesManifestTests : IDisposable
     }
 
     [Fact]
-    public async Task The_pods_form_a_cluster_change_addresses_recover_from_a_lost_volume_and_scale_up_and_down()
+    public async Task The_cluster_starts_survives_new_pod_addresses_and_a_lost_volume_and_scales_up_and_down()
     {
         StatefulSet set = await StatefulSet.ReadAsync(_folder);
         await Command.OutputAsync("bash", ["-e"],

@@ -107,7 +107,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task A_membership_change_that_a_dead_member_makes_unsafe_is_rejected_with_an_error_that_names_the_dead_member()
+    public async Task If_a_membership_change_is_unsafe_because_a_member_is_down_the_error_names_that_member()
     {
         await using TestCluster cluster = await StartThreeAsync();
         Ctl ctl = Ctl.To(cluster.Members[0]);

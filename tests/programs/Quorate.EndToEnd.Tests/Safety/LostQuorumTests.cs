@@ -66,7 +66,7 @@ public sealed class LostQuorumTests
         Assert.Equal(before, await FilesOfAsync(paths[0]));
         await CheckAsync(Programs.Etcd, members[0], output);
 
-        // Recovery rejects a mix of directories with different histories, such as a recovered and an original one.
+        // "etcdutl recover" refuses to combine a directory that was already recovered with one of the original cluster.
         Command mixed = await RecoverAsync(output, paths[1]);
         Assert.Equal(1, mixed.ExitCode);
         Assert.Contains($"{output}: history recovered-", mixed.Error, StringComparison.Ordinal);

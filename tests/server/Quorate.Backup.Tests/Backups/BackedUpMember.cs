@@ -99,8 +99,8 @@ internal sealed class BackedUpMember : IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits until the backup has saved the cluster's current keys and users, and returns a time at which the cluster had that
-    /// state.
+    /// Waits until the backup has saved the cluster's current keys and users. Returns a time that can be passed to a restore to
+    /// get this state.
     /// </summary>
     public async Task<DateTimeOffset> SettleAsync()
     {
@@ -154,7 +154,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
         return (string.Join('\n', findings), string.Join('\n', faults));
     }
 
-    /// <summary>Fills the store with a backup written by Quorate's first release.</summary>
+    /// <summary>Fills the backup store with files that Quorate's first release wrote.</summary>
     public void LoadOldFormat()
     {
         string root = Path.Join(AppContext.BaseDirectory, "Backups", "OldFormat");
@@ -190,7 +190,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
             .First(record => record is not null)!.Administration;
         bool hasCopied = AdministrationText.AccountsDigest(read) == end.AccountsDigest;
 
-        // Advance the clock, because the backup waits a while before taking a snapshot that contains the changed users.
+        // After users or roles have changed, the backup waits a while before it takes a new snapshot. Skip that wait.
         Clock.Pass(hasCopied ? TimeSpan.Zero : TimeSpan.FromMinutes(1));
         return hasCopied;
     }

@@ -91,7 +91,7 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task Unrelated_files_in_the_store_are_not_listed_and_not_treated_as_part_of_the_backup()
+    public async Task Loading_a_backup_ignores_unrelated_files_and_does_not_list_the_root_of_the_backup_store()
     {
         await using var member = await BackedUpMember.StartAsync();
         member.LoadOldFormat();
@@ -109,7 +109,7 @@ public sealed class FileTests
         Damage(history.Bases[2].Name);
         Assert.Contains("the one before it", member.Restore(new()).Notes, StringComparison.Ordinal);
 
-        // This change file ends at the revision of the second base snapshot.
+        // Damage the file with the changes that lead up to the second base snapshot (revision 3).
         Damage(history.Segments.First(segment => segment.Through == 3).Name);
         Assert.Equal(3, member.Restore(new() { Revision = 3 }).Revision);
         Assert.Equal("day=3", member.KeysAt(new()));
@@ -121,7 +121,7 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task Time_while_the_backup_was_stopped_does_not_count_towards_the_expiry_of_files()
+    public async Task Downtime_of_the_backup_process_does_not_count_towards_the_retention_time()
     {
         await using BackedUpMember member = await StartWithBasesAsync(3, 2.5 * s_day);
         await member.StopBackupAsync();
@@ -156,14 +156,14 @@ public sealed class FileTests
         await using var retention =
             new Retention(member.Store, s_day / 2, new BackupClock(member.Clock, member.Catalog), member.Report);
 
-        // A copy job that listed the files before they expired can still read all of them an hour later.
+        // Expired files are not deleted at once, so a job that copies the backup can still read them an hour later.
         string[] listed = [.. member.Store.Files.Keys];
         retention.Apply();
         member.Clock.Pass(TimeSpan.FromHours(1));
         retention.Apply();
         Assert.Subset(member.Store.Files.Keys.ToHashSet(), listed.ToHashSet());
 
-        // A copy job that lists the files after they have expired may get any subset of them.
+        // A copy that is made while expired files are being deleted contains only some of them. It must still be valid.
         Dictionary<string, byte[]> before = new(member.Store.Files);
         member.Clock.Pass(TimeSpan.FromHours(6));
         retention.Apply();

@@ -1,6 +1,6 @@
 namespace Quorate.Backup.Tests.Backups;
 
-/// <summary>A clock with real time and real timers. A test can also make the clock jump, or skip ahead in time.</summary>
+/// <summary>The system clock plus an offset that a test can change. Timers run in real time.</summary>
 internal sealed class SettableClock : TimeProvider
 {
     private readonly Lock _lock = new();

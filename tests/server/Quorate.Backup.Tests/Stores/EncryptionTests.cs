@@ -27,7 +27,7 @@ public sealed class EncryptionTests
         Assert.Equal(StoreExtensions.RandomBytes(length), Store.Read("a"));
     }
 
-    /// <summary>The file was made with Python's library "cryptography", from the description in docs/backups.md.</summary>
+    /// <summary>The test data was encrypted with Python's "cryptography" library, following docs/backups.md.</summary>
     [Fact]
     public void A_file_in_the_documented_format_is_read()
     {
@@ -84,7 +84,7 @@ public sealed class EncryptionTests
     [InlineData("right", "none", "memory is encrypted: name its key with --encryption-key-file")]
     [InlineData("right", "other", "memory is encrypted with another key than the one in key")]
     [InlineData("none", "right", "memory is not encrypted: leave out --encryption-key-file")]
-    public void A_wrong_or_missing_encryption_key_is_refused_before_the_store_is_listed_read_or_locked_for_writing(
+    public void Listing_reading_or_locking_a_backup_store_fails_with_a_wrong_or_missing_encryption_key(
         string was, string now, string error)
     {
         EncryptedStore Open(string key) => new(_files, key switch { "right" => s_key, "other" => s_otherKey, _ => null });
@@ -125,7 +125,7 @@ public sealed class EncryptionTests
     [InlineData("efbbbf", "")]
     [InlineData("20", "0a")]
     [InlineData("", "0d0a")]
-    public void A_binary_key_is_used_whatever_its_first_and_last_bytes_are(string start, string end)
+    public void A_binary_key_is_not_trimmed_when_its_first_or_last_bytes_look_like_whitespace_or_a_BOM(string start, string end)
     {
         byte[] content = Convert.FromHexString(start + new string('9', 64 - start.Length - end.Length) + end);
         Assert.Equal(Key(content).Id, Key([.. content, .. "\n"u8]).Id);

@@ -103,7 +103,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void An_upload_fails_if_an_outage_outlasts_the_retry_time_and_its_uploaded_parts_are_removed_later()
+    public void An_upload_fails_after_a_long_outage_and_the_next_upload_cleans_up_the_abandoned_parts()
     {
         using S3Store store = OpenClaimed();
         DateTimeOffset start = Time.GetUtcNow();

@@ -17,7 +17,7 @@ public sealed class LogWindowTests
     [InlineData(1)]
     [InlineData(3)]
     [InlineData(5)]
-    public void The_proposal_queue_stays_short_on_a_fast_disk_however_many_members_are_overloaded(int members)
+    public void Write_latency_stays_low_on_a_fast_disk_however_many_members_propose_at_full_speed(int members)
     {
         LogWindow[] windows = Windows(members, idleLatency: 1);
         Assert.InRange(Flood(windows, fixedTime: 1, rounds: 2000).Max(round => round.Latency), 1, 14);
@@ -58,7 +58,7 @@ public sealed class LogWindowTests
     }
 
     [Fact]
-    public void Fast_writes_between_frequent_pauses_do_not_raise_the_limit_on_pending_proposals()
+    public void Frequent_short_latency_spikes_do_not_raise_the_limit_on_pending_proposals()
     {
         LogWindow window = Windows(1, idleLatency: 1)[0];
         for (int round = 0; round < 100; round++)
@@ -71,7 +71,8 @@ public sealed class LogWindowTests
     [Fact]
     public void The_limit_on_pending_proposals_returns_to_its_minimum_if_raising_it_brings_no_more_throughput()
     {
-        // An overloaded processor: the minimum already takes 25 ms, as it would on a slow disk, but twice as much takes 50 ms.
+        // Simulate an overloaded CPU. At the minimum limit, writes take 25 ms, as on a slow disk. But doubling the limit only
+        // doubles the latency.
         List<(double Latency, long Cost)> rounds = Flood(Windows(1, idleLatency: 1), 1, 400, rate: LogWindow.MinSize / 25.0);
         Assert.InRange(rounds.Average(round => round.Latency), 25, 35);
     }

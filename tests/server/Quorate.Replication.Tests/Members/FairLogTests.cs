@@ -97,7 +97,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void Cancelled_writes_that_were_already_proposed_count_towards_the_limit_on_pending_proposals_until_applied()
+    public void A_write_cancelled_after_it_was_proposed_counts_as_a_pending_proposal_until_it_is_applied()
     {
         VirtualMember leader = _cluster.Leader;
         leader.MayRun = loop => loop != "applier";
@@ -113,7 +113,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void A_write_that_is_lost_on_the_way_to_the_leader_stops_blocking_later_writes_before_it_times_out()
+    public void If_a_forwarded_write_is_lost_the_next_write_does_not_wait_for_it_to_time_out()
     {
         int forwarded = 0;
         _cluster.Loses = message => message.Type == MessageType.Prop && forwarded++ == 0;
@@ -139,7 +139,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void A_slow_database_throttles_a_caller_at_full_load_without_blocking_the_apply_loop()
+    public void When_database_commits_stall_a_flood_of_puts_is_throttled_but_a_put_of_another_caller_succeeds()
     {
         VirtualMember leader = _cluster.Leader;
         leader.MayRun = loop => loop != "committer";
@@ -155,7 +155,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void Lease_expirations_and_a_caller_at_full_load_share_the_log_fairly()
+    public void Revocations_of_expired_leases_and_a_flood_of_puts_share_the_Raft_log_fairly()
     {
         const int Leases = 3000;
         VirtualMember leader = _cluster.Leader;
@@ -163,8 +163,8 @@ public sealed class FairLogTests
         _cluster.Wait(Task.WhenAll(Flood(leader, _other, Leases,
             () => new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { ID = ++id, TTL = 2 } })));
 
-        // Start the flood of puts when the first expired leases are proposed for revocation. Virtual time stands still after
-        // that.
+        // Start the flood of puts once the leader has proposed the first lease revocations. From then on, virtual time does not
+        // advance.
         var leasesAtPut = new List<int>();
         leader.Running.Keyspace.Changed += (_, _) => leasesAtPut.Add(leader.Running.Leases.Count);
         leader.MayRun = loop => loop != "applier";

@@ -16,7 +16,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Recovery_of_a_follower_keeps_a_write_that_it_does_not_know_to_be_committed()
+    public void Force_new_cluster_on_a_follower_keeps_an_acknowledged_write_beyond_its_commit_index()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.Single(machine => machine != leader);
@@ -69,7 +69,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Each_force_new_cluster_creates_a_new_history_id_that_marks_the_member_as_the_successor_of_the_lost_cluster()
+    public void Each_force_new_cluster_creates_a_new_history_id_that_supersedes_the_id_of_the_old_cluster()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.Machines.ForEach(machine => machine.Crash());
@@ -87,8 +87,8 @@ public sealed class ForcedRecoveryTests
     }
 
     /// <summary>
-    /// --force-new-cluster runs on the data directory of a removed member, at an address that a new member has taken over. The
-    /// other members cannot tell whether the operator intended this, so they stop: a stopped member can be restarted, but two
+    /// A member is removed, and a new member takes over its address. Then the removed member is started with --force-new-cluster.
+    /// The other members cannot tell whether the operator intended this, so they stop. A stopped member can be restarted, but two
     /// clusters that both accept writes cannot be merged.
     /// </summary>
     [Fact]

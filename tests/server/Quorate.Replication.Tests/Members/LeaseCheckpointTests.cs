@@ -37,7 +37,7 @@ public sealed class LeaseCheckpointTests
     }
 
     [Fact]
-    public void A_lease_checkpoint_that_a_deposed_leader_failed_to_commit_does_not_shorten_the_lease_after_a_renewal()
+    public void An_uncommitted_checkpoint_of_a_former_leader_does_not_shorten_a_renewed_lease()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Adjust = options => options with { LeaseCheckpoint = true });

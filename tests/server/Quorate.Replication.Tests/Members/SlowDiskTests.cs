@@ -29,7 +29,7 @@ public sealed class SlowDiskTests
     [InlineData(3000, 3000, false)]
     [InlineData(0, 3000, true)]
     [InlineData(0, 3000, false)]
-    public void A_dead_leader_is_replaced_although_syncs_outlast_the_election_timeout(int first, int second, bool preVote)
+    public void A_new_leader_is_elected_even_if_disk_syncs_exceed_the_election_timeout(int first, int second, bool preVote)
     {
         var cluster = new VirtualCluster("a", "b", "c");
         foreach (VirtualMember machine in cluster.Machines)

@@ -12,7 +12,8 @@ using static Quorate.Server.Tests.Api.Calls;
 namespace Quorate.Server.Tests.Api;
 
 /// <summary>
-/// Tests watchers whose clients have read only part of a large response, over each protocol. The memory budget uses virtual time.
+/// Tests watchers whose clients have read only part of a large response, over gRPC and JSON. The server's MemoryBudget runs on a
+/// fake clock, so the tests control when a watcher counts as stalled.
 /// </summary>
 public sealed class SlowWatcherTests : IAsyncLifetime
 {
@@ -52,8 +53,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         _time.Advance(MemoryBudget.StallTime);
         await body.ReadExactlyAsync(start.AsMemory(1000), _timeout.Token);
 
-        // This new reservation would be the largest in the memory budget. Such a reservation may evict a watcher only if the
-        // watcher's client has stopped reading.
+        // Ask for almost the whole memory budget. This must not evict the watcher, because its client is still reading.
         using (Reservation other = _accounts.Create().Reserve(evict: null))
         {
             other.TryAdd(Limit - ValueSize);
@@ -84,7 +84,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
     [Theory]
     [InlineData("grpc")]
     [InlineData("json")]
-    public async Task A_slow_watcher_of_a_huge_delete_does_not_buffer_the_previous_values_or_delay_other_watchers(string route)
+    public async Task A_slow_watcher_of_a_huge_range_deletion_uses_little_memory_and_does_not_delay_other_watchers(string route)
     {
         const int Keys = Limit / 2 / ValueSize;
         WatchCreateRequest request = await DeleteManyAsync(Keys);

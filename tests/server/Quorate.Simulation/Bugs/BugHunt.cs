@@ -4,8 +4,8 @@ using System.Globalization;
 namespace Quorate.Simulation.Bugs;
 
 /// <summary>
-/// Tests the simulation itself: switches on (plants) one deliberate bug after another, and counts how many seeds run until a seed
-/// fails. The seeds run in a child process, because a bug can crash or hang the process. A crash or hang counts as finding the
+/// Tests that the simulation finds bugs. Enables one deliberately planted bug at a time, and counts the seeds that it takes to
+/// get a failure. The simulation runs in a child process, because a bug can cause a crash or a hang. Both count as finding the
 /// bug.
 /// </summary>
 internal sealed class BugHunt(int seeds, int first)
@@ -31,7 +31,8 @@ internal sealed class BugHunt(int seeds, int first)
     }
 
     /// <summary>
-    /// Runs a child process that tests the given bugs, until it exits or hangs. At least one bug gets a result.
+    /// Tests the given bugs in a child process, until that process exits or hangs. Each call records the result for at least one
+    /// bug.
     /// </summary>
     private async Task HuntAsync(List<KnownBug> bugs)
     {

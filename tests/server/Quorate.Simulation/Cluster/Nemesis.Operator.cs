@@ -19,8 +19,8 @@ internal sealed partial class Nemesis
     public bool IsChanging { get; private set; }
 
     /// <summary>
-    /// Whether a membership change may start: none is in progress, and any member with a corrupt file has had time to recover or
-    /// fail.
+    /// Whether a membership change may start. No other change may be in progress. After a file was corrupted, the affected member
+    /// first gets time to recover or fail.
     /// </summary>
     private bool MayChange => !IsChanging && cluster.Scheduler.Now >= _noChangesUntil;
 

@@ -5,8 +5,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Storage.Tests.Bolt;
 
 /// <summary>
-/// Compares the database with a sorted dictionary over random transactions, with readers of older states and with reopening in
-/// between.
+/// Applies random transactions to both the database and a sorted dictionary, and compares them. Read transactions stay open
+/// across commits, and the database is sometimes reopened.
 /// </summary>
 public sealed class BoltModelTests
 {
@@ -97,7 +97,8 @@ public sealed class BoltModelTests
             }
         }
 
-        // The background search must find the same free pages as a full scan, except for those that the last commits freed.
+        // The incremental search for free pages must find the same pages as a full scan at startup. Only the pages that the last
+        // commits freed may differ.
         while (database.IsSearching)
         {
             database.SearchStep(5);

@@ -157,7 +157,7 @@ public sealed partial class UnreadableFileTests
             WriteAheadLog.Open(disk.Mount(), "/data/wal", default)).Message);
     }
 
-    /// <summary>Calls libc directly, because .NET refuses to open a locked file.</summary>
+    /// <summary>Truncates a file through libc, because .NET refuses to open the locked database file.</summary>
     [LibraryImport("libc", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int truncate(string path, long length);
 

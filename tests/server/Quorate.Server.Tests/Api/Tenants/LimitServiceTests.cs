@@ -84,7 +84,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void LimitSet_replaces_all_old_roles_that_store_the_limit_and_an_identical_second_call_invalidates_no_tokens()
+    public void LimitSet_replaces_duplicate_limit_roles_and_repeating_the_call_keeps_auth_tokens_valid()
     {
         // Create two roles for the same limit, as an interrupted change of the limit would leave them.
         _auth.RoleAdd(new AuthRoleAddRequest { Name = "quorate-limit:leases=20:a" });
