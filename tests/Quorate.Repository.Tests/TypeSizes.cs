@@ -8,7 +8,9 @@ internal static class TypeSizes
 {
     public const int MaxLines = 500;
 
-    /// <summary>The types that may be larger, each with the reason why it has one job all the same.</summary>
+    /// <summary>
+    /// The types that may exceed the line limit, each with an explanation of why it still has a single responsibility.
+    /// </summary>
     public static IReadOnlyDictionary<string, string> Exceptions { get; } = new Dictionary<string, string>
     {
         ["Quorate.Auth.AuthStore"] =

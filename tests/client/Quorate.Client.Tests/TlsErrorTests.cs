@@ -12,7 +12,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>The errors that programs get when a TLS connection fails.</summary>
+/// <summary>Tests the exceptions that the client throws when a TLS connection fails.</summary>
 [LinuxOnly]
 public sealed class TlsErrorTests
 {

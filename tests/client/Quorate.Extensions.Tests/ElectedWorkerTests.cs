@@ -7,7 +7,10 @@ using Quorate.Extensions.Hosting;
 
 namespace Quorate.Extensions.Tests;
 
-/// <summary>Tests what a host does when its elected worker or its election fails.</summary>
+/// <summary>
+/// An elected worker is a service, registered with AddLeaderElected, that runs only on the .NET host that wins an election. These
+/// tests check what the host does when the worker or the election fails.
+/// </summary>
 public sealed class ElectedWorkerTests
 {
     private static readonly TimeSpan s_ttl = TimeSpan.FromSeconds(30);

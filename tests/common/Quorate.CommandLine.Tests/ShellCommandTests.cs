@@ -7,6 +7,6 @@ public sealed class ShellCommandTests
     [InlineData("", "''")]
     [InlineData("it's $HOME", @"'it'\''s $HOME'")]
     [InlineData("m\u001b[2J\n", @"$'m\x1b[2J\x0a'")]
-    public void A_word_is_quoted_for_a_shell_and_has_no_control_characters(string word, string expected) =>
+    public void Quote_escapes_shell_metacharacters_and_control_characters(string word, string expected) =>
         Assert.Equal(expected, ShellCommand.Quote(word));
 }

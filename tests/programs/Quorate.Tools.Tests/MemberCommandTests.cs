@@ -8,7 +8,8 @@ using Quorate.Protocol;
 namespace Quorate.Tools.Tests;
 
 /// <summary>
-/// Tests member names as arguments, "member status", and the output of "member replace". Only the member m1 responds.
+/// Tests "member status", the output of "member replace", and passing a member's name instead of its ID. In the fake cluster,
+/// only the member m1 responds.
 /// </summary>
 [Collection("console")]
 public sealed class MemberCommandTests : IAsyncLifetime

@@ -289,7 +289,7 @@ public sealed class OutputTests : IAsyncLifetime
         +----------+--------+------+-----+----------+
 
         """)]
-    public async Task Limits_are_printed_in_each_format(string line, string expected) =>
+    public async Task Tenant_limits_are_printed_in_each_output_format(string line, string expected) =>
         Assert.Equal((0, expected, ""), await RunAsync(line));
 
     [Theory]

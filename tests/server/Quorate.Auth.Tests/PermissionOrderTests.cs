@@ -9,7 +9,8 @@ public sealed class PermissionOrderTests
     private const string Labels = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
     /// <param name="keys">
-    /// The key of each granted permission. The permissions get the entries of <see cref="Labels"/> as their range ends, in order.
+    /// One character per permission to grant: its key. To tell the permissions apart, the range end of the n-th permission
+    /// contains the n-th character of <see cref="Labels"/>.
     /// </param>
     /// <param name="order">The labels in the order in which etcd 3.5.30 lists the permissions.</param>
     [Theory]

@@ -9,7 +9,7 @@ public static class Linearizability
 {
     /// <param name="operations">The operations of all clients. Reads that were not requested as linearizable are ignored.</param>
     /// <param name="changes">The store's changes, which show whether a write without a response took effect.</param>
-    /// <returns>One line for each key whose operations have no such order.</returns>
+    /// <returns>One message for each key whose operations are not linearizable.</returns>
     public static IReadOnlyList<string> Check(IReadOnlyList<Operation> operations, IReadOnlyList<StoredChange> changes)
     {
         var revisions = changes.Where(change => change.Value is not null)

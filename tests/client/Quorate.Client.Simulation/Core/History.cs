@@ -4,7 +4,7 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Client.Simulation.Core;
 
-/// <summary>All changes that the members have applied since the cluster was founded or restored.</summary>
+/// <summary>All key changes that the members have applied since the cluster was created or restored.</summary>
 internal sealed class History
 {
     private readonly SortedDictionary<string, List<(long Revision, KeyValue? Pair)>> _versions = new(StringComparer.Ordinal);

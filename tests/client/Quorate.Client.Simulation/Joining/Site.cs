@@ -32,7 +32,10 @@ internal sealed class Site
         UsesCommonUrl = _random.Chance(0.5);
     }
 
-    /// <summary>Is raised before and after each call of a joining member, with the caller, the callee and the request.</summary>
+    /// <summary>
+    /// Raised when a request from a joining member arrives, and again when its response arrives. The arguments are the caller,
+    /// the callee and the request.
+    /// </summary>
     public event Action<Machine, Machine, string>? Stepped;
 
     public World World { get; }
@@ -95,7 +98,8 @@ internal sealed class Site
     });
 
     /// <summary>
-    /// Whether a host was started with a --join list in which all other hosts are non-members or are leaving the cluster.
+    /// Whether the --join list that a host was started with is outdated: every other host in it is either not a member or is
+    /// leaving the cluster.
     /// </summary>
     public bool HasOutdatedList(Machine machine) => !UsesCommonUrl
         && _lists.TryGetValue(machine, out IReadOnlyList<Machine>? listed)

@@ -3,8 +3,8 @@ using Quorate.Backup.Stores;
 namespace Quorate.EndToEnd.Tests.Backups;
 
 /// <summary>
-/// A backup store whose writes can be made to hang or fail. Once writes fail, the store holds the same files that a killed backup
-/// process would leave.
+/// Backup storage whose writes can be made to hang or fail. Failing writes simulate a killed backup process: they leave the same
+/// files behind.
 /// </summary>
 internal sealed class FaultyStore(IBackupStore inner) : IBackupStore
 {

@@ -14,13 +14,14 @@ namespace Quorate.EndToEnd.Tests.Backups;
 internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClock clock, long keep, Action<string> log)
 {
     /// <summary>
-    /// How many milliseconds late the backup may timestamp a change without a warning: two ticks of the backup's timer.
+    /// The backup may record the time of a change this many milliseconds late (two ticks of its timer). A longer delay requires
+    /// a warning.
     /// </summary>
     private const long Tolerance = 2000;
 
     /// <summary>
-    /// The number of the newest backup history that the operator has accepted. Older histories may be deleted. The backup starts
-    /// a new history whenever the cluster is restored or wiped.
+    /// The backup starts a new, numbered history whenever the cluster is restored or wiped. This is the number of the newest
+    /// history that the operator has accepted as replacing the older ones, which may then be deleted.
     /// </summary>
     public int Accepted { get; set; }
 
@@ -38,8 +39,9 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     public bool IsCovered(Moment moment) => timeline.HistoryOf(moment) is not null && moment.Start >= clock.Now - keep;
 
     /// <summary>
-    /// Restores to a time that the host's clock showed during the given moment (a period with one cluster state). Returns null if
-    /// the restore is rejected for a valid reason.
+    /// Restores to a point in time and checks the result. The time lies within the given <c>Moment</c> (a period in which the
+    /// cluster's state did not change), as measured by the host's clock. Returns null if the restore is rejected for a valid
+    /// reason.
     /// </summary>
     public Restored? CheckTime(Moment moment, double fraction, bool keepsRevision = true)
     {
@@ -79,8 +81,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Checks that restoring the end of the given backup history yields the cluster's current state. Returns false if the restore
-    /// warns that its users and roles may be inaccurate.
+    /// Restores the last state in the given backup history, and checks that it equals the cluster's current state. Returns false
+    /// if the restore warns that the restored users and roles may be inaccurate.
     /// </summary>
     public bool HasPresent(string history)
     {
@@ -105,7 +107,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Checks that the oldest moment within --keep, and the last state of each backup history, can still be restored.
+    /// Checks that the oldest state within the --keep retention period can still be restored. Also checks the last state of each
+    /// backup history that has not been replaced.
     /// </summary>
     public void CheckRetention()
     {
@@ -123,8 +126,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Repeats an earlier restore by passing its token to --point. Unless the needed backup files are gone, both restores must
-    /// give the same data.
+    /// Repeats an earlier restore, using the --point value that it returned. Both restores must give the same data, unless the
+    /// needed backup files are gone.
     /// </summary>
     public void CheckToken(Restored first)
     {
@@ -160,9 +163,10 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
         }
     }
 
-    /// <param name="wanted">The restored keys and leases must match one of these moments.</param>
+    /// <param name="wanted">The restored keys and leases must match one of these recorded cluster states.</param>
     /// <param name="ofAccounts">
-    /// The restored users and roles must match one of these moments; null to use the moments that match the keys.
+    /// The restored users and roles must match one of these recorded cluster states. If null, they must come from a state that
+    /// also has the restored keys.
     /// </param>
     private void Compare(Restored restored, Moment[] wanted, Moment[]? ofAccounts = null)
     {
@@ -173,8 +177,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
             == (restored.Result.GuessedLeases.Contains(id) ? BackupRestore.DefaultLeaseSeconds : moment.State.Leases[id]))),
             "leases");
 
-        // Even if the restore warns that its point in time or its users are uncertain, the restored users and roles must match
-        // some past or present state of the cluster.
+        // The restore may warn that it is unsure of the point in time, or of the users and roles. Even then, the restored users
+        // and roles must match some past or present state of the cluster.
         bool hasDoubts = restored.Result.AreAccountsUncertain || restored.Point!.IsUncertain;
         Require((hasDoubts ? timeline.Moments : ofAccounts ?? matching)
             .Any(moment => moment.State.Accounts.SetEquals(state.Accounts)), "accounts");

@@ -68,7 +68,8 @@ public sealed partial class GrpcProxyTests
         await Eventually.HoldsAsync(async () => await proxy.MetricAsync("etcd_grpc_proxy_watchers_coalescing_total") == Watchers,
             () => proxy.Program.Output);
 
-        // For a client watch that is still catching up, the proxy opens a separate watch on a member, and coalesces it later.
+        // While a client's watch is catching up, the proxy serves it from a separate upstream watch. The proxy coalesces the
+        // upstream watches later.
         await Eventually.HoldsAsync(async () => await WatchersAsync() is >= 1 and <= 3, () => proxy.Program.Output);
         for (int change = 0; change < Changes; change++)
         {

@@ -10,7 +10,7 @@ public sealed partial class MemberAdviceTests
     private const string LongTimeout = "--command-timeout=60s";
 
     [Fact]
-    public async Task Etcdctl_reports_the_wrong_peer_URL_of_a_second_member_and_how_to_regain_the_quorum()
+    public async Task After_a_second_member_is_added_with_a_wrong_peer_URL_etcdctl_shows_the_URL_and_how_to_regain_quorum()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember first = cluster.Members[0];

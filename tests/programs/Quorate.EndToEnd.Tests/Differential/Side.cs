@@ -4,7 +4,7 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>The client for one of the two compared servers, with the tokens of its users.</summary>
+/// <summary>A client for one of the two servers that a differential test compares. It keeps each user's auth token.</summary>
 internal sealed class Side : IDisposable
 {
     private readonly HttpClient _http;

@@ -4,8 +4,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// Applying the same log must produce the same buckets in Go etcd and in Quorate. QUORATE_APPLY_REQUESTS sets the number of
-/// requests. Every 2,500 requests use a new cluster and the next seed, starting at QUORATE_FIRST_SEED.
+/// Applying the same Raft log must produce the same bbolt buckets in Go etcd and in Quorate. QUORATE_APPLY_REQUESTS sets the
+/// number of requests. Each batch of 2,500 requests gets a new cluster and the next seed. QUORATE_FIRST_SEED sets the first seed.
 /// </summary>
 [Interop]
 public sealed class MixedApplyTests(ITestOutputHelper output)

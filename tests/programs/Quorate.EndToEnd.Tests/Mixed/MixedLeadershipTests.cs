@@ -56,7 +56,7 @@ public sealed class MixedLeadershipTests
         await using TestCluster cluster = await MixedClusters.StartAsync(version, hosts, [go, Programs.Etcd, Programs.Etcd]);
         await SameState.MakeAsync(cluster.Members[0]);
 
-        // Each client connects from its member's own host, so some clients still reach the partitioned member.
+        // Each client connects from the host of the member that it calls, so the partitioned member still gets requests.
         await using var clients = new RecordedClients(() => cluster.Members);
         foreach ((int leader, int cut) in ((int, int)[])[(0, 0), (1, 1), (0, 1), (1, 0)])
         {

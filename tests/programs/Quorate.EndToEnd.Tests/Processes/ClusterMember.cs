@@ -46,7 +46,7 @@ public sealed class ClusterMember : IAsyncDisposable
         Restart();
     }
 
-    /// <summary>Starts the member again with the same --initial-cluster flags or --join as last time.</summary>
+    /// <summary>Starts the member again, reusing the --initial-cluster or --join flags of its last start.</summary>
     public void Restart() =>
         Program = RunningProgram.Start(Executable,
         [

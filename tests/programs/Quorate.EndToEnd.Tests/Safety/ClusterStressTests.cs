@@ -158,7 +158,9 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
     private static async Task<long> MarkAsync(Connection connection) => (await RetriedCall.AnswerAsync(deadline =>
         connection.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("mark") }, deadline: deadline))).Header.Revision;
 
-    /// <summary>Derives the changes from the keys at each revision, so that the history does not depend on a watch.</summary>
+    /// <summary>
+    /// Reconstructs the history without a watch: reads the keys at each revision and compares consecutive revisions.
+    /// </summary>
     private static async Task<List<StoredChange>> ReadByRevisionAsync(Connection connection, string prefix, long first, long last)
     {
         List<StoredChange> changes = [];

@@ -3,9 +3,9 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
-/// Injects failures into system calls that the simulation tests do not cover: mmap, sockets, child processes, and the calls of a
-/// restore. One run fails the first invocation of a system call, the next run fails the second, and so on up to
-/// QUORATE_FAILING_CALLS (1 by default).
+/// Injects failures into system calls that the simulation tests do not cover: those for mmap, sockets, child processes and
+/// restoring a snapshot. The first run makes the first invocation of a system call fail, the second run the second invocation,
+/// and so on. QUORATE_FAILING_CALLS sets the maximum number of runs per system call (1 by default).
 /// </summary>
 [Interop]
 public sealed class FailingSystemCallTests(ITestOutputHelper output)
@@ -115,7 +115,7 @@ public sealed class FailingSystemCallTests(ITestOutputHelper output)
             });
     }
 
-    /// <param name="file">Limits failures of mmap and execve to this file, so that the .NET runtime can still start.</param>
+    /// <param name="file">If set, mmap and execve fail only for this file, so that the .NET runtime can still start.</param>
     private async Task TryEachAsync(string executable, string? file, string[] faults, Func<FailingProgram, Task> check)
     {
         int most = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_FAILING_CALLS"), out int given) ? given : 1;

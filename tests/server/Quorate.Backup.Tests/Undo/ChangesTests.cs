@@ -23,7 +23,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public async Task A_large_revision_is_summarized_across_all_its_watch_fragments()
+    public async Task The_summary_of_a_revision_counts_all_its_events_even_if_the_watch_response_is_fragmented()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync(("max-request-bytes", "2000"));
         string padding = new('k', 1500);
@@ -63,7 +63,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public void Revision_times_from_a_lagging_member_are_corrected_by_those_of_the_other_members()
+    public void If_one_member_lags_the_time_of_a_revision_is_taken_from_the_other_members()
     {
         var times = new RevisionTimes([(100, 10), (900, 50)], [(110, 10), (200, 30), (800, 50)], [(700, 30), (801, 50)], []);
         var time = DateTimeOffset.FromUnixTimeSeconds(500);
@@ -72,7 +72,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public void A_clock_that_briefly_jumped_ahead_does_not_hide_later_revision_times()
+    public void Looking_up_a_revision_by_time_ignores_a_timestamp_from_a_clock_that_briefly_jumped_ahead()
     {
         var times = new RevisionTimes([(100, 10), (9000, 20), (110, 30), (200, 40)]);
         Assert.Equal(30, times.Before(DateTimeOffset.FromUnixTimeSeconds(150)));

@@ -8,7 +8,7 @@ namespace Quorate.Backup.Tests.Undo;
 public sealed class UndoTests
 {
     [Fact]
-    public async Task Undo_restores_the_prefix_and_the_printed_command_reverts_the_undo()
+    public async Task Undo_restores_the_keys_under_a_prefix_and_prints_a_command_that_reverts_the_undo()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         string output = await etcd.OutputAsync("undo", "/p/", "--revision=5", "--yes");
@@ -87,7 +87,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task An_interrupted_undo_continues_with_the_printed_command()
+    public async Task An_undo_that_fails_midway_prints_a_command_that_completes_it()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         long good = await etcd.PutManyAsync(300);

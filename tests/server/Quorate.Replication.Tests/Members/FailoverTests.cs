@@ -8,8 +8,8 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class FailoverTests
 {
     /// <param name="order">
-    /// The indexes of the followers, in the order in which they notice that the leader has stopped. At each space, the cluster
-    /// runs until it is idle.
+    /// One digit per follower, in the order in which the followers notice that the leader has stopped. A space lets the cluster
+    /// run until it is idle before the next follower notices.
     /// </param>
     [Theory]
     [InlineData(3, "01")]
@@ -106,7 +106,7 @@ public sealed class FailoverTests
     [InlineData(3, 1, true)]
     [InlineData(5, 2, true)]
     [InlineData(3, 2, false)]
-    public void False_reports_of_a_stopped_leader_cause_no_election_if_they_come_from_a_minority_or_pre_vote_is_off(
+    public void Followers_that_wrongly_suspect_the_leader_cause_no_election_if_they_are_a_minority_or_pre_vote_is_off(
         int size, int reporters,
         bool hasPreVote)
     {
@@ -124,13 +124,14 @@ public sealed class FailoverTests
     }
 
     /// <summary>
-    /// A follower campaigns early when it sees the leader stop. After the election timeout, that follower must yield to any
-    /// rival: the rival now campaigns on its own timer and will not give up, so competing could split the votes.
+    /// A follower that sees the leader stop becomes an early candidate: it campaigns before its election timeout. Once that
+    /// timeout has passed, it must yield to any rival. By then the rival's own election timer has fired, so the rival will not
+    /// give up, and competing with it could split the vote.
     /// </summary>
     [Theory]
     [InlineData(3)]
     [InlineData(5)]
-    public void A_follower_that_campaigned_before_its_election_timeout_later_grants_a_pre_vote_to_a_rival_with_a_lower_id(
+    public void After_its_election_timeout_an_early_candidate_grants_a_pre_vote_to_a_rival_with_a_lower_id(
         int size)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(size);

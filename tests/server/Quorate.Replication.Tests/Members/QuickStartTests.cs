@@ -36,7 +36,7 @@ public sealed class QuickStartTests
     }
 
     [Fact]
-    public void A_restart_loads_the_key_index_file_even_after_a_compaction_to_a_revision_newer_than_the_file()
+    public void A_restart_loads_the_key_index_file_even_after_a_recent_compaction()
     {
         _cluster.Put(_machine, "key", "1");
         _cluster.Put(_machine, "key", "2");

@@ -68,7 +68,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// <summary>Whether the member ignores requests for its member list, although it is connected.</summary>
     public bool IgnoresQuestions { get; set; }
 
-    /// <summary>If set, transforms each hash that this member reports to its peers.</summary>
+    /// <summary>If set, transforms each HashKV result that this member reports to its peers.</summary>
     public Func<Mvcc.KeyHash, Mvcc.KeyHash?>? ReportedHash { get; set; }
 
     public Func<MemberOptions, MemberOptions> Adjust { get; set; } = options => options;
@@ -262,7 +262,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         }
     }
 
-    /// <summary>Whether this member's responses to the learner promotions that it has carried out never arrive.</summary>
+    /// <summary>If true, this member carries out requests to promote a learner, but its responses are lost.</summary>
     public bool LosesPromotionResponses { get; set; }
 
     public Task StopAsync() => Task.CompletedTask;

@@ -3,8 +3,8 @@ using Quorate.Replication.Queues;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// A worker is one of a member's loops, such as the apply loop. Each worker has its own thread, but short work runs directly on
-/// the thread that would wake the worker.
+/// A worker is one of a member's loops, such as the apply loop. Each worker has its own thread, but short work runs inline, that
+/// is, on the thread that would otherwise wake the worker.
 /// </summary>
 public sealed class WorkerTests
 {
@@ -36,7 +36,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void Work_queued_while_the_worker_runs_on_the_waking_thread_is_not_lost()
+    public void Work_queued_while_the_worker_runs_inline_is_not_lost()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -51,7 +51,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void A_timer_set_while_the_worker_runs_on_the_waking_thread_fires_without_another_wake_up()
+    public void A_timer_set_while_the_worker_runs_inline_fires_without_another_wake_up()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -65,7 +65,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void An_exception_in_work_that_runs_on_the_waking_thread_stops_the_worker()
+    public void An_exception_in_work_that_runs_inline_stops_the_worker()
     {
         var loop = new Loop { CanBeShort = true };
         Exception? failure = null;

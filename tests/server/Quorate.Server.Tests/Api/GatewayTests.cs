@@ -67,7 +67,7 @@ public sealed class GatewayTests : IAsyncLifetime
         "a")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":1,"sort_order":"NO_SUCH_ORDER","revision":null} trailing""", "a")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":"1.0","revision":"-0","max_mod_revision":"1e2"}""", "a")]
-    public async Task Requests_may_use_any_JSON_spelling_of_names_numbers_and_enums(string json, string expected)
+    public async Task Requests_may_use_camel_or_snake_case_quoted_numbers_and_numeric_enums(string json, string expected)
     {
         await PostAsync("/v3/kv/put", """{"key":"YQ"}""");
         await PostAsync("/v3beta/kv/put", """{"key":"Yg"}""");
@@ -323,7 +323,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Records the most bytes written between two flushes. A flush is where the server waits for a slow client.
+    /// Records the largest number of bytes written between two flushes. The server waits for a slow client only when it flushes.
     /// </summary>
     private sealed class PieceStream : MemoryStream
     {

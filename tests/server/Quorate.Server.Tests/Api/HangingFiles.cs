@@ -3,7 +3,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Server.Tests.Api;
 
 /// <summary>
-/// The local file system, except that syncs of the WAL block between <see cref="Hang"/> and <see cref="Recover"/>.
+/// The local file system, except that syncing a WAL file hangs from a call of <see cref="Hang"/> until a call of
+/// <see cref="Recover"/>.
 /// </summary>
 internal sealed class HangingFiles : IFileSystem
 {

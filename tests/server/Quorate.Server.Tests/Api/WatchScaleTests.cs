@@ -5,7 +5,7 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Watches with many watchers, and with watchers that read too slowly (spec 02 §7.2).</summary>
+/// <summary>Tests the Watch service with many watchers, and with watchers that read too slowly (spec 02 §7.2).</summary>
 public sealed class WatchScaleTests : IAsyncLifetime
 {
     private TestServer _server = null!;

@@ -6,8 +6,8 @@ namespace Quorate.Server.Tests.Hosting;
 public sealed class PublicTypeTests
 {
     /// <summary>
-    /// All public types not listed here are hidden with EditorBrowsable. They are public only because an earlier release exposed
-    /// them, or because two assemblies share them.
+    /// Every public type that this test does not list must be hidden with EditorBrowsable. Such types are public only because an
+    /// earlier release exposed them, or because two assemblies share them.
     /// </summary>
     [Fact]
     public void IntelliSense_offers_only_the_types_for_embedding_a_server()

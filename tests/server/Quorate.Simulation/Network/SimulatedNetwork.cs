@@ -101,7 +101,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         IsCut(from, to) || IsCut(to, from) ? null : _endpoints.GetValueOrDefault(to);
 
     /// <param name="history">
-    /// Identifies the cluster creation, restore or forced recovery that the sender's data comes from.
+    /// Identifies the origin of the sender's data. Creating, restoring or force-recovering a cluster starts a new history.
     /// </param>
     /// <param name="mayDouble">
     /// Whether the message may be duplicated. False for a proposal, which a real connection never delivers twice.
@@ -131,7 +131,8 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     }
 
     /// <summary>
-    /// Calls back once, after the transfer time of a message, with the receiver's transport, or with null if the message is lost.
+    /// Simulates the transfer of a message, then calls the callback once. Its argument is the receiver's transport, or null if
+    /// the message was lost.
     /// </summary>
     internal void Deliver(int from, int to, int bytes, Action<SimulatedTransport?> arrive)
     {

@@ -11,12 +11,12 @@ public sealed class Trace(Scheduler scheduler, TextWriter? output, Timeline? tim
     /// <summary>Whether the trace is printed. It then includes the members' log messages.</summary>
     public bool IsWritten => output is not null;
 
-    /// <summary>Receives the events for a picture; null if no picture is wanted.</summary>
+    /// <summary>Collects the events for an SVG timeline of the run; null if none was requested.</summary>
     public Timeline? Timeline => timeline;
 
     public ulong Hash { get; private set; } = 14695981039346656037;
 
-    /// <summary>The newest lines.</summary>
+    /// <summary>The most recent lines of the trace.</summary>
     public IReadOnlyCollection<string> Last => _last;
 
     public void Write(int machine, string line)

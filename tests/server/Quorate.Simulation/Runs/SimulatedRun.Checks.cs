@@ -33,8 +33,8 @@ public sealed partial class SimulatedRun
         Truth.Expect(rests, "after the faults the cluster does not come to rest: "
             + string.Join("; ", _cluster.Machines.Select(machine => machine.ToString())));
 
-        // Give removed members time to learn of their removal and shut down. A member that knows no current member never learns
-        // of it: it was removed before it received any entry, or was cut off while all other members were replaced.
+        // Give removed members time to learn of their removal and shut down. Exempt are those that have no current member to ask:
+        // they were removed before they received any entry, or were cut off while all other members were replaced.
         ulong?[] current = [.. Members().Select(machine => machine.Id)];
         Truth.Expect(_cluster.RunUntil(() => !_cluster.Machines.Except(Members()).Any(machine =>
                 machine.IsUp && machine.Id is not null && CanLearnOfRemoval(machine.Member)), s_convergenceTimeout),
@@ -56,7 +56,7 @@ public sealed partial class SimulatedRun
                 _cluster.RunUntil(() => call.IsCompleted || machine.IsGone, TimeSpan.FromSeconds(20));
             }
 
-            // The machine need not answer if an earlier request to remove its member has taken effect in the meantime.
+            // A member need not answer if a delayed request has removed it from the cluster in the meantime.
             Truth.Expect(_cluster.Answered > before || machine.IsGone || !Members().Contains(machine),
                 $"after the faults machine {machine.Number} answers nobody");
         }

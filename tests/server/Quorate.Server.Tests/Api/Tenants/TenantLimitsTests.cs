@@ -108,7 +108,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_put_with_ignore_value_is_charged_for_the_previous_value_even_if_the_put_of_that_value_is_still_pending()
+    public void A_put_with_ignore_value_is_charged_for_the_previous_value_even_if_that_value_is_not_yet_applied()
     {
         Set("bytes=2500:/a/");
         InternalRaftRequest Again() => new() { Put = new PutRequest { Key = Bytes("/a/k"), IgnoreValue = true } };
@@ -119,7 +119,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_transaction_is_charged_for_the_puts_of_its_larger_branch_at_any_depth_but_not_for_deletes()
+    public void A_transaction_is_charged_only_for_the_puts_in_its_larger_branch_including_nested_puts()
     {
         static RequestOp Op(string key) => new() { RequestPut = Put(key).Put };
         InternalRaftRequest Txn() => new()
@@ -175,7 +175,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void Limits_and_the_usage_of_prefixes_survive_a_crash()
+    public void The_limit_and_the_measured_usage_of_a_prefix_survive_a_crash()
     {
         Set("bytes=2000:/a/");
         Assert.Equal([true, true], [Passes(Put("/a/k")), Passes(Put("/a/k"))]);
