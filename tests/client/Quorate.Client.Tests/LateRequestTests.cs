@@ -55,7 +55,7 @@ public sealed class LateRequestTests : MemberTests
     }
 
     [Fact]
-    public async Task A_resumed_session_keeps_a_lock_that_was_acquired_after_a_failed_attempt()
+    public async Task A_resumed_session_still_owns_its_lock_even_if_the_first_lock_request_was_held_up_in_the_network()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();
@@ -84,7 +84,7 @@ public sealed class LateRequestTests : MemberTests
     }
 
     [Fact]
-    public async Task A_late_update_of_a_registration_does_not_replace_a_newer_one()
+    public async Task A_delayed_update_of_a_service_registration_does_not_replace_a_newer_value()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();

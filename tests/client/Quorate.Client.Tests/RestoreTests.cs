@@ -1,8 +1,8 @@
 namespace Quorate.Client.Tests;
 
 /// <summary>
-/// A restored cluster has the same id as before, but a different history. The tests imitate a restore by switching a relay to a
-/// second member.
+/// A restored cluster has the same id as before, but different data and revisions. To imitate a restore, the tests connect the
+/// client through a proxy, and then point the proxy at another server.
 /// </summary>
 public sealed class RestoreTests : MemberTests
 {
@@ -87,7 +87,7 @@ public sealed class RestoreTests : MemberTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task If_a_restore_brings_back_the_key_of_a_released_lock_the_lock_can_be_acquired_with_a_new_key(
+    public async Task A_released_lock_can_be_acquired_again_even_if_a_restore_brings_back_its_old_key(
         bool isSameSession)
     {
         await using var relay = new Relay(Server.Endpoint);
@@ -111,7 +111,7 @@ public sealed class RestoreTests : MemberTests
     }
 
     [Fact]
-    public async Task A_registration_rewrites_its_key_when_a_restore_brings_back_an_older_value()
+    public async Task A_service_registration_rewrites_its_key_when_a_restore_brings_back_an_older_value()
     {
         await using var relay = new Relay(Server.Endpoint);
         await using var client = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });

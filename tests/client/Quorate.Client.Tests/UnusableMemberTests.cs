@@ -60,7 +60,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task The_retry_of_a_write_rejected_for_lack_of_a_leader_avoids_a_member_that_hangs()
+    public async Task A_write_that_failed_with_no_leader_is_not_retried_on_an_unresponsive_member()
     {
         FakeMember electing = new() { HasLeader = false }, hung = new() { Hangs = true };
         await using FakeServer first = await electing.StartAsync(), second = await hung.StartAsync();

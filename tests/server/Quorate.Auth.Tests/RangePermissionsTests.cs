@@ -71,13 +71,17 @@ public sealed class RangePermissionsTests
         Assert.False(permissions.MayWrite(Range("a")));
     }
 
+    /// <summary>
+    /// The result depends on how the permissions are sorted. etcd 3.7 sorts those with the same start key by their range end, and
+    /// earlier versions do not.
+    /// </summary>
     [Theory]
     [InlineData("b", "d", "c", false, true)]
     [InlineData("b", "\0", "c", false, true)]
     [InlineData("d", "c", "b", false, false)]
     [InlineData("b", "d", "d", true, true)]
     [InlineData("d", "b", "\0", true, false)]
-    public void The_permission_check_for_an_empty_range_differs_in_etcd_3_7_which_also_sorts_permissions_by_range_end(
+    public void The_permission_check_for_an_empty_range_follows_the_etcd_version(
         string first, string second,
         string third, bool from37, bool before37)
     {

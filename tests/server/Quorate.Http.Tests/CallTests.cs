@@ -64,7 +64,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task Hundreds_of_requests_whose_headers_all_come_before_their_data_are_answered()
+    public async Task A_client_may_open_hundreds_of_streams_before_it_sends_any_request_body()
     {
         const uint End = 2400;
         await BeginAsync();
@@ -134,7 +134,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task Streams_whose_handlers_read_no_requests_do_not_use_up_the_flow_control_window_of_the_connection()
+    public async Task Request_data_that_no_handler_reads_does_not_exhaust_the_flow_control_window_of_the_connection()
     {
         const int Piece = 16_384;
         byte[] message = Message(new PutRequest { Value = ByteString.CopyFrom(new byte[Piece - 8]) });
@@ -214,8 +214,8 @@ public sealed class CallTests : CallTestBase
             await CallAsync(stream, Get, new RangeRequest { Limit = 1000 });
         }
 
-        // The Put response fits into the flow control window of 10 bytes. The blocked Get response of stream 9 completes after a
-        // WINDOW_UPDATE.
+        // All Get responses are now blocked by the flow control window of 10 bytes, but a Put response is small enough to pass.
+        // Then a WINDOW_UPDATE unblocks one of the Get responses (stream 9).
         await CallAsync((2 * Slow) + 1, Put, new PutRequest());
         Assert.Contains(StatusOk, await TrailersAsync((2 * Slow) + 1));
         await SendAsync(FrameType.WindowUpdate, 0, 9, 0, 0, 4, 0);

@@ -220,7 +220,8 @@ public sealed class CrashReplayTests
         }
 
         /// <summary>
-        /// Asserts that the key index and each key's lease are the same as after rebuilding them from all database rows.
+        /// Rebuilds the key index and the mapping of keys to leases from all database rows, and asserts that the store's own
+        /// index and mapping are the same.
         /// </summary>
         public void CompareWithAllRows(string name)
         {

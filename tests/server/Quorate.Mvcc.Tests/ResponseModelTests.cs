@@ -11,8 +11,9 @@ using SortTarget = Quorate.Protocol.RangeRequest.Types.SortTarget;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// Compares the responses to random transactions with those of a plain dictionary. Responses load their data lazily, so each is
-/// read late: after further writes, a commit, and a switch to a newer read transaction.
+/// Runs random transactions against the store and against a dictionary as a model, and compares the responses. The store's
+/// responses load their data lazily. The test therefore reads each response only after further writes, a commit, and a switch to
+/// a newer read transaction.
 /// </summary>
 public sealed class ResponseModelTests : IDisposable
 {

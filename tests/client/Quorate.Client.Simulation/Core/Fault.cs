@@ -10,7 +10,7 @@ internal enum Fault
     /// <summary>A member executes a request, but the response never arrives.</summary>
     LostAnswers,
 
-    /// <summary>The connections of a program break. Requests that it has sent may still arrive.</summary>
+    /// <summary>The connections of a client program break. Requests that it has already sent may still arrive.</summary>
     BrokenConnections,
 
     /// <summary>
@@ -18,7 +18,7 @@ internal enum Fault
     /// </summary>
     SilentLinks,
 
-    /// <summary>For a while, all connections of a program are refused.</summary>
+    /// <summary>For a while, every connection attempt of a client program is refused.</summary>
     RefusedConnections,
     PausedMember,
     KilledMember,
@@ -31,7 +31,9 @@ internal enum Fault
     QuotaAlarm,
     Restore,
 
-    /// <summary>A configuration value in etcd is set to malformed text, so that the program's change handler throws.</summary>
+    /// <summary>
+    /// A configuration value in etcd is set to malformed text, so that a client program throws when it handles the change.
+    /// </summary>
     MistypedSetting,
 
     /// <summary>

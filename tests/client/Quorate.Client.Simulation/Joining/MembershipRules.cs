@@ -11,8 +11,8 @@ namespace Quorate.Client.Simulation.Joining;
 internal sealed class MembershipRules
 {
     /// <summary>
-    /// The time that members get to notice a failure. The safety check of a membership change ignores failures that happened less
-    /// than this time before the change.
+    /// How long the cluster may take to notice that a member has failed. When this class checks whether a membership change was
+    /// safe, it ignores failures within this period before the change.
     /// </summary>
     private static readonly TimeSpan s_timeToNotice = TimeSpan.FromSeconds(1);
 
@@ -75,7 +75,10 @@ internal sealed class MembershipRules
         }
     }
 
-    /// <summary>Allows a voter that still has its data to be removed while the given condition holds.</summary>
+    /// <summary>
+    /// Normally, removing a voter that still has its data fails the run. This method permits the removal as long as the given
+    /// condition is true.
+    /// </summary>
     public void AllowRemoval(ulong id, Func<bool> condition) => _mayBeRemoved[id] = condition;
 
     private static bool HasMajority(IReadOnlyList<ulong> voters, Func<ulong, bool> counts) =>

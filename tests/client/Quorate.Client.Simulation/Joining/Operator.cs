@@ -52,7 +52,8 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
 
         for (int tasks = _random.Pick(0, 1, 1, 2); tasks > 0 && !nemesis.HasEnded; tasks--)
         {
-            // Often wait until all initial members are voters. Otherwise there may be only one voter, which cannot be removed.
+            // In 60% of the cases, first wait until all initial members are voters. Without the wait, the cluster may still have
+            // only one voter, and the last voter cannot be removed.
             for (bool waits = _random.Chance(0.6); waits && !nemesis.HasEnded && rules.Voters.Count < site.Founders.Count;)
             {
                 await World.SleepAsync(s_pause, stop);
@@ -91,7 +92,8 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
         Machine machine = _random.Pick(site.Founders);
         if (site.MayFound && machine is { IsUp: true, Joiner: { } joiner })
         {
-            // Count the request as pending until the member has answered or crashed, and has written its first files.
+            // Count the request as pending until the member has answered or crashed. The loop sleeps at least once, which gives
+            // the member time to write its first files.
             int incarnation = machine.Incarnation;
             site.OpenFoundings++;
             Task request = joiner.FoundAsync(joiner.Describe().Run, site.UsesCommonUrl ? site.Hosts.Count : 0);
@@ -134,7 +136,8 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
         Begin($"replacing {(isDead ? "dead" : "live")} {old.Name} by {successor.Name}, name {keepsName}, URL {givesUrl}", old);
         ulong id = old.Id!.Value;
 
-        // Until the new member is a voter, the old one may be removed only if it has appeared to be dead.
+        // The old member may be removed once the new member is a voter. An earlier removal is allowed only if a fault may have
+        // made the old member look dead to its peers.
         TimeSpan start = World.Now;
         bool hasSuccessor = false;
         rules.AllowRemoval(id, () => hasSuccessor || nemesis.WasDisturbedSince(old, start));

@@ -4,8 +4,8 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// Checks mutual exclusion. A lock holder must be notified before it loses its key. A later notification is allowed only if an
-/// operator has removed the key, by deleting it, revoking its lease or restoring a backup.
+/// Checks mutual exclusion: the client library must tell a holder that its lock is lost before the lock's key disappears. It may
+/// do so afterwards only if an operator deleted the key, revoked its lease or restored a backup.
 /// </summary>
 internal sealed class Holders
 {
@@ -31,8 +31,8 @@ internal sealed class Holders
     public int Count { get; private set; }
 
     /// <summary>
-    /// Holds a lock until the given task ends or the lock is reported lost. If the lock's key has been deleted, always waits for
-    /// that report.
+    /// Holds a lock until <paramref name="work"/> ends or the client library signals that the lock is lost. If the lock's key has
+    /// been deleted, waits for that signal even after the work has ended.
     /// </summary>
     public async Task HoldAsync(Holding holding, Task work)
     {

@@ -20,7 +20,8 @@ public static class Page
     private static BlockContext Current => s_current.Value ?? throw new InvalidOperationException("no code block is running");
 
     /// <summary>
-    /// Runs a code block with its own cluster. If the code adds services to the host, the host is started and stopped afterwards.
+    /// Runs a code block from the documentation against a new cluster. If the block registers services with the .NET generic
+    /// host, that host is then started and stopped.
     /// </summary>
     /// <param name="run">Runs the code. Its argument is a client URL of the cluster.</param>
     /// <param name="configure">Prepares the host; null if there is nothing to prepare.</param>

@@ -51,7 +51,7 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     [Interop]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Each_user_gets_the_same_authorization_result_as_from_Go_etcd(bool hasWebTokens)
+    public async Task Quorate_and_Go_etcd_allow_and_reject_the_same_requests_for_each_user(bool hasWebTokens)
     {
         PatchRules rules = await PatchRules.OfAsync("next");
         using var secret = new SecretFile();
@@ -80,15 +80,16 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Pairs every user with every request. AuthDisable comes at the end, and succeeds only for the last user, root.
+    /// Pairs every user with every request. The AuthDisable requests come last. Only the final one, which is sent by root,
+    /// succeeds.
     /// </summary>
     private static IEnumerable<(string Caller, (string Method, IMessage Request, Right Right) Row)> Calls() =>
         s_callers.SelectMany(caller => RightsTable.Rows.Select(row => (caller, row)))
             .Concat(s_callers.Select(caller => (caller, RightsTable.Last)));
 
     /// <summary>
-    /// Whether a difference is expected: it is listed in docs/compatibility.md, or etcd changed between the tested release
-    /// and 3.7 (spec 03 §1, §6.7).
+    /// Whether Quorate and Go etcd are expected to answer differently. Either docs/compatibility.md lists the difference, or the
+    /// Go etcd release under test behaves differently from etcd 3.7 (spec 03 §1, §6.7).
     /// </summary>
     private static bool IsKnown(string caller, string method, Right right, PatchRules rules, bool hasWebTokens) =>
         method.Split('/')[1] switch

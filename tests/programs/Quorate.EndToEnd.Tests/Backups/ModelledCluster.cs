@@ -156,7 +156,10 @@ internal sealed class ModelledCluster(Random random, Timeline timeline, Action<s
             : ChangeAsync([ClusterState.AuthEnabled], null, () => Client.EnableAuthAsync()));
     }
 
-    /// <param name="removed">Removes from the model all facts about users and roles that contain this text.</param>
+    /// <param name="removed">
+    /// The model describes users and roles as strings, such as "user root has root". Every string that contains this text is
+    /// removed.
+    /// </param>
     private Task ChangeAsync(string[] added, string? removed, Func<Task> call)
     {
         ImmutableSortedSet<string> facts = State.Accounts;

@@ -153,7 +153,9 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         Assert.Empty(BackupCheck.Run(BackupCatalog.Load(_store), maxAge: null, _clock, _ => { }, (_, _, _) => { }));
     }
 
-    /// <summary>Restores to a random point in time, usually a recent one, because the backup deletes old data.</summary>
+    /// <summary>
+    /// Restores to a random point in time. It usually picks a recent one, because older backup files may have been deleted.
+    /// </summary>
     private Restorer.Restored? RestoreAnyMoment(bool keepsRevision = true)
     {
         if (_lastRestore is { } first)
@@ -240,7 +242,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         }
     }
 
-    /// <summary>Kills the backup during one of its next writes to the store.</summary>
+    /// <summary>Kills the backup during one of its next writes to the backup storage.</summary>
     private async Task KillBackupAsync()
     {
         FailStore();

@@ -5,8 +5,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace Quorate.EndToEnd.Tests.Certificates;
 
 /// <summary>
-/// Valid and invalid certificates that cover each validation rule, all for one IP address, and the CA bundle to verify
-/// them.
+/// A set of valid and invalid test certificates for one IP address, and the CA bundle to verify them with. Together they cover
+/// every validation rule.
 /// </summary>
 public sealed class CertificateKinds
 {

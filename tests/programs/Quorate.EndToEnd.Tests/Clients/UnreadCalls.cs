@@ -60,7 +60,10 @@ internal sealed class UnreadCalls : IAsyncDisposable
     /// </summary>
     public ConcurrentQueue<string> Outcomes { get; } = [];
 
-    /// <summary>The number of calls that have an outcome, or whose incomplete request has reached the server.</summary>
+    /// <summary>
+    /// The number of calls that have an outcome, plus the number of calls that have sent all but the last byte of their request
+    /// and deliberately hold that byte back.
+    /// </summary>
     public int Arrived => Outcomes.Count + Volatile.Read(ref _uploaded);
 
     public async ValueTask DisposeAsync()

@@ -100,7 +100,10 @@ public sealed partial class MigrationPageTests : IDisposable
         return blocks;
     }
 
-    /// <summary>Runs a code block, and retries until its output matches. Its exported variables apply to later blocks.</summary>
+    /// <summary>
+    /// Runs a code block of the guide in bash, and repeats it until it succeeds and <paramref name="fits"/> accepts its output.
+    /// Variables that the block exports are also set for later blocks.
+    /// </summary>
     private async Task TypeAsync(string block, Func<string, bool> fits)
     {
         Command last = new(-1, "", "");

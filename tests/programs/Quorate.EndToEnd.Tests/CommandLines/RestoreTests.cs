@@ -90,7 +90,7 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
     }
 
     [Fact]
-    public async Task A_backup_that_lost_its_change_files_still_keeps_and_restores_its_base_snapshot()
+    public async Task A_backup_keeps_and_restores_its_base_snapshot_even_if_all_its_incremental_files_are_lost()
     {
         const int User1 = 10;
         string folder = member.DataDirectory + ".backup";

@@ -4,7 +4,8 @@ using System.Text.RegularExpressions;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// A command from a file in the folder "Typed", with Quorate's expected output if that differs from etcdctl 3.5.
+/// An etcdctl command line from a test file in the folder "Typed". If Quorate's output should differ from that of etcdctl 3.5,
+/// the record also holds the expected output.
 /// </summary>
 /// <param name="Place">The file name and line number.</param>
 /// <param name="Capture">A name for the ID that the command prints. Later lines refer to it as $NAME.</param>

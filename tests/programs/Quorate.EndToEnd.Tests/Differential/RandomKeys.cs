@@ -78,7 +78,8 @@ internal sealed class RandomKeys(Random random, State state)
     }
 
     /// <param name="mayNest">
-    /// Whether to generate nested transactions, prev_kv and leases. etcd 3.5.16 skips their permission checks in a transaction.
+    /// Whether the transaction may use nested transactions, prev_kv and leases. etcd 3.5.16 does not check permissions for these
+    /// three features inside a transaction.
     /// </param>
     public TxnRequest Txn(bool mayNest, int depth = 0)
     {

@@ -16,7 +16,7 @@ internal sealed class RandomSteps
     private readonly PatchRules _rules;
     private readonly bool _asksOurs;
 
-    /// <param name="rules">The rules of the Go etcd release under test.</param>
+    /// <param name="rules">The version-specific behavior of the Go etcd release under test.</param>
     /// <param name="asksOurs">
     /// True for a cluster of Go etcd and Quorate members. Some requests are then only for the Quorate member
     /// (<see cref="Step.IsForOurs"/>), and some leases expire.

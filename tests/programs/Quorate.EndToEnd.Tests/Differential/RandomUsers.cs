@@ -67,8 +67,8 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys, P
                     Options = new UserAddOptions { NoPassword = !hasPassword },
                 }, (side, request, options) => side.Calls.Auth.UserAddAsync(request, options));
             case 1:
-                // Try to delete root only while auth is enabled, so that the deletion is rejected: root is needed later to
-                // disable auth.
+                // The user root must survive, because it has to disable auth later. So try to delete root only while auth is
+                // enabled, when the server rejects the deletion.
                 return Step.Of(caller, new AuthUserDeleteRequest { Name = state.IsAuthOn && random.Next(4) == 0 ? "root" : user },
                     (side, request, options) => side.Calls.Auth.UserDeleteAsync(request, options));
             case 2 when random.Next(3) == 0:

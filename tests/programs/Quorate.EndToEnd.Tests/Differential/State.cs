@@ -21,9 +21,9 @@ internal sealed class State
     public HashSet<long> Recreations { get; } = [];
 
     /// <summary>
-    /// Whether the two servers could disagree on permissions for an empty key range in the next request. etcd 3.7 checks empty
-    /// ranges differently from earlier versions (spec 03 §6.6). Members of one cluster never disagree, because they follow the
-    /// same cluster version.
+    /// Whether Quorate and Go etcd could disagree on the permission check if the next request had an empty key range. etcd 3.7
+    /// checks empty ranges differently from earlier versions (spec 03 §6.6). Always false if both are members of one cluster,
+    /// because they then follow the same cluster version.
     /// </summary>
     public bool DisagreesOnEmptyRanges { get; set; }
 

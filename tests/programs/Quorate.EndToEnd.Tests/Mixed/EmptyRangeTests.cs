@@ -8,8 +8,8 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// A Go etcd member proposes transactions with a put and a delete of an empty range (range_end is not above key). When a Quorate
-/// member applies these transactions, it must allow or deny each one as Go etcd does (spec 03 §6.6).
+/// A Go etcd member proposes transactions that each put a key and delete an empty range (one with range_end ≤ key). When a
+/// Quorate member applies them, its permission check must give the same result as that of Go etcd (spec 03 §6.6).
 /// </summary>
 [Interop]
 public sealed class EmptyRangeTests

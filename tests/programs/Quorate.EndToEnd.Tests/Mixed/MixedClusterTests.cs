@@ -27,7 +27,7 @@ public sealed class MixedClusterTests
     /// <param name="bySnapshot">Whether the new member catches up from a snapshot instead of the log.</param>
     [Theory]
     [MemberData(nameof(Joins))]
-    public async Task A_member_joins_leads_and_leaves_a_cluster_of_the_other_implementation(
+    public async Task A_new_member_joins_becomes_leader_and_leaves_in_a_mixed_cluster_of_Quorate_and_Go_etcd(
         string version, bool oursJoins, bool learner,
         bool bySnapshot)
     {

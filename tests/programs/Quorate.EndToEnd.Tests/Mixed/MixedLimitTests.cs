@@ -9,7 +9,7 @@ public sealed class MixedLimitTests
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task Go_members_replicate_but_do_not_enforce_a_key_count_limit_and_Quorate_counts_their_puts_against_the_limit(
+    public async Task Only_Quorate_members_enforce_a_limit_on_the_number_of_keys_but_puts_through_Go_members_count_too(
         string version)
     {
         await using TestCluster cluster = await MixedClusters.StartAsync(version, Host.Loopbacks(2),

@@ -17,7 +17,7 @@ public sealed class TwoHistoriesTests
     private const string LongTimeout = "--command-timeout=60s";
 
     [Fact]
-    public async Task A_wiped_founding_member_exits_when_its_old_cluster_contacts_it_and_logs_a_working_way_to_rejoin()
+    public async Task A_wiped_initial_member_exits_when_its_old_cluster_contacts_it_and_logs_how_to_rejoin()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember founder = cluster.Members[0];
@@ -42,7 +42,7 @@ public sealed class TwoHistoriesTests
     }
 
     [Fact]
-    public async Task A_returning_member_of_the_old_cluster_does_not_shut_down_a_recreated_cluster_that_already_has_writes()
+    public async Task A_recreated_cluster_with_new_data_keeps_running_when_a_member_of_the_old_cluster_returns()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember founder = cluster.Members[0];
@@ -139,6 +139,10 @@ public sealed class TwoHistoriesTests
         await Ctl.To(cluster.Members[0]).RunAsync("put", "key", "value");
     }
 
+    /// <summary>
+    /// The survivor is the member that is restarted with --force-new-cluster. In one case, its history ID file is deleted before
+    /// that restart. In the other, it is later removed, wiped and added again.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

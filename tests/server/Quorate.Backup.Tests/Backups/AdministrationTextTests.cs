@@ -6,11 +6,11 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.Backup.Tests.Backups;
 
-/// <summary>Tests how a backup restore reports users and roles that could not be restored exactly.</summary>
+/// <summary>Tests the text that describes how users and roles differ between two points in a backup.</summary>
 public sealed class AdministrationTextTests
 {
     [Fact]
-    public void Each_changed_user_or_role_is_reported_once_with_special_characters_escaped()
+    public void The_report_lists_each_changed_user_or_role_once_and_escapes_special_characters()
     {
         var all = new Permission { Key = ByteString.CopyFromUtf8("a\n"), RangeEnd = ByteString.CopyFrom(0) };
         var before = new Administration { AuthRevision = 5 };

@@ -107,7 +107,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_restore_reports_user_changes_that_happened_at_an_unknown_time_while_the_backup_was_stopped()
+    public async Task A_restore_to_a_time_when_the_backup_was_not_running_warns_that_accounts_changed_during_that_gap()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.AddUserAsync("app", "first");
@@ -130,7 +130,7 @@ public sealed class LeasesAndUsersTests
         await member.StopBackupAsync();
         Assert.Equal("", member.Restore(new()).Notes);
 
-        // Simulate a backup that is disconnected from its cluster after saving a key change, but before reading the users again.
+        // Simulate a backup that saves a put, and then loses its connection before it can fetch the list of users again.
         BackupHistory history = member.Catalog.Histories[0];
         var (position, time) = history.ReadEnd();
         var pair = new KeyValue { Key = ByteString.CopyFromUtf8("a"), CreateRevision = 2, ModRevision = 2, Version = 1 };

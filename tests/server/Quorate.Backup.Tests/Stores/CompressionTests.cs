@@ -22,7 +22,7 @@ public sealed class CompressionTests
     }
 
     [Fact]
-    public void Every_flipped_bit_every_truncation_and_an_appended_byte_are_detected()
+    public void Reading_a_compressed_file_detects_any_flipped_bit_truncation_or_appended_byte()
     {
         Store.Write("a", s_text);
         byte[] whole = _files.Files["a.gz"];

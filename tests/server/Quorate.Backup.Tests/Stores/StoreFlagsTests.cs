@@ -4,7 +4,10 @@ using Quorate.Etcdutl.Commands;
 
 namespace Quorate.Backup.Tests.Stores;
 
-/// <summary>Tests how the storage flags affect the files on disk, and reads those files back with "backup extract".</summary>
+/// <summary>
+/// Tests the flags that set a backup's location, compression and encryption. Also tests that "backup extract" can read the
+/// resulting files.
+/// </summary>
 public sealed class StoreFlagsTests : IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("quorate-store-").FullName;
@@ -32,7 +35,7 @@ public sealed class StoreFlagsTests : IDisposable
     }
 
     [Fact]
-    public void Nothing_is_extracted_from_a_damaged_file()
+    public void Extracting_a_damaged_backup_file_fails_and_leaves_no_output_file()
     {
         var files = new MemoryStore();
         var store = new CompressedStore(files, compresses: true);

@@ -38,7 +38,7 @@ internal sealed class Fuzzer : IDisposable
 
     public IReadOnlyDictionary<string, byte[]> Findings => _findings;
 
-    /// <summary>The generated inputs that each produced an outcome that no earlier input had produced.</summary>
+    /// <summary>The generated inputs that led to an outcome not seen before.</summary>
     public List<byte[]> New { get; } = [];
 
     public void Run(long inputs, TimeSpan time)

@@ -51,8 +51,8 @@ public sealed class ReceivedSnapshotTests
     }
 
     /// <summary>
-    /// A crash may lose the entries that follow a snapshot, because the leader sends them again. But keeping those entries and
-    /// losing the snapshot would leave a gap in the Raft log.
+    /// A follower writes a snapshot record and the following entries to its WAL in one write. Losing the entries in a crash is
+    /// harmless, because the leader sends them again. Losing only the snapshot record would leave a gap in the Raft log.
     /// </summary>
     [Theory]
     [InlineData(CrashLoss.Tail)]

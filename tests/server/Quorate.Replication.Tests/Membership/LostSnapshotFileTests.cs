@@ -61,7 +61,7 @@ public sealed class LostSnapshotFileTests
     [InlineData(null, false)]
     [InlineData(ConfChangeType.UpdateNode, false)]
     [InlineData(ConfChangeType.AddNode, true)]
-    public void Without_the_snap_file_a_database_that_lists_a_learner_as_a_voter_is_trusted_only_if_the_WAL_has_the_promotion(
+    public void Without_the_snap_file_a_promotion_recorded_in_the_database_is_trusted_only_if_the_WAL_confirms_it(
         ConfChangeType? later, bool isTrusted)
     {
         Dictionary<ulong, ClusterMember> members =

@@ -12,7 +12,8 @@ using Quorate.Storage.Schema;
 namespace Quorate.Replication.Tests.Membership;
 
 /// <summary>
-/// Members restored from snapshots get the same history id if, and only if, their state and restore options are the same.
+/// A history id tells apart clusters that have the same cluster id but different data. Two restored members must get the same
+/// history id if, and only if, their snapshots hold the same state and they were restored with the same options.
 /// </summary>
 public sealed class RestoredHistoryTests
 {

@@ -94,8 +94,12 @@ public sealed class FalseDivergenceTests
         AssertNoAlarm(cluster);
     }
 
+    /// <summary>
+    /// Two peers are asked for the hash of an earlier compaction. They report the revision of that compaction as their current
+    /// revision.
+    /// </summary>
     [Fact]
-    public void No_alarm_is_raised_if_peers_return_a_past_compaction_hash_with_its_old_revision_as_their_current_revision()
+    public void An_outdated_current_revision_in_a_hash_response_raises_no_alarm()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Compact(5);
@@ -121,7 +125,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void A_cluster_without_Go_etcd_members_requests_no_hashes()
+    public void Members_do_not_ask_each_other_for_HashKV_if_the_cluster_has_no_Go_etcd_member()
     {
         VirtualCluster cluster = MixedClusters.Start("q1 q2 q3");
         int requests = 0;

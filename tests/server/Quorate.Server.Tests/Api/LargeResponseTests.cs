@@ -15,7 +15,7 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Tests that responses which are encoded in pieces equal those that are encoded as whole messages.</summary>
+/// <summary>Tests that encoding a large response in chunks gives the same result as encoding it all at once.</summary>
 public sealed class LargeResponseTests : IDisposable
 {
     private readonly Backend _backend = Backend.Open(new SimulatedDisk(1).Mount(), "/db");

@@ -105,7 +105,7 @@ public sealed class DiscoveryTests
     [InlineData("30s", "1ms", 30, 1)]
     [InlineData("0s", "0s", -0.001, -0.001)]
     [InlineData("2500000h", "2500000h", -0.001, -0.001)]
-    public void Discovery_keepalive_durations_are_raised_to_a_minimum_and_zero_or_a_huge_value_disables_keepalive(
+    public void Discovery_keepalive_flags_are_raised_to_a_minimum_or_disable_keepalive_if_they_are_zero_or_huge(
         string time, string timeout,
         double delay, double limit) =>
         Assert.Equal((TimeSpan.FromSeconds(delay), TimeSpan.FromSeconds(limit)),

@@ -75,7 +75,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Flags_that_etcd_has_removed_are_parsed_as_booleans_and_ignored()
+    public void Flags_that_no_longer_exist_in_etcd_are_ignored_and_do_not_consume_the_next_argument()
     {
         Assert.Equal("m", Parse(["--snapshot", "--v", "--peer-heartbeat-interval=5", "--name=m"]).Name);
         Assert.Equal("\"5\" is not a valid flag", Assert.Throws<OptionsException>(() => Parse(["--snapshot", "5"])).Message);
@@ -321,7 +321,7 @@ public sealed class FlagTests : IDisposable
     [InlineData("experimental-max-concurrent-streams: 5000000000")]
     [InlineData("experimental-max-learners: -1e25")]
     [InlineData("experimental-warning-apply-duration: 99999999999999h")]
-    public void An_invalid_value_under_an_old_config_file_key_is_rejected_with_its_line_number(string line)
+    public void An_invalid_value_of_a_deprecated_setting_in_a_config_file_is_rejected_with_its_line_number(string line)
     {
         File.WriteAllText(_file, line);
         Exception error = Assert.ThrowsAny<Exception>(() => Parse(["--config-file", _file]));

@@ -235,8 +235,8 @@ public sealed partial class Machine
     }
 
     /// <summary>
-    /// Returns whether the slow disk has finished the write of the given simulated thread. Further writes that arrive in the
-    /// meantime complete together with the pending write.
+    /// Simulates a slow disk: returns true once the given simulated thread has waited long enough for its sync. Writes that the
+    /// thread queues while it waits add no further delay.
     /// </summary>
     private bool MaySync(string loop)
     {

@@ -361,8 +361,8 @@ public sealed partial class Machine
             throw new SimulationFailure($"machine {Number} cannot continue: {failure.Message}", failure);
         }
 
-        // No two members may ever have different hashes. Even one mismatch fails the run, because a member would report diverged
-        // data if writes stopped at that revision.
+        // Even a single hash mismatch between members fails the run. If writes stopped at that revision, the mismatch would
+        // persist and a member would report that its data has diverged.
         if (member.Divergence is not { Reason: null, Warnings: [] } || member.Options.Metrics.HashMismatches.Value > 0)
         {
             throw new SimulationFailure($"machine {Number} finds a difference where there is none: "

@@ -25,7 +25,7 @@ public sealed class TimelinePicture(Timeline timeline, int machines, TimeSpan en
 
     private readonly StringBuilder _svg = new();
 
-    /// <param name="detail">The duration at the end of the run for which messages are drawn.</param>
+    /// <param name="detail">The length of the final period of the run, in which every message is drawn.</param>
     public string Draw(TimeSpan detail)
     {
         int overview = 60 + (machines * Lane), height = overview + 110 + (machines * Row);

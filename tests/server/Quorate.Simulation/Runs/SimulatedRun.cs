@@ -14,7 +14,7 @@ public sealed partial class SimulatedRun
     private readonly FailingCall? _failing;
 
     /// <summary>
-    /// The number of clients created for the faults at the end of a run. Each client needs its own number to write unique values.
+    /// Counts the clients that <c>ExpectWrite</c> has created, so that each gets its own number and writes unique values.
     /// </summary>
     private int _lastClients;
 

@@ -23,7 +23,7 @@ public sealed class VirtualClock(Scheduler scheduler, double rate, TimeSpan offs
     /// <summary>Shifts the wall clock. The monotonic timestamps are not affected.</summary>
     public void Jump(TimeSpan by) => _jump += by;
 
-    /// <summary>Converts a duration on this clock to virtual time.</summary>
+    /// <summary>Converts a duration on this machine's drifting clock to the global time of the simulation.</summary>
     public TimeSpan ToVirtual(TimeSpan local) => local / rate;
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)

@@ -155,7 +155,8 @@ public sealed class DamageTests
             File.WriteAllBytes(path, damaged);
             try
             {
-                // A flip goes unnoticed only in the unused bits of the varint that holds the 32-bit checksum.
+                // A flipped bit goes unnoticed only if it is unused: the 32-bit checksum is stored as a varint, which has spare
+                // bits.
                 Assert.Equal((7UL, 2UL), (snapshots.Load(path).Metadata.Index, snapshots.Load(path).Metadata.Term));
                 unnoticed++;
             }

@@ -55,7 +55,7 @@ public sealed class DatabaseCrashes
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_crash_while_a_mapped_database_is_replaced_leaves_the_new_file_under_its_temporary_or_final_name(
+    public void A_crash_during_the_replacement_of_a_memory_mapped_database_does_not_lose_the_new_file(
         bool isLikeWindows)
     {
         var disk = new SimulatedDisk(6) { IsLikeWindows = isLikeWindows };

@@ -6,8 +6,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Storage.Tests.Files;
 
 /// <summary>
-/// Quorate frees the space of a deleted file gradually, by truncating it in steps. Tests that this happens only if this process
-/// deleted the file, and no other hard link or open handle can still read it.
+/// Quorate frees the space of a deleted file gradually, by truncating it in steps. It may do so only if it has deleted the file
+/// itself, and the file has no other hard link or open handle.
 /// </summary>
 [LinuxOnly]
 public sealed class DeletedFileTests : IDisposable
@@ -63,7 +63,7 @@ public sealed class DeletedFileTests : IDisposable
 
     /// <summary>Some FUSE file systems report a link count of zero for every file.</summary>
     [Fact]
-    public async Task A_deleted_file_is_not_truncated_if_its_link_count_was_zero_even_before_the_deletion()
+    public async Task A_deleted_file_is_not_truncated_if_the_file_system_reports_no_link_counts()
     {
         string alias = _directory["alias"];
         File.Delete(_path);
