@@ -2,9 +2,9 @@ namespace Quorate.Replication.Loop;
 
 /// <summary>
 /// Decides how much work of this member may be under way between proposal and apply. The log is one queue, so all of it delays
-/// the next write of every caller. The window grows while recent writes have taken less than twice as long as on an idle log, and
-/// shrinks when one takes longer. So it is small where disks and peers are near, and large where only much work at once keeps
-/// them busy. All sizes are an <see cref="Queues.EntryCost"/>.
+/// the next write of every caller. The window grows while a write takes less than twice as long as on an idle log, and shrinks
+/// otherwise. So it is small where disks and peers are near, and large where only much work at once keeps them busy. All sizes
+/// are an <see cref="Queues.EntryCost"/>.
 /// </summary>
 /// <param name="maxSize">The size that the window never exceeds.</param>
 internal sealed class LogWindow(long maxSize)
@@ -17,8 +17,10 @@ internal sealed class LogWindow(long maxSize)
     /// <summary>About what the log holds while the windows of all members have their smallest size.</summary>
     private const long ThrottledCost = 12 * MinSize;
 
-    private const int SlowRounds = 3;
-    private const int TrustedRounds = 128;
+    /// <summary>So many slow rounds in a row show a slow disk. An overloaded processor often causes a few.</summary>
+    private const int SlowRounds = 8;
+
+    private const int TrustedRounds = 256;
     private const int Smoothing = 8;
 
     /// <summary>The time that a write may wait for others, beyond the one round of writes that it always may wait for.</summary>
@@ -34,12 +36,6 @@ internal sealed class LogWindow(long maxSize)
 
     /// <summary>The lowest latency of the last slow rounds, which stands in for <see cref="_idle"/> for a while.</summary>
     private TimeSpan _throttled;
-
-    /// <summary>The cost of the last slow round.</summary>
-    private long _throttledCost;
-
-    /// <summary>The highest recent latency. It falls a little in each round.</summary>
-    private TimeSpan _peak;
 
     private int _slowRounds;
     private int _trustedRounds;
@@ -58,10 +54,8 @@ internal sealed class LogWindow(long maxSize)
         }
 
         TimeSpan unloaded = Max(Min(_idle, latency), ThrottledLatency(latency, cost));
-        TimeSpan target = (2 * unloaded) + s_allowance;
-        _peak = Max(Min(latency, 4 * target), Max(_peak - (_peak / Smoothing), TimeSpan.FromTicks(1)));
-        double factor = latency > target ? Math.Max(target / latency, 0.5) : Math.Clamp(target / _peak, 1, wasFull ? 2 : 1);
-        Size = Math.Max(MinSize, Math.Min((long)(Size * factor), maxSize));
+        double factor = ((2 * unloaded) + s_allowance) / Max(latency, TimeSpan.FromTicks(1));
+        Size = Math.Max(MinSize, Math.Min((long)(Size * Math.Clamp(factor, 0.5, wasFull ? 2 : 1)), maxSize));
     }
 
     private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
@@ -71,13 +65,10 @@ internal sealed class LogWindow(long maxSize)
     /// <summary>
     /// A log that is never idle does not show that a disk has become slow. So the latency with the smallest windows counts too,
     /// but only for some rounds; then the window shrinks, and it is measured again. It does not count while other members have
-    /// much under way: each would take the queue of the others for a slow disk, and all windows would grow without end. Nor does
-    /// it count once a larger window has brought hardly more throughput: then the time is spent on work, not on waiting.
+    /// much under way: each would take the queue of the others for a slow disk, and all windows would grow without end.
     /// </summary>
     private TimeSpan ThrottledLatency(TimeSpan latency, long cost)
     {
-        bool isInVain = cost >= 2 * _throttledCost && cost * _throttled < 1.5 * _throttledCost * latency;
-        _trustedRounds = isInVain ? 0 : _trustedRounds;
         if (_trustedRounds > 0)
         {
             _trustedRounds--;
@@ -88,7 +79,7 @@ internal sealed class LogWindow(long maxSize)
         _throttled = _slowRounds > 1 ? Min(_throttled, latency) : latency;
         if (_slowRounds == SlowRounds)
         {
-            (_slowRounds, _trustedRounds, _throttledCost) = (0, TrustedRounds, cost);
+            (_slowRounds, _trustedRounds) = (0, TrustedRounds);
         }
 
         return TimeSpan.Zero;

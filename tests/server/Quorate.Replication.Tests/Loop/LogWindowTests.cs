@@ -58,23 +58,16 @@ public sealed class LogWindowTests
     }
 
     [Fact]
-    public void Frequent_short_latency_spikes_do_not_raise_the_limit_on_pending_proposals()
+    public void A_few_slow_writes_in_a_row_are_not_mistaken_for_a_slow_disk()
     {
-        LogWindow window = Windows(1, idleLatency: 1)[0];
-        for (int round = 0; round < 100; round++)
+        // These are the latencies of large values on an overloaded processor, in milliseconds.
+        int[] latencies = [12, 21, 34, 27, 44, 23];
+        LogWindow window = Windows(1, idleLatency: 2)[0];
+        for (int round = 0; round < 60; round++)
         {
-            window.EndRound(TimeSpan.FromMilliseconds(round % 6 == 0 ? 18 : 3), window.Size, wasFull: true);
+            window.EndRound(TimeSpan.FromMilliseconds(latencies[round % latencies.Length]), cost: 500_000, wasFull: true);
             Assert.Equal(LogWindow.MinSize, window.Size);
         }
-    }
-
-    [Fact]
-    public void The_limit_on_pending_proposals_returns_to_its_minimum_if_raising_it_brings_no_more_throughput()
-    {
-        // Simulate an overloaded CPU. At the minimum limit, writes take 25 ms, as on a slow disk. But doubling the limit only
-        // doubles the latency.
-        List<(double Latency, long Cost)> rounds = Flood(Windows(1, idleLatency: 1), 1, 400, rate: LogWindow.MinSize / 25.0);
-        Assert.InRange(rounds.Average(round => round.Latency), 25, 35);
     }
 
     [Fact]
@@ -99,13 +92,13 @@ public sealed class LogWindowTests
     /// <summary>
     /// Simulates members that always propose as many bytes as their LogWindow allows. Times are in milliseconds.
     /// </summary>
-    private static List<(double Latency, long Cost)> Flood(LogWindow[] windows, double fixedTime, int rounds, double rate = Rate)
+    private static List<(double Latency, long Cost)> Flood(LogWindow[] windows, double fixedTime, int rounds)
     {
         var results = new List<(double, long)>();
         for (int round = 0; round < rounds; round++)
         {
             long cost = windows.Sum(window => window.Size);
-            double latency = Math.Max(fixedTime, cost / rate);
+            double latency = Math.Max(fixedTime, cost / Rate);
             Array.ForEach(windows, window => window.EndRound(TimeSpan.FromMilliseconds(latency), cost, wasFull: true));
             results.Add((latency, cost));
         }
