@@ -57,7 +57,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task The_last_frame_of_an_evicted_upload_is_not_mistaken_for_a_new_request()
+    public async Task The_last_frame_of_a_request_that_was_dropped_for_lack_of_memory_does_not_start_a_call()
     {
         Accounts = new Accounts(20_000);
         var method = new SlowToRefuse();
@@ -126,7 +126,7 @@ public sealed class CallMemoryTests : CallTestBase
     {
         await BeginAsync();
         await OpenAsync(1, Deaf);
-        await SendBodyAsync(1, new byte[5000 * GrpcStream.PrefixLength], isLast: false);
+        await SendBodyAsync(1, new byte[5000 * GrpcStreamBase.PrefixLength], isLast: false);
         await PutAsync(3);
         Assert.InRange(Budget.Used, 5000 * 50, Limit);
         await CancelAsync(1);
@@ -267,11 +267,11 @@ public sealed class CallMemoryTests : CallTestBase
         output.Write([1, 0, 0, 0, 0]);
         using (var gzip = new GZipStream(output, CompressionLevel.Optimal))
         {
-            gzip.Write(frame.AsSpan(GrpcStream.PrefixLength));
+            gzip.Write(frame.AsSpan(GrpcStreamBase.PrefixLength));
         }
 
         byte[] compressed = output.ToArray();
-        BinaryPrimitives.WriteInt32BigEndian(compressed.AsSpan(1), compressed.Length - GrpcStream.PrefixLength);
+        BinaryPrimitives.WriteInt32BigEndian(compressed.AsSpan(1), compressed.Length - GrpcStreamBase.PrefixLength);
         return compressed;
     }
 
@@ -287,12 +287,12 @@ public sealed class CallMemoryTests : CallTestBase
 
         public void Restart() => throw new NotSupportedException();
 
-        public override void Start(GrpcStream stream, ReadOnlySpan<byte> frame) =>
+        public override void Start(GrpcStreamBase stream, ReadOnlySpan<byte> frame) =>
             _ = stream.RespondAsync(this, CancellationToken.None);
 
-        public override void RefuseForMemory(GrpcStream stream) => throw new NotSupportedException();
+        public override void RefuseForMemory(GrpcStreamBase stream) => throw new NotSupportedException();
 
-        public override void RefuseTooLarge(GrpcStream stream, long size) => throw new NotSupportedException();
+        public override void RefuseTooLarge(GrpcStreamBase stream, long size) => throw new NotSupportedException();
     }
 
     /// <summary>
@@ -307,14 +307,14 @@ public sealed class CallMemoryTests : CallTestBase
 
         public override int MaxFrame => Limit;
 
-        public override void Start(GrpcStream stream, ReadOnlySpan<byte> frame)
+        public override void Start(GrpcStreamBase stream, ReadOnlySpan<byte> frame)
         {
             Starts++;
             stream.End();
         }
 
-        public override void RefuseForMemory(GrpcStream stream) => Refusals++;
+        public override void RefuseForMemory(GrpcStreamBase stream) => Refusals++;
 
-        public override void RefuseTooLarge(GrpcStream stream, long size) => throw new NotSupportedException();
+        public override void RefuseTooLarge(GrpcStreamBase stream, long size) => throw new NotSupportedException();
     }
 }

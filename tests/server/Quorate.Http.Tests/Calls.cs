@@ -44,7 +44,7 @@ internal sealed class Calls : CallObserver
     private readonly List<TaskCompletionSource> _waiting = [];
     private int _gets;
 
-    public Calls() => _dispatcher = new GrpcDispatcher(new RpcMethod[]
+    public Calls() => _dispatcher = new GrpcDispatcher(new ObservedGrpcMethod[]
     {
         new MessageMethod<PutRequest, DeleteRangeResponse>(Put, PutRequest.Parser.ParseFrom, (request, _) =>
             Task.FromResult(new DeleteRangeResponse { Deleted = request.Value.Length }), this),
@@ -134,7 +134,7 @@ internal sealed class Calls : CallObserver
     /// <summary>Encodes a message with its gRPC length prefix.</summary>
     public static byte[] Message(IMessage message)
     {
-        byte[] bytes = message.ToByteArray(), prefix = new byte[GrpcStream.PrefixLength];
+        byte[] bytes = message.ToByteArray(), prefix = new byte[GrpcStreamBase.PrefixLength];
         BinaryPrimitives.WriteInt32BigEndian(prefix.AsSpan(1), bytes.Length);
         return [.. prefix, .. bytes];
     }

@@ -75,7 +75,7 @@ public sealed class SimulatedDisk(int seed)
         return copy;
     }
 
-    /// <summary>Frees the memory of a copy. The copy and its mappings must not be used afterwards.</summary>
+    /// <summary>Frees the memory of a copied disk. The disk and its memory-mapped files are unusable afterwards.</summary>
     public void Discard() => _origin?.Free();
 
     /// <summary>Crashes the machine after the given number of further operations.</summary>

@@ -20,27 +20,27 @@ internal abstract class GrpcMethod
     /// client.
     /// </summary>
     /// <param name="frame">The message with its prefix; valid only during the call. Empty if the method is a stream.</param>
-    public abstract void Start(GrpcStream stream, ReadOnlySpan<byte> frame);
+    public abstract void Start(GrpcStreamBase stream, ReadOnlySpan<byte> frame);
 
     /// <summary>Like <see cref="Start"/>, for a request that has arrived in several pieces.</summary>
     /// <param name="frame">The message with its prefix, in <see cref="PooledBytes"/> that now belong to the method.</param>
-    public virtual void StartAssembled(GrpcStream stream, ArraySegment<byte> frame) => Start(stream, frame);
+    public virtual void StartAssembled(GrpcStreamBase stream, ArraySegment<byte> frame) => Start(stream, frame);
 
     /// <summary>Handles a message of a stream. The same rules apply as for <see cref="StartAssembled"/>.</summary>
     /// <param name="unread">The number of bytes by which to reopen the client's window once the message is read.</param>
-    public virtual void Receive(GrpcStream stream, ArraySegment<byte> frame, int unread) =>
+    public virtual void Receive(GrpcStreamBase stream, ArraySegment<byte> frame, int unread) =>
         throw new NotSupportedException("there is one request only");
 
     /// <summary>Called when the client has ended its side of a stream.</summary>
     /// <param name="isWhole">False if the stream ended in the middle of a message.</param>
-    public virtual void EndRequests(GrpcStream stream, bool isWhole) =>
+    public virtual void EndRequests(GrpcStreamBase stream, bool isWhole) =>
         throw new NotSupportedException("there is one request only");
 
     /// <summary>
     /// Called when the server shuts down. Ends calls that have no end of their own, so that their clients connect to another
     /// member. Other calls may finish.
     /// </summary>
-    public virtual void Shutdown(GrpcStream stream)
+    public virtual void Shutdown(GrpcStreamBase stream)
     {
     }
 
@@ -48,8 +48,8 @@ internal abstract class GrpcMethod
     /// Refuses a request that exceeds <see cref="MaxFrame"/>, according to its prefix or to the bytes that arrived.
     /// </summary>
     /// <param name="size">The size of the message without its prefix, in bytes.</param>
-    public abstract void RefuseTooLarge(GrpcStream stream, long size);
+    public abstract void RefuseTooLarge(GrpcStreamBase stream, long size);
 
     /// <summary>Refuses a call or its next request because memory is short. Any thread may call this.</summary>
-    public abstract void RefuseForMemory(GrpcStream stream);
+    public abstract void RefuseForMemory(GrpcStreamBase stream);
 }

@@ -6,7 +6,7 @@ namespace Quorate.Http.Http2;
 
 /// <summary>A stream of an HTTP/2 connection: one request and its response (RFC 9113 §5.1).</summary>
 internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHead head, long sendWindow)
-    : GrpcStream(head, connection.Accounts.ChargesOf(head.Token))
+    : GrpcStreamBase(head, connection.Accounts.ChargesOf(head.Token))
 {
     /// <summary>Created on first use, by the call or by its abort. A compare-and-swap decides whose source counts.</summary>
     private CancellationTokenSource? _aborted;

@@ -9,7 +9,7 @@ namespace Quorate.Http.Http2;
 internal sealed class ResponseWriter(
     Lock gate, FrameWriter writer, StreamTable streams, ResponseScheduler scheduler, FrameSender sender)
 {
-    /// <inheritdoc cref="GrpcStream.TryRespond"/>
+    /// <inheritdoc cref="GrpcStreamBase.TryRespond"/>
     public bool TryRespond(Http2Stream stream, ReadOnlySpan<byte> message)
     {
         lock (gate)
@@ -34,7 +34,7 @@ internal sealed class ResponseWriter(
         return true;
     }
 
-    /// <inheritdoc cref="GrpcStream.TrySend"/>
+    /// <inheritdoc cref="GrpcStreamBase.TrySend"/>
     public bool TrySend(Http2Stream stream, ReadOnlySpan<byte> message, bool hasMore)
     {
         lock (gate)

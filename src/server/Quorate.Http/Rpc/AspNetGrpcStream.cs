@@ -9,7 +9,7 @@ using Quorate.Http.Http2;
 namespace Quorate.Http.Rpc;
 
 /// <summary>A gRPC call that arrived through ASP.NET. This happens if a program hosts a member in its own web server.</summary>
-internal sealed class AspNetGrpcStream : GrpcStream
+internal sealed class AspNetGrpcStream : GrpcStreamBase
 {
     private const int PieceSize = 16 * 1024;
 

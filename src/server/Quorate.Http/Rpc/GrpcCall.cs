@@ -20,7 +20,7 @@ internal sealed class GrpcCall : ClientCall
     private Dictionary<object, object>? _state;
     private Metadata? _headers;
 
-    public GrpcCall(GrpcStream stream, string path, CallObserver observer)
+    public GrpcCall(GrpcStreamBase stream, string path, CallObserver observer)
         : base(stream.Account, CallHead.Of(stream.Head).Timeout)
     {
         Stream = stream;
@@ -31,7 +31,7 @@ internal sealed class GrpcCall : ClientCall
         stream.ResponseHead = _head.ResponseFields;
     }
 
-    public GrpcStream Stream { get; }
+    public GrpcStreamBase Stream { get; }
 
     /// <summary>The request and the response message, for the log; null until they exist.</summary>
     public object? Request { get; set; }

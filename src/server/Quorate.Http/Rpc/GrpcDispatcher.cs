@@ -10,9 +10,9 @@ namespace Quorate.Http.Rpc;
 /// Finds the method of a gRPC call by its path, and refuses invalid calls. It uses a table of exact paths, because ASP.NET's
 /// routing would take longer than the rest of the way to the method.
 /// </summary>
-internal sealed class GrpcDispatcher(IReadOnlyDictionary<string, RpcMethod> methods)
+internal sealed class GrpcDispatcher(IReadOnlyDictionary<string, ObservedGrpcMethod> methods)
 {
-    private readonly FrozenDictionary<string, RpcMethod> _methods = methods.ToFrozenDictionary(StringComparer.Ordinal);
+    private readonly FrozenDictionary<string, ObservedGrpcMethod> _methods = methods.ToFrozenDictionary(StringComparer.Ordinal);
 
     /// <summary>Returns the method that handles a call. For an invalid call, it is one that sends an error.</summary>
     public GrpcMethod Find(RequestHead head)
@@ -35,7 +35,7 @@ internal sealed class GrpcDispatcher(IReadOnlyDictionary<string, RpcMethod> meth
             return Refuse(StatusCode.Internal, $"malformed grpc-timeout: {error}", StatusCodes.Status400BadRequest);
         }
 
-        if (!_methods.TryGetValue(head.Path, out RpcMethod? method))
+        if (!_methods.TryGetValue(head.Path, out ObservedGrpcMethod? method))
         {
             return Refuse(StatusCode.Unimplemented, UnknownText(head.Path));
         }

@@ -8,7 +8,7 @@ namespace Quorate.Http.Rpc;
 /// <summary>The prefix before each gRPC message: a compression flag and the length.</summary>
 internal static class MessagePrefix
 {
-    public const int Length = GrpcStream.PrefixLength;
+    public const int Length = GrpcStreamBase.PrefixLength;
 
     public static void Write(Span<byte> frame, int size, bool isCompressed = false)
     {

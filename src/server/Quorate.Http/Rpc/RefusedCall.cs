@@ -13,7 +13,7 @@ internal sealed class RefusedCall(Status status, int httpStatus = 200, params Ke
 
     public override bool IsStream => true;
 
-    public override void Start(GrpcStream stream, ReadOnlySpan<byte> frame) => stream.End(httpStatus,
+    public override void Start(GrpcStreamBase stream, ReadOnlySpan<byte> frame) => stream.End(httpStatus,
     [
         new("content-type", CallHead.ResponseType(stream.Head.Find("content-type"))),
         new("grpc-status", ((int)status.StatusCode).ToString(CultureInfo.InvariantCulture)),
@@ -21,19 +21,19 @@ internal sealed class RefusedCall(Status status, int httpStatus = 200, params Ke
         .. fields,
     ]);
 
-    public override void Receive(GrpcStream stream, ArraySegment<byte> frame, int unread)
+    public override void Receive(GrpcStreamBase stream, ArraySegment<byte> frame, int unread)
     {
         // Ignore the rest of the request: the error was already sent.
     }
 
-    public override void EndRequests(GrpcStream stream, bool isWhole)
+    public override void EndRequests(GrpcStreamBase stream, bool isWhole)
     {
         // Ignore the rest of the request: the error was already sent.
     }
 
-    public override void RefuseForMemory(GrpcStream stream) => Start(stream, default);
+    public override void RefuseForMemory(GrpcStreamBase stream) => Start(stream, default);
 
-    public override void RefuseTooLarge(GrpcStream stream, long size)
+    public override void RefuseTooLarge(GrpcStreamBase stream, long size)
     {
         // Ignore the rest of the request: the error was already sent.
     }

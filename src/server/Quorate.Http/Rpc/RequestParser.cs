@@ -28,7 +28,7 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
         size = message.Length;
         if (frame[0] == 0)
         {
-            return size <= GrpcStream.SmallRequest && PartsOf(message) <= FewParts ? Parse(message, call) : null;
+            return size <= GrpcStreamBase.SmallRequest && PartsOf(message) <= FewParts ? Parse(message, call) : null;
         }
 
         return size <= MessageCompression.StepSize ? TryParseCompressed(message, call, out size) : null;

@@ -12,7 +12,7 @@ namespace Quorate.Http.Rpc;
 /// <remarks>A response that is an <see cref="IBody"/>, with its prefix, waits for the client without a copy.</remarks>
 internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageReader<TRequest> reader,
     DuplexStreamingServerMethod<TRequest, TResponse> handler, Func<TResponse, int> sizeOf, Action<TResponse, Memory<byte>> write,
-    CallObserver observer) : RpcMethod(path, observer)
+    CallObserver observer) : ObservedGrpcMethod(path, observer)
     where TRequest : class
     where TResponse : class
 {
@@ -23,7 +23,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
 
     public override bool IsStream => true;
 
-    public override void Start(GrpcStream stream, ReadOnlySpan<byte> frame)
+    public override void Start(GrpcStreamBase stream, ReadOnlySpan<byte> frame)
     {
         var call = new GrpcCall(stream, Path, Observer);
         var requests = new RequestQueue<TRequest>(call, _parser);
@@ -43,13 +43,13 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
         }
     }
 
-    public override void Receive(GrpcStream stream, ArraySegment<byte> frame, int unread) =>
+    public override void Receive(GrpcStreamBase stream, ArraySegment<byte> frame, int unread) =>
         ((RequestQueue<TRequest>)stream.State!).Add(frame, unread);
 
-    public override void EndRequests(GrpcStream stream, bool isWhole) => ((RequestQueue<TRequest>)stream.State!).End(
+    public override void EndRequests(GrpcStreamBase stream, bool isWhole) => ((RequestQueue<TRequest>)stream.State!).End(
         isWhole ? null : new RpcException(new Status(StatusCode.Internal, "unexpected EOF")));
 
-    public override void Shutdown(GrpcStream stream)
+    public override void Shutdown(GrpcStreamBase stream)
     {
         if (Observer.StoppedStatus is { } status)
         {
@@ -57,7 +57,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
         }
     }
 
-    protected override void Refuse(GrpcStream stream, Status error)
+    protected override void Refuse(GrpcStreamBase stream, Status error)
     {
         if (stream.State is RequestQueue<TRequest> requests)
         {
@@ -101,7 +101,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
             return Task.CompletedTask;
         }
 
-        if (size > GrpcStream.SmallResponse && response is IBody body)
+        if (size > GrpcStreamBase.SmallResponse && response is IBody body)
         {
             OutputBuffer.Return(frame);
             return call.SendAsync(body, cancellation);

@@ -9,7 +9,7 @@ namespace Quorate.Http.Rpc;
 /// queues. A handler with much work must take turns for it.
 /// </summary>
 internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TRequest> reader, CallObserver observer)
-    : RpcMethod(path, observer)
+    : ObservedGrpcMethod(path, observer)
     where TRequest : class
 {
     /// <summary>The maximum size in bytes of responses that are encoded on the stack.</summary>
@@ -17,7 +17,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
 
     private readonly RequestParser<TRequest> _parser = new(reader, observer, "error unmarshalling request");
 
-    public override void Start(GrpcStream stream, ReadOnlySpan<byte> frame)
+    public override void Start(GrpcStreamBase stream, ReadOnlySpan<byte> frame)
     {
         if (StartIfSmall(stream, frame) is { } call)
         {
@@ -25,7 +25,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
         }
     }
 
-    public override void StartAssembled(GrpcStream stream, ArraySegment<byte> frame)
+    public override void StartAssembled(GrpcStreamBase stream, ArraySegment<byte> frame)
     {
         if (StartIfSmall(stream, frame) is { } call)
         {
@@ -46,7 +46,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
     /// <summary>
     /// Starts or refuses a call. Returns it if its request is so large that it is not parsed yet; otherwise null.
     /// </summary>
-    private GrpcCall? StartIfSmall(GrpcStream stream, ReadOnlySpan<byte> frame)
+    private GrpcCall? StartIfSmall(GrpcStreamBase stream, ReadOnlySpan<byte> frame)
     {
         var call = new GrpcCall(stream, Path, Observer);
         Status status = call.Begin();

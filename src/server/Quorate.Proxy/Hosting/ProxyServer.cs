@@ -117,12 +117,12 @@ internal sealed class ProxyServer : IAsyncDisposable
     }
 
     /// <param name="log">The log for calls; null to log none.</param>
-    private MethodTable MakeMethods(EtcdLog? log)
+    private GrpcMethodTable MakeMethods(EtcdLog? log)
     {
         var upstream = new Upstream(Keys, _accounts);
         var cache = new RangeCache(_metrics, _accounts.Create(), TimeProvider.System);
         var leader = new LeaderGuard(_client);
-        var methods = new MethodTable(method => new ProxyCallObserver(method, _maxRequestBytes, log));
+        var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, _maxRequestBytes, log));
         KV.BindService(methods, new KvProxy(upstream, cache));
         Watch.BindService(methods, new WatchProxy(upstream, new SharedWatches(_metrics), leader));
         Lease.BindService(methods, new LeaseProxy(upstream, _renewing, cache, leader));

@@ -215,19 +215,20 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public Task CatchUpAsync(CancellationToken cancellation) => _reads.CatchUpAsync(cancellation);
 
     public Task<ClusterMember> AddMemberAsync(IReadOnlyList<string> peerUrls, bool isLearner, CancellationToken cancellation) =>
-        _parts.Membership.AddAsync(peerUrls, isLearner, cancellation);
+        _parts.MembershipRequests.AddAsync(peerUrls, isLearner, cancellation);
 
-    public Task RemoveMemberAsync(ulong id, CancellationToken cancellation) => _parts.Membership.RemoveAsync(id, cancellation);
+    public Task RemoveMemberAsync(ulong id, CancellationToken cancellation) =>
+        _parts.MembershipRequests.RemoveAsync(id, cancellation);
 
     public Task UpdateMemberAsync(ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
-        _parts.Membership.UpdateAsync(id, peerUrls, cancellation);
+        _parts.MembershipRequests.UpdateAsync(id, peerUrls, cancellation);
 
     public Task PromoteMemberAsync(ulong id, string? token, CancellationToken cancellation) =>
-        _parts.Membership.PromoteAsync(id, token, cancellation);
+        _parts.MembershipRequests.PromoteAsync(id, token, cancellation);
 
     /// <summary>Promotes a learner on the leader, if the learner has caught up (spec 03 §3.5).</summary>
     public Task PromoteLocalAsync(ulong id, CancellationToken cancellation) =>
-        _parts.Membership.PromoteLocalAsync(id, cancellation);
+        _parts.MembershipRequests.PromoteLocalAsync(id, cancellation);
 
     public Task MoveLeaderAsync(ulong target, CancellationToken cancellation) =>
         _parts.Leadership.MoveLeaderAsync(target, cancellation);

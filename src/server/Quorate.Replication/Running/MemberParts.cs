@@ -27,7 +27,7 @@ internal sealed class MemberParts
 
     public required ReadBarrier Reads { get; init; }
 
-    public required MembershipChanges Membership { get; init; }
+    public required MembershipRequests MembershipRequests { get; init; }
 
     public required LeadershipTransfer Leadership { get; init; }
 

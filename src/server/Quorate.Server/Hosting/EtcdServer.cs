@@ -78,7 +78,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
     /// the cluster do not allow it.
     /// </summary>
     public static Task<EtcdServer> StartAsync(EtcdOptions options, EtcdLog log, CancellationToken cancellation = default) =>
-        new ServerStart(log).RunAsync(options, cancellation);
+        new EtcdServerStarter(log).RunAsync(options, cancellation);
 
     /// <summary>Starts a member inside another program, and returns when it serves clients.</summary>
     /// <exception cref="ArgumentException">A flag has an unknown name or an invalid value.</exception>
@@ -92,7 +92,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
         CancellationToken cancellation)
     {
         EtcdOptions flags = options.ToFlags();
-        var start = new ServerStart(options.OpenLog())
+        var start = new EtcdServerStarter(options.OpenLog())
         {
             LeaseTime = options.LeaseTime,
             PortsBound = portsBound,

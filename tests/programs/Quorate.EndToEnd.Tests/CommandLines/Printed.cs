@@ -68,7 +68,7 @@ public sealed partial record Printed(string Output, string Error, int ExitCode)
         text = Version().Replace(text, "3.5.x");
         if (text.Contains("+--", StringComparison.Ordinal) && Loose().IsMatch(text))
         {
-            // Remove the padding of tables, because column widths depend on the replaced values.
+            // Remove the padding of tables, because column widths vary with the times, sizes and hashes in them.
             text = Blanks().Replace(Rule().Replace(text, "-"), " ");
             text = Cell().Replace(text, "| N ");
         }

@@ -25,7 +25,7 @@ internal sealed class Http2Target : Target
 
     public Http2Target()
     {
-        var methods = new MethodTable(_ => _observer);
+        var methods = new GrpcMethodTable(_ => _observer);
         methods.Replace(new MessageMethod<PutRequest, PutResponse>("/p", PutRequest.Parser.ParseFrom, (_, _) =>
             Task.FromResult(new PutResponse()), _observer));
         methods.Replace(new StreamMethod<PutRequest, PutRequest>("/s", PutRequest.Parser.ParseFrom,

@@ -244,7 +244,8 @@ public sealed class FlagTests : IDisposable
         "http://127.0.0.1:1,http://127.0.0.1:2")]
     [InlineData("initial-cluster: [a=http://127.0.0.1:1, b=http://127.0.0.1:2]", "initial-cluster",
         "a=http://127.0.0.1:1,b=http://127.0.0.1:2")]
-    public void A_config_file_accepts_every_unambiguous_spelling_of_a_value(string line, string name, string expected)
+    public void A_config_file_accepts_quoted_and_unquoted_values_and_both_YAML_and_comma_separated_lists(
+        string line, string name, string expected)
     {
         File.WriteAllText(_file, line);
         Assert.Equal(expected, Parse(["--config-file", _file]).Text(name));

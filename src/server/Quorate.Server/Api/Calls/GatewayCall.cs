@@ -99,7 +99,7 @@ internal sealed class GatewayCall : ClientCall
         // The HTTP/2 server counts its output by itself.
         long size = output is not ResponseBody && output.CanGetUnflushedBytes ? output.UnflushedBytes : 0;
         Task flushing = output.FlushAsync(cancellation).AsTask();
-        using Reservation? held = flushing.IsCompleted || size <= GrpcStream.SmallResponse ? null : ReserveOutput();
+        using Reservation? held = flushing.IsCompleted || size <= GrpcStreamBase.SmallResponse ? null : ReserveOutput();
         if (held?.TryAdd(size) == false)
         {
             _http.Abort();

@@ -223,7 +223,7 @@ internal sealed class JsonGateway
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler) =>
             Add(method, series => method.Name is "Range" or "Put" or "DeleteRange" or "Txn"
-                ? new KvGatewayMethod<TRequest, TResponse>(method, services.Keys, series, metrics)
+                ? new KvGatewayMethod<TRequest, TResponse>(method, services.Kv, series, metrics)
                 : new UnaryGatewayMethod<TRequest, TResponse>(method, handler!, series, metrics));
 
         public override void AddMethod<TRequest, TResponse>(

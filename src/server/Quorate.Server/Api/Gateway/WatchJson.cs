@@ -10,7 +10,8 @@ namespace Quorate.Server.Api.Gateway;
 /// Writes a response of a watch as JSON. Its pieces are so small that they need no memory from the budget, so a shortage does
 /// not end the stream.
 /// </summary>
-internal sealed class WatchJson(Utf8JsonWriter writer, WatchFrame frame) : PiecewiseJson(writer, GrpcStream.SmallResponse - 768)
+internal sealed class WatchJson(Utf8JsonWriter writer, WatchFrame frame)
+    : PiecewiseJson(writer, GrpcStreamBase.SmallResponse - 768)
 {
     protected override Lock.Scope Enter() => frame.Previous is null ? default : frame.Previous.Enter();
 

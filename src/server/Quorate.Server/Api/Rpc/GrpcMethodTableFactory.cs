@@ -19,19 +19,19 @@ internal static class GrpcMethodTableFactory
     private const string KeepAlive = "/etcdserverpb.Lease/LeaseKeepAlive";
     private const string Watch = "/etcdserverpb.Watch/Watch";
 
-    public static MethodTable Make(GrpcServices services, ServiceContext context, MemberMetrics metrics)
+    public static GrpcMethodTable Make(GrpcServices services, ServiceContext context, MemberMetrics metrics)
     {
         Dictionary<string, MemberCallObserver> observers = [];
-        var table = new MethodTable(method =>
+        var table = new GrpcMethodTable(method =>
             services.Offers(method) ? observers[method.FullName] = new MemberCallObserver(method, metrics, context) : null);
         services.Bind(table);
-        table.Replace(new RangeMethod(Range, services.Keys, observers[Range]));
-        table.Replace(new WriteMethod<PutRequest>(
-            Put, PutRequest.Parser.ParseFrom, services.Keys.Put, observers[Put], context));
-        table.Replace(new WriteMethod<DeleteRangeRequest>(
-            DeleteRange, DeleteRangeRequest.Parser.ParseFrom, services.Keys.DeleteRange, observers[DeleteRange], context));
-        table.Replace(new WriteMethod<TxnRequest>(
-            Txn, TxnRequest.Parser.ParseFrom, services.Keys.Txn, observers[Txn], context));
+        table.Replace(new KvRangeMethod(Range, services.Kv, observers[Range]));
+        table.Replace(new KvWriteMethod<PutRequest>(
+            Put, PutRequest.Parser.ParseFrom, services.Kv.Put, observers[Put], context));
+        table.Replace(new KvWriteMethod<DeleteRangeRequest>(
+            DeleteRange, DeleteRangeRequest.Parser.ParseFrom, services.Kv.DeleteRange, observers[DeleteRange], context));
+        table.Replace(new KvWriteMethod<TxnRequest>(
+            Txn, TxnRequest.Parser.ParseFrom, services.Kv.Txn, observers[Txn], context));
         table.Replace(new StreamMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
             KeepAlive, LeaseKeepAliveRequest.Parser.ParseFrom, services.Leases.LeaseKeepAlive,
             response => response.CalculateSize(), (response, memory) => response.WriteTo(memory.Span), observers[KeepAlive]));

@@ -10,7 +10,7 @@ internal sealed class GrpcServices(ServiceContext services)
 {
     public HealthService Health { get; } = new(services);
 
-    public KvService Keys { get; } = new(services);
+    public KvService Kv { get; } = new(services);
 
     public WatchService Watches { get; } = new(services);
 
@@ -28,7 +28,7 @@ internal sealed class GrpcServices(ServiceContext services)
     public void Bind(ServiceBinderBase to)
     {
         var binder = new ErrorTranslation(to);
-        KV.BindService(binder, Keys);
+        KV.BindService(binder, Kv);
         Watch.BindService(binder, Watches);
         Lease.BindService(binder, Leases);
         Cluster.BindService(binder, new ClusterService(services));

@@ -64,7 +64,7 @@ internal static class ErrorRows
             "auth: authentication failed, password was given for no password user",
             "bcrypt: password length exceeds 72 bytes",
         ]),
-        (nameof(ErrorTableTests.Using_an_outdated_JWT_or_logging_in_without_a_JWT_signing_key_returns_etcds_errors),
+        (nameof(ErrorTableTests.A_JWT_from_before_a_role_change_and_a_login_without_a_signing_key_get_etcds_errors),
         [
             "etcdserver: revision of auth store is old",
             "auth: token signing attempted with verify-only key",

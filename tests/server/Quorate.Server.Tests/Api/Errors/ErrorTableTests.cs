@@ -161,7 +161,7 @@ public sealed class ErrorTableTests
 
     [Fact]
     [NotUnderWine]
-    public async Task Using_an_outdated_JWT_or_logging_in_without_a_JWT_signing_key_returns_etcds_errors()
+    public async Task A_JWT_from_before_a_role_change_and_a_login_without_a_signing_key_get_etcds_errors()
     {
         DirectoryInfo directory = Directory.CreateTempSubdirectory("quorate-tokens-");
         using var pair = RSA.Create(2048);

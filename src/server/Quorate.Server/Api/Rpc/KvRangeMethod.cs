@@ -8,7 +8,7 @@ using Quorate.Server.Api.Services;
 namespace Quorate.Server.Api.Rpc;
 
 /// <summary>The gRPC method Range.</summary>
-internal sealed class RangeMethod(string path, KvService service, CallObserver observer)
+internal sealed class KvRangeMethod(string path, KvService service, CallObserver observer)
     : UnaryMethod<RangeRequest>(path, RangeRequest.Parser.ParseFrom, observer)
 {
     protected override async ValueTask AnswerAsync(RangeRequest request, GrpcCall call)

@@ -18,7 +18,7 @@ using Quorate.Storage.Wal;
 namespace Quorate.Server.Hosting;
 
 /// <summary>The steps from the flags to an <see cref="EtcdServer"/> that serves clients.</summary>
-internal sealed class ServerStart(EtcdLog log)
+internal sealed class EtcdServerStarter(EtcdLog log)
 {
     /// <inheritdoc cref="Joiner.SpentId"/>
     private ulong _spentId;

@@ -9,7 +9,7 @@ namespace Quorate.Http.Rpc;
 internal delegate T MessageReader<out T>(ReadOnlySpan<byte> bytes);
 
 /// <summary>A gRPC method that reads requests from HTTP/2 frames and writes responses into them directly.</summary>
-internal abstract class RpcMethod(string path, CallObserver observer) : GrpcMethod
+internal abstract class ObservedGrpcMethod(string path, CallObserver observer) : GrpcMethod
 {
     public override int MaxFrame => MessagePrefix.Length + observer.MaxReceiveBytes;
 
@@ -19,13 +19,13 @@ internal abstract class RpcMethod(string path, CallObserver observer) : GrpcMeth
 
     protected CallObserver Observer => observer;
 
-    public sealed override void RefuseTooLarge(GrpcStream stream, long size) =>
+    public sealed override void RefuseTooLarge(GrpcStreamBase stream, long size) =>
         Refuse(stream, MessagePrefix.TooLarge(size, observer.MaxReceiveBytes));
 
-    public sealed override void RefuseForMemory(GrpcStream stream) => Refuse(stream, Shortage.Status);
+    public sealed override void RefuseForMemory(GrpcStreamBase stream) => Refuse(stream, Shortage.Status);
 
     /// <summary>Ends a call that has not started with an error.</summary>
-    protected virtual void Refuse(GrpcStream stream, Status error)
+    protected virtual void Refuse(GrpcStreamBase stream, Status error)
     {
         var call = new GrpcCall(stream, path, observer);
         Status status = call.Begin();

@@ -6,7 +6,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Adds, removes, updates and promotes members at an operator's request (spec 03 §3).</summary>
-internal sealed class MembershipChanges(MemberContext local, ClusterStore cluster, Proposer proposer, ReadBarrier reads)
+internal sealed class MembershipRequests(MemberContext local, ClusterStore cluster, Proposer proposer, ReadBarrier reads)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;

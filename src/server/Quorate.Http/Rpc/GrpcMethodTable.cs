@@ -6,11 +6,11 @@ namespace Quorate.Http.Rpc;
 
 /// <summary>The gRPC methods by path. Services add their methods when they are bound to this table.</summary>
 /// <param name="observe">Returns the observer of a method's calls; null if the method must not be available.</param>
-internal sealed class MethodTable(Func<IMethod, CallObserver?> observe) : ServiceBinderBase
+internal sealed class GrpcMethodTable(Func<IMethod, CallObserver?> observe) : ServiceBinderBase
 {
-    private readonly Dictionary<string, RpcMethod> _methods = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, ObservedGrpcMethod> _methods = new(StringComparer.Ordinal);
 
-    public IReadOnlyDictionary<string, RpcMethod> Methods => _methods;
+    public IReadOnlyDictionary<string, ObservedGrpcMethod> Methods => _methods;
 
     public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method,
         UnaryServerMethod<TRequest, TResponse>? handler)
@@ -53,7 +53,7 @@ internal sealed class MethodTable(Func<IMethod, CallObserver?> observe) : Servic
     }
 
     /// <summary>Adds a method, and replaces an existing one with the same path.</summary>
-    public void Replace(RpcMethod method) => _methods[method.Path] = method;
+    public void Replace(ObservedGrpcMethod method) => _methods[method.Path] = method;
 
     private static StreamMethod<TRequest, TResponse> StreamOf<TRequest, TResponse>(Method<TRequest, TResponse> method,
         DuplexStreamingServerMethod<TRequest, TResponse> handler, CallObserver observer)

@@ -10,7 +10,7 @@ namespace Quorate.Server.Api.Rpc;
 /// <summary>
 /// The gRPC methods Put, DeleteRange and Txn. It offers <see cref="KvService"/> a callback for the response, which saves a task.
 /// </summary>
-internal sealed class WriteMethod<TRequest>(
+internal sealed class KvWriteMethod<TRequest>(
     string path,
     MessageReader<TRequest> reader,
     WriteHandler<TRequest> handler,
@@ -88,7 +88,7 @@ internal sealed class WriteMethod<TRequest>(
         }
     }
 
-    private sealed class Callback(WriteMethod<TRequest> method, GrpcCall call, ServiceContext context)
+    private sealed class Callback(KvWriteMethod<TRequest> method, GrpcCall call, ServiceContext context)
         : WriteCallback(context, call)
     {
         private readonly GrpcCall _call = call;
