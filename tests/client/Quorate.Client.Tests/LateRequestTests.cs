@@ -55,7 +55,7 @@ public sealed class LateRequestTests : MemberTests
     }
 
     [Fact]
-    public async Task A_resumed_session_still_owns_its_lock_even_if_the_first_lock_request_was_held_up_in_the_network()
+    public async Task A_session_resumed_by_another_client_still_owns_its_lock_even_if_an_earlier_lock_request_was_delayed()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();
@@ -69,7 +69,7 @@ public sealed class LateRequestTests : MemberTests
     }
 
     [Fact]
-    public async Task A_delayed_update_of_the_leaders_value_does_not_replace_a_newer_one()
+    public async Task A_delayed_proclaim_request_of_an_election_leader_does_not_overwrite_a_newer_value()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();
@@ -106,7 +106,7 @@ public sealed class LateRequestTests : MemberTests
     }
 
     [Fact]
-    public async Task A_semaphore_is_acquired_with_a_single_key_even_if_the_response_to_its_put_is_lost()
+    public async Task Acquiring_a_semaphore_creates_only_one_key_even_if_the_response_to_the_put_is_lost()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();

@@ -87,7 +87,7 @@ public sealed class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task An_abandoned_session_is_resumed_by_another_client()
+    public async Task After_Abandon_another_client_can_resume_the_session_by_its_lease_id_and_keeps_its_lock()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient one = member.Connect(), other = member.Connect();

@@ -75,7 +75,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_dead_member_given_by_id_can_be_replaced_at_its_own_peer_URL_and_repeating_the_call_changes_nothing()
+    public void A_dead_member_can_be_replaced_by_one_with_the_same_peer_URL_and_repeating_the_call_changes_nothing()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsRunning = false;
@@ -91,7 +91,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void Without_new_peer_URLs_a_dead_member_is_removed_and_its_replacement_adds_itself()
+    public void Replacing_a_dead_member_without_giving_peer_URLs_removes_it_and_lets_the_new_member_join_by_itself()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsRunning = false;
@@ -200,7 +200,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_name_that_two_members_share_is_rejected_as_ambiguous()
+    public void Replacing_a_member_by_name_is_rejected_if_two_members_have_that_name()
     {
         var cluster = new ModelCluster(3);
         cluster[2].Name = "m3";
@@ -256,7 +256,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_voter_with_a_stalled_disk_counts_as_down_unless_the_leader_is_stalled_too()
+    public void A_follower_with_a_stalled_disk_counts_as_down_unless_the_disk_of_the_leader_is_stalled_too()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsStalled = true;
@@ -301,7 +301,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void WaitForMemberAsync_keeps_waiting_while_the_cluster_has_no_quorum_without_the_new_member()
+    public void WaitForMemberAsync_keeps_waiting_while_the_cluster_lacks_a_quorum_because_the_new_member_has_not_started()
     {
         var cluster = new ModelCluster(1);
         using EtcdClient client = cluster.Connect(1);
@@ -317,7 +317,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [Theory]
     [InlineData(false, "Running 0 0, Running 0 30, Running 0 0, Silent  , Silent  ", 0)]
     [InlineData(true, "Running 0 0, Running 0 30, Running 0 0, Connected 20 , Down 60000 ", 1)]
-    public void The_cluster_health_report_uses_what_members_report_about_each_other(
+    public void The_cluster_health_report_shows_the_lag_of_each_member_and_when_its_peers_last_heard_from_it(
         bool tellsContacts, string members, int tolerance)
     {
         var cluster = new ModelCluster(5) { TellsContacts = tellsContacts };

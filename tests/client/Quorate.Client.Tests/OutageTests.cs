@@ -4,7 +4,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Recovery from outages that are longer than a lease, and the log messages about them.</summary>
+/// <summary>Tests how the client logs, and recovers from, cluster outages that last longer than the TTL of a lease.</summary>
 public sealed class OutageTests
 {
     private static readonly TimeSpan s_ttl = TimeSpan.FromSeconds(1);

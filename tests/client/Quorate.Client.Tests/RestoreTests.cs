@@ -12,7 +12,8 @@ public sealed class RestoreTests : MemberTests
     private static readonly TimeSpan s_ttl = TimeSpan.FromHours(1);
 
     /// <summary>
-    /// The test cases make the restored cluster's revision lower than, equal to, and higher than the cache's revision.
+    /// The three test cases make the restored cluster's revision lower than, equal to, and higher than the revision that the
+    /// client's EtcdCache had before the restore.
     /// </summary>
     [Theory]
     [InlineData(1)]
@@ -69,7 +70,7 @@ public sealed class RestoreTests : MemberTests
     }
 
     [Fact]
-    public async Task LatestAsync_does_not_wait_for_a_revision_that_a_restore_has_undone()
+    public async Task A_linearizable_cache_read_stops_waiting_for_a_revision_that_was_lost_in_a_cluster_restore()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         proxy.SilencesWatches = true;

@@ -31,7 +31,7 @@ public sealed class ServiceDiscoveryTests
         await etcd.Client.DeleteAsync("services/catalog/2");
         await Eventually.HoldsAsync(async () => await FindAsync(resolver, "https+http://catalog") is ["http://10.0.0.1/"]);
 
-        // While the cluster is down, the last known hosts stay in use.
+        // While the etcd cluster is down, the service name still resolves to its last known hosts.
         await etcd.StopAsync(0);
         Assert.Single((await FindAsync(resolver, "https+http://catalog")));
     }
@@ -40,7 +40,7 @@ public sealed class ServiceDiscoveryTests
     [InlineData(null)]
     [InlineData("https")]
     [InlineData("http")]
-    public async Task Service_names_and_schemes_resolve_as_with_the_built_in_provider_of_dotnet(string? onlyScheme)
+    public async Task Service_names_and_URL_schemes_resolve_the_same_from_etcd_as_from_dotnet_configuration(string? onlyScheme)
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         IConfiguration configuration = new ConfigurationBuilder().AddInMemoryCollection().Build();

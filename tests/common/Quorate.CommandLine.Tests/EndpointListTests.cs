@@ -28,7 +28,7 @@ public sealed class EndpointListTests
     [InlineData("unix:///run/etcd.sock", "unix:///run/etcd.sock")]
     [InlineData("", "")]
     [NotUnderWine]
-    public void Endpoints_in_common_notations_are_normalized(string typed, string expected) =>
+    public void Parsing_splits_an_endpoint_list_strips_its_quotes_and_normalizes_each_address(string typed, string expected) =>
         Assert.Equal(expected, string.Join(' ', EndpointList.Parse(typed)));
 
     [Theory]

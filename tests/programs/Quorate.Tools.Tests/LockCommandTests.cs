@@ -20,7 +20,7 @@ public sealed class LockCommandTests
     /// lock key that the retry created.
     /// </summary>
     [Fact]
-    public async Task Etcdctl_lock_retries_with_a_conditional_put_and_never_calls_the_lock_service()
+    public async Task Etcdctl_lock_retries_the_transaction_that_creates_its_lock_key_and_never_calls_the_Lock_service()
     {
         (Keys keys, Locks locks) = (new(), new());
         await using FakeServer server = await FakeServer.StartAsync(keys, locks, new Leases());

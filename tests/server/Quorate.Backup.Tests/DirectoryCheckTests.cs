@@ -35,7 +35,7 @@ public sealed class DirectoryCheckTests : IDisposable
     }
 
     [Fact]
-    public void If_the_WAL_and_the_database_list_different_members_the_check_fails_and_names_the_snap_file()
+    public void Without_a_snap_file_the_directory_check_fails_if_the_WAL_and_the_database_list_different_members()
     {
         using (Backend backend = OpenDatabase())
         {

@@ -39,7 +39,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task An_upload_over_the_memory_budget_is_refused_unless_a_caller_that_holds_more_memory_can_be_evicted()
+    public async Task A_request_over_the_memory_budget_is_refused_unless_a_caller_holding_more_memory_can_be_made_to_free_some()
     {
         await BeginAsync();
         for (uint stream = 1; stream <= 5; stream += 2)
@@ -110,7 +110,8 @@ public sealed class CallMemoryTests : CallTestBase
             Assert.Contains(Refused, await TrailersAsync(399));
         }
 
-        // An idle stream might be about to end, so it is evicted only after it has held its memory for MemoryBudget.StallTime.
+        // An idle stream might be about to end. The server therefore takes memory away from such a stream only after the stream
+        // has held it for MemoryBudget.StallTime.
         Assert.False(Accounts.Create().Reserve(evict: null).TryAdd(300_000));
         time.Advance(MemoryBudget.StallTime);
         await BeginAsync();
@@ -142,7 +143,8 @@ public sealed class CallMemoryTests : CallTestBase
         await CallAsync(3, Get, new RangeRequest { Limit = 1_500_000 });
         Assert.Contains(Refused, await TrailersAsync(3));
 
-        // A second caller, which holds less memory, evicts the unsent response of the first caller.
+        // A second caller needs less memory than the first caller holds. To make room, the server drops the first caller's unsent
+        // response.
         await BeginAsync();
         await CallAsync(1, Get, new RangeRequest { Limit = 900_000 });
         Assert.Contains(StatusOk, await TrailersAsync(1));
@@ -296,8 +298,8 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     /// <summary>
-    /// A gRPC method that leaves its stream open when a request is refused for lack of memory. This imitates the moment in a
-    /// real server after another thread has evicted the request, but before that thread has ended the call.
+    /// A gRPC method that leaves its stream open when a request is refused for lack of memory. This imitates a race in a real
+    /// server: another thread has dropped the partly received request to free memory, but has not yet ended the call.
     /// </summary>
     private sealed class SlowToRefuse : GrpcMethod
     {

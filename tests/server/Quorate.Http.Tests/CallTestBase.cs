@@ -18,7 +18,9 @@ public abstract class CallTestBase : IAsyncDisposable
 
     private protected Calls Service { get; } = new();
 
-    /// <summary>Tracks each caller's use of memory and processor time. New connections are charged to these accounts.</summary>
+    /// <summary>
+    /// Tracks each caller's use of memory and processor time. Applies to connections that are opened after it is set.
+    /// </summary>
     private protected Accounts Accounts { get; set; } = new(256 << 20);
 
     /// <summary>The connection that was opened last.</summary>
@@ -90,7 +92,8 @@ public abstract class CallTestBase : IAsyncDisposable
 
             if (frame.Type == FrameType.Headers)
             {
-                // Decode skipped headers too, to keep the HPACK table in sync with the server's.
+                // Decode even the HEADERS frames that the test ignores, to keep the client's HPACK table in sync with the
+                // server's.
                 Fields(frame.Payload);
             }
         }

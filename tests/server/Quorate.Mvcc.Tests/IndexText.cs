@@ -13,7 +13,7 @@ internal static class IndexText
         StoreReading reading = keyspace.BeginRead();
         foreach (KeyEntry entry in reading.Root.Range([], null))
         {
-            // Omit compacted revisions, so that the text is the same however many of them an interrupted compaction has removed.
+            // Omit revisions that compaction removes. The text then does not depend on how far an interrupted compaction got.
             var revisions = new List<Revision>();
             entry.CopyRevisions(long.MaxValue, revisions, out long created, out long version);
             var history = new KeyHistory(entry.Key);

@@ -4,7 +4,7 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Mvcc.Tests;
 
-/// <summary>Tests a store whose database is replaced by a received snapshot while clients read and watch.</summary>
+/// <summary>Tests an MVCC store whose database is replaced by a snapshot from the leader while clients read and watch.</summary>
 public sealed class ReplacedStoreTests : IDisposable
 {
     private const int Keys = 100;

@@ -28,7 +28,7 @@ public sealed class SlowReadTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void A_stalled_response_is_copied_to_memory_after_two_seconds_and_releases_its_read_transaction()
+    public void A_range_response_that_its_client_stops_reading_is_copied_to_memory_after_two_seconds_to_end_its_read_transaction()
     {
         SlowReads reads = Reads(memory: Keys * Length * 2);
         using RangeResult result = Range();

@@ -64,7 +64,7 @@ public sealed class LargeMessagesTests
 
     private sealed class Rentals : EventListener
     {
-        /// <summary>The size in bytes of the largest array that anything in this process has rented.</summary>
+        /// <summary>The size in bytes of the largest array that this process has rented from an ArrayPool.</summary>
         public int Largest { get; private set; }
 
         protected override void OnEventSourceCreated(EventSource eventSource)

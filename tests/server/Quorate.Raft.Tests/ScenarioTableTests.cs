@@ -17,7 +17,7 @@ public sealed partial class ScenarioTableTests
     ];
 
     [Fact]
-    public void Every_scenario_of_the_spec_has_a_test_or_a_reason_why_not()
+    public void Every_Raft_scenario_in_the_spec_has_a_test_or_a_documented_reason_for_having_none()
     {
         var places = new SortedDictionary<string, SortedSet<string>>(StringComparer.Ordinal);
         string table = "";

@@ -3,7 +3,7 @@ namespace Quorate.Simulation.Disks;
 /// <summary>The ways in which a file system call can fail.</summary>
 public enum CallFailure
 {
-    /// <summary>EIO, which any call can return.</summary>
+    /// <summary>EIO, which any file system call can return.</summary>
     InputOutput,
 
     /// <summary>ENOSPC, from calls that allocate space.</summary>
@@ -15,6 +15,6 @@ public enum CallFailure
     /// <summary>Only part of a write succeeds, and then the disk is full.</summary>
     ShortWrite,
 
-    /// <summary>The call never returns. The process stops responding until it is killed.</summary>
+    /// <summary>The file system call never returns. The process stops responding until it is killed.</summary>
     Hang,
 }

@@ -31,7 +31,7 @@ internal sealed unsafe partial class ReservedMemory
 
     public byte* Start { get; }
 
-    /// <summary>Makes the memory up to the given offset usable. Must be called before that memory is accessed.</summary>
+    /// <summary>Commits the reserved address range up to the given offset. Must be called before that part is accessed.</summary>
     public void Use(long end)
     {
         const long Step = 1 << 16;
@@ -55,7 +55,7 @@ internal sealed unsafe partial class ReservedMemory
         }
     }
 
-    /// <summary>Frees the memory without waiting for the garbage collector.</summary>
+    /// <summary>Releases the reserved address range without waiting for the finalizer.</summary>
     public void Free()
     {
         GC.SuppressFinalize(this);

@@ -44,8 +44,8 @@ internal sealed record KeyStep(string Key, TimeSpan Begun, TimeSpan Ended, StepK
     }
 
     /// <summary>
-    /// Returns whether this step is possible in the given state of the key, and outputs the resulting state. A null state means
-    /// that the key is absent.
+    /// Returns whether this operation can take effect in the given state of the key, and outputs the key's new state. A null
+    /// state means that the key does not exist.
     /// </summary>
     public bool TryApply(KeyStep? state, out KeyStep? after)
     {

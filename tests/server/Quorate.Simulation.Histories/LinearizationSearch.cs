@@ -11,7 +11,7 @@ internal sealed class LinearizationSearch
     private readonly HashSet<Position> _seen = [];
     private readonly ulong[] _taken;
 
-    /// <summary>Maps the number of a step to the number of a step that must be taken before it.</summary>
+    /// <summary>Maps the index of an operation to the index of an operation that must be linearized before it.</summary>
     private readonly Dictionary<int, int> _predecessors = [];
 
     private int _answersLeft;
@@ -131,7 +131,7 @@ internal sealed class LinearizationSearch
 
     private sealed class Node(KeyStep? step, int number)
     {
-        /// <summary>The operation that this node starts; null if this node is a response.</summary>
+        /// <summary>The operation, if this list node stands for its invocation. Null if the node stands for a response.</summary>
         public KeyStep? Step => step;
 
         public int Number => number;
@@ -161,7 +161,10 @@ internal sealed class LinearizationSearch
         }
     }
 
-    /// <summary>The set of steps taken and the resulting state. The search need not visit the same position twice.</summary>
+    /// <summary>
+    /// The set of operations that are linearized so far, and the resulting state of the key. The search skips any such
+    /// combination that it has already tried.
+    /// </summary>
     private sealed record Position(ulong[] Taken, KeyStep? State)
     {
         public bool Equals(Position? other) =>

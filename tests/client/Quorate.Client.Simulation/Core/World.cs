@@ -49,7 +49,7 @@ internal sealed class World
 
     public Task SleepAsync(TimeSpan time, CancellationToken cancellation = default) => Task.Delay(time, Clock, cancellation);
 
-    /// <summary>Records a failed check, which ends the run after the current event. Null is ignored.</summary>
+    /// <summary>Records a failed correctness check, which ends the simulation after the current event. Null is ignored.</summary>
     public void Report(Finding? finding) => _finding ??= finding;
 
     public void Expect(bool condition, string rule, string details) => Report(condition ? null : new Finding(rule, details));

@@ -1,7 +1,8 @@
 namespace Quorate.Client.Simulation.Joining;
 
 /// <summary>
-/// The faults that affect hosts. Each run uses a random selection of them, in addition to delayed and lost messages.
+/// The faults that can affect the hosts of a simulated cluster. Each simulation run uses a random selection of these faults, and
+/// also delays and drops messages.
 /// </summary>
 internal enum JoiningFault
 {

@@ -5,7 +5,7 @@ using Quorate.Simulation.Network;
 
 namespace Quorate.Client.Simulation.Joining;
 
-/// <summary>Injects the faults of hosts and of the network between them.</summary>
+/// <summary>Injects faults into the hosts of a simulated cluster and into the network between them.</summary>
 internal sealed class JoiningNemesis
 {
     private readonly Site _site;
@@ -35,7 +35,8 @@ internal sealed class JoiningNemesis
     /// <summary>Injects faults for the planned duration of the run, and then ends all faults.</summary>
     public async Task RunAsync()
     {
-        // Most runs inject no faults until the cluster exists. Otherwise, creating the cluster could take the whole run.
+        // Most runs inject no faults until the members have formed a cluster. With faults, forming the cluster could take the
+        // whole run.
         for (bool waits = _random.Chance(0.7); waits && _rules.View is null;)
         {
             await World.SleepAsync(TimeSpan.FromMilliseconds(10));
@@ -67,7 +68,9 @@ internal sealed class JoiningNemesis
     public bool WasDisturbedSince(Machine machine, TimeSpan time) =>
         _disturbedUntil.TryGetValue(machine, out TimeSpan until) && until >= time;
 
-    /// <summary>Turns a host off permanently. Returns false, and does nothing, if the cluster needs that host.</summary>
+    /// <summary>
+    /// Turns a host off permanently. Returns false, and does nothing, if the cluster cannot afford to lose that host's data.
+    /// </summary>
     public bool TryDestroy(Machine machine)
     {
         if (!MayLose(machine))
@@ -117,8 +120,8 @@ internal sealed class JoiningNemesis
         switch (fault)
         {
             case JoiningFault.LostDisk when _site.Leaving.Contains(machine):
-                // Turn the host off permanently, as the manual advises. Otherwise it would restart on its empty disk and join the
-                // cluster again.
+                // The member on this host is being replaced or removed. Turn the host off permanently, as Quorate's documentation
+                // advises. Otherwise the host would restart on its empty disk and join the cluster again.
                 TryDestroy(machine);
                 break;
             case JoiningFault.LostDisk when MayLose(machine):
@@ -172,8 +175,8 @@ internal sealed class JoiningNemesis
             return false;
         }
 
-        // This is the last host listed in --join that still has its data. Stop sending "cluster init" before that data is lost,
-        // because the command would then create a second cluster, as designed.
+        // Of the hosts listed in --join, only this one still has its data. The operator must stop sending "cluster init" before
+        // this host loses its data too. After that loss, the command would create a second cluster.
         if (machine.Id is not null && !_site.Founders.Any(other => other != machine && other is { IsGone: false, Id: not null }))
         {
             _site.MayFound &= _site.OpenFoundings > 0 || _rules.View is null;

@@ -38,7 +38,8 @@ internal sealed class CacheUser(Scene scene, string name) : ClientProgram(scene,
         CacheView view;
         if (!isAfterFaults && Random.Chance(0.3))
         {
-            // The wait below needs a time limit: after a restore, the cluster may never reach this write's revision again.
+            // Waiting for the cache to reach the revision of this put needs a time limit. If the cluster is restored from a
+            // backup, it may never reach that revision again.
             revision = await Client.PutAsync(Writer.AnyKey(Random), $"{Name}-{++_values}", 0, stop);
             history = Scene.Etcd.Histories.Count - 1;
             using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(20), World.Clock);

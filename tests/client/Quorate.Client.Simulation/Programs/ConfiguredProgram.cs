@@ -14,7 +14,9 @@ internal sealed class ConfiguredProgram(Scene scene) : ClientProgram(scene, "con
     private IConfigurationRoot? _settings;
     private string? _notified;
 
-    /// <summary>Reads the settings. The simulation blocks until they are loaded, as a real program does at startup.</summary>
+    /// <summary>
+    /// Reads the program's settings from the cluster. Blocks until they are loaded, as a real program does at startup.
+    /// </summary>
     public async Task LoadAsync() => _settings = await World.RunBlockingAsync(
         new ConfigurationBuilder().AddEtcd("settings/", Client.Options).Build, TimeSpan.FromSeconds(1));
 

@@ -29,7 +29,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
     private BackupInProcess? _backup;
     private Restorer.Restored? _lastRestore;
 
-    /// <param name="folder">For the run's temporary files.</param>
+    /// <param name="folder">The folder for temporary files.</param>
     public RandomBackupRun(int seed, string folder, StoreOptions place)
     {
         _random = new Random(seed);
@@ -99,8 +99,8 @@ internal sealed class RandomBackupRun : IAsyncDisposable
     private void Note(string line) => _log.Enqueue($"{HostClock.Text(_clock.Now)}: {line}");
 
     /// <summary>
-    /// Advances the fake clock. Before and after, waits briefly for the backup to catch up, but does not fail if the backup stays
-    /// behind.
+    /// Advances the fake clock. Before and after doing so, waits briefly for the backup to save the cluster's latest changes. It
+    /// is not an error if the backup stays behind.
     /// </summary>
     private async Task PassAsync(long milliseconds)
     {
@@ -154,7 +154,8 @@ internal sealed class RandomBackupRun : IAsyncDisposable
     }
 
     /// <summary>
-    /// Restores to a random point in time. It usually picks a recent one, because older backup files may have been deleted.
+    /// Restores the backup to a random point in time. The time is usually recent, because older backup files may have been
+    /// deleted.
     /// </summary>
     private Restorer.Restored? RestoreAnyMoment(bool keepsRevision = true)
     {

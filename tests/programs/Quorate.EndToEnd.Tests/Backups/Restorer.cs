@@ -46,11 +46,13 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
             File.ReadAllText($"{DataDirectory}/member/history"));
     }
 
-    /// <param name="State">The restored state. Its revision does not include the bump that a restore may add.</param>
+    /// <param name="State">The restored cluster state. Its revision does not include any revision bump.</param>
     /// <param name="Identity">Identifies the restored data. Members with different identities refuse to form a cluster.</param>
     public sealed record Restored(ClusterState State, RestorePlan Plan, BackupRestore.Result Result, string Identity)
     {
-        /// <summary>The point in the backup that was restored; null if it was specified by a --point token.</summary>
+        /// <summary>
+        /// The point in the backup that was restored. Null if the restore repeated an earlier restore by using the --point flag.
+        /// </summary>
         public RestorePoint? Point { get; init; }
 
         public override string ToString() => $"{Plan}\n{State}\n{string.Join('\n', [.. Point?.Notes ?? [], .. Result.Notes])}";

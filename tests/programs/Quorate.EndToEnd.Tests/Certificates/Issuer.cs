@@ -57,7 +57,7 @@ public sealed record Issuer(X509Certificate2 Certificate, X509SignatureGenerator
         return new Issuer(certificate, key, keyPem);
     }
 
-    /// <param name="length">The path length constraint, or null for no limit.</param>
+    /// <param name="length">The path length constraint of the CA certificate, or null for no limit.</param>
     public static X509Extension Authority(int? length = null) =>
         new X509BasicConstraintsExtension(certificateAuthority: true, length is not null, length ?? 0, critical: true);
 }

@@ -97,7 +97,7 @@ public sealed class ConsoleTests
 
     [Fact]
     [Interop]
-    public async Task A_read_only_console_is_served_to_clients_with_a_certificate()
+    public async Task The_web_console_works_in_read_only_mode_for_a_browser_with_a_client_certificate()
     {
         await NeedBrowserAsync();
         string directory = Directory.CreateTempSubdirectory("quorate-console-").FullName;
@@ -123,7 +123,7 @@ public sealed class ConsoleTests
 
     [Fact]
     [Interop]
-    public async Task The_console_works_against_Go_etcd_if_CORS_allows_it()
+    public async Task The_web_console_works_against_Go_etcd_if_the_cors_flag_allows_the_origin_of_the_console()
     {
         await NeedBrowserAsync();
         string program = Programs.Go("3.5", "etcd"), address = Host.Loopback().Address;

@@ -108,7 +108,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    public async Task The_proxy_registers_its_address_and_prefixes_keys_with_its_namespace()
+    public async Task The_proxy_stores_its_address_under_the_resolver_prefix_and_prefixes_keys_with_its_namespace()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         await using Proxy proxy = await Proxy.StartAsync(Programs.Etcd, cluster, "--namespace=ns/", "--resolver-prefix=proxies",

@@ -66,7 +66,10 @@ public sealed partial record TypedLine(string Place, IReadOnlyDictionary<string,
     private static string Joined(string[] lines, char mark) =>
         string.Concat(lines.Where(line => line[0] == mark).Select(line => line[Math.Min(2, line.Length)..] + "\n"));
 
-    /// <summary>Splits a line at spaces. Single quotes are literal, and double quotes allow \n, \t, \r, \\ and \".</summary>
+    /// <summary>
+    /// Splits a command line into arguments at spaces. Text in single quotes is taken literally. Text in double quotes may
+    /// contain the escapes \n, \t, \r, \\ and \".
+    /// </summary>
     private static List<string> Split(string text)
     {
         var words = new List<string>();

@@ -9,8 +9,8 @@ namespace Quorate.EndToEnd.Tests.Deployments;
 internal sealed class Containers(NamespaceNetwork network, string folder) : IAsyncDisposable
 {
     /// <summary>
-    /// A shell script that sets up a container and runs a command in it. Arguments: the folder with the hosts file, the host
-    /// name, a folder and a mount point for each volume, "--", and the command.
+    /// A shell script that sets up a container and runs a command in it. Its arguments are, in order: the folder that contains
+    /// the hosts file; the container's host name; for each volume, its folder and its mount point; "--"; the command.
     /// </summary>
     private const string Enter = """
         set -e
@@ -52,7 +52,7 @@ internal sealed class Containers(NamespaceNetwork network, string folder) : IAsy
         return containers;
     }
 
-    /// <summary>Waits until the log of a container has the text.</summary>
+    /// <summary>Waits until the log of a container contains the given text.</summary>
     public Task LogsAsync(string name, string text) => Eventually.HoldsAsync(
         () => Task.FromResult(_running[name].Program.Output.Contains(text, StringComparison.Ordinal)), () => Output);
 
@@ -82,14 +82,18 @@ internal sealed class Containers(NamespaceNetwork network, string folder) : IAsy
         .. _running.Values.SelectMany(each => each.Spec.DnsNames.Select(name => $"{each.Host.Address} {name}")),
     ]);
 
-    /// <summary>Runs another program with the network, volumes and variables of a container.</summary>
+    /// <summary>
+    /// Runs a command with the network, volumes and environment variables of a running container, like "docker exec".
+    /// </summary>
     public Task<Command> ExecAsync(string name, params string[] command)
     {
         (ContainerSpec spec, Host host, _) = _running[name];
         return Command.RunAsync("ip", Inside(spec, host, command), environment: spec.Variables);
     }
 
-    /// <summary>Repeats a command in a container until it succeeds and prints the text. Returns its output.</summary>
+    /// <summary>
+    /// Repeats a command in a container until it succeeds and prints the given text. Returns the command's output.
+    /// </summary>
     public async Task<string> ExecUntilAsync(string name, string text, params string[] command)
     {
         Command last = new(-1, "", "");
@@ -130,7 +134,7 @@ internal sealed class Containers(NamespaceNetwork network, string folder) : IAsy
         await network.DisposeAsync();
     }
 
-    /// <summary>Returns the arguments for ip(8) that run one of the image's programs in a container.</summary>
+    /// <summary>Returns the arguments for ip(8) that run etcd or etcdctl in a container.</summary>
     private string[] Inside(ContainerSpec spec, Host host, string[] command) =>
     [
         "netns", "exec", host.NetworkNamespace!, "unshare", "--mount", "--uts", "sh", "-c", Enter, "enter", folder, spec.Name,

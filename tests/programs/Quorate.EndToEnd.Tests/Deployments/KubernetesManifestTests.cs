@@ -32,8 +32,8 @@ public sealed class KubernetesManifestTests : IDisposable
         await KubectlAsync("label", "namespace", StatefulSet.Namespace, "pod-security.kubernetes.io/warn=restricted");
         await KubectlAsync("apply", "--validate=strict", $"--filename={DeployFolder.PathOf("kubernetes")}");
 
-        // Check what the API server does not validate: that the objects refer to each other correctly, and that pods can start
-        // independently.
+        // Check what the Kubernetes API server does not validate: that the names and label selectors in the manifests match, and
+        // that no pod has to wait for another pod before it starts.
         const string Labels = """{"app.kubernetes.io/name":"etcd"}""";
         Assert.Equal($"etcd Parallel {Labels};etcd None true {Labels};etcd-client {Labels};1 {Labels}", await KubectlAsync("get",
             "statefulset/etcd", "service/etcd", "service/etcd-client", "poddisruptionbudget/etcd", "--output=jsonpath="

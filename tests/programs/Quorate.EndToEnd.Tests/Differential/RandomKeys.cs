@@ -156,7 +156,7 @@ internal sealed class RandomKeys(Random random, State state)
         return compare;
     }
 
-    /// <summary>A random value of an enum, or rarely an undefined value.</summary>
+    /// <summary>Returns a random number for an enum field of a request. Rarely, the number is outside the enum's range.</summary>
     public int Choice(int values) => random.Next(30) == 0 ? (random.Next(2) * (values + 1)) - 1 : random.Next(values);
 
     private long Bound() => random.Next(8) == 0 ? random.NextInt64(state.Revision + 2) : 0;

@@ -11,7 +11,9 @@ internal sealed class State
     /// <summary>The highest revision for which a compaction was requested. The server may have rejected the request.</summary>
     public long Compacted { get; set; } = -1;
 
-    /// <summary>Whether a compaction at revision 0 was requested. Go etcd then has a wrong hash for that revision.</summary>
+    /// <summary>
+    /// Whether a compaction at revision 0 was requested. After that, Go etcd answers HashKV for revision 0 with a wrong hash.
+    /// </summary>
     public bool IsCompactedAtZero { get; set; }
 
     /// <summary>

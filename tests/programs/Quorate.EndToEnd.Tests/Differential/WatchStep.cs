@@ -10,7 +10,7 @@ namespace Quorate.EndToEnd.Tests.Differential;
 /// </summary>
 internal static class WatchStep
 {
-    /// <param name="user">The user who opens the stream. Root makes the writes.</param>
+    /// <param name="user">The user who opens the watch stream. The writes are always sent as root.</param>
     /// <param name="canceled">The IDs of the watches to cancel before the writes.</param>
     public static Step Of(string? user, WatchCreateRequest[] creates, long[] canceled, TxnRequest[] writes) =>
         new($"{user ?? "-"}: watches {string.Join<WatchCreateRequest>(", ", creates)}; cancel {string.Join(", ", canceled)}; "

@@ -28,7 +28,7 @@ public sealed class MixedApplyTests(ITestOutputHelper output)
         int runs = (requests + RequestsOfRun - 1) / RequestsOfRun;
         string[] failures = new string[runs];
 
-        // The requests mostly wait for elections and disks, so several clusters run in parallel.
+        // Each test cluster spends most of its time waiting for elections and disks, so several clusters run in parallel.
         await Parallel.ForAsync(0, runs, new ParallelOptions { MaxDegreeOfParallelism = 6 }, async (run, _) =>
         {
             try

@@ -25,7 +25,7 @@ public sealed class ExtremeTimeTests : IDisposable
     [InlineData("dial-timeout", "0s")]
     [InlineData("keepalive-time", "-5s")]
     [InlineData("keepalive-timeout", "500ms")]
-    public Task A_backup_rejects_connection_timeouts_that_are_too_short(string flag, string value) => AssertRefusedAsync(
+    public Task Etcdutl_backup_rejects_too_short_connection_timeouts(string flag, string value) => AssertRefusedAsync(
         Programs.Etcdutl, $"--{flag} must be at least", "backup", "run", $"--to={_directory}", $"--endpoints={_address}:2379",
         $"--{flag}={value}");
 

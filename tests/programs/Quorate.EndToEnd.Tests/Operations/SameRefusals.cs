@@ -8,7 +8,9 @@ namespace Quorate.EndToEnd.Tests.Operations;
 /// </summary>
 public sealed class SameRefusals
 {
-    /// <summary>Arguments that both servers reject, and whose errors do not depend on the etcd version.</summary>
+    /// <summary>
+    /// Command-line arguments that both Quorate and Go etcd reject, with errors that do not depend on the etcd version.
+    /// </summary>
     private static readonly string[] s_cases =
     [
         "--nonsense", "--name", "---name x", "--=x", "--heartbeat-interval=abc", "--auth-token-ttl=-1",

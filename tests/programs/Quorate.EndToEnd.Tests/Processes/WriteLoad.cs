@@ -41,7 +41,7 @@ public sealed class WriteLoad : IAsyncDisposable
     /// </summary>
     public long LongestPause => Interlocked.Read(ref _longestPause);
 
-    /// <summary>Resets the longest pause.</summary>
+    /// <summary>Resets the measurement of the longest time that a writer had to wait for an acknowledgement.</summary>
     public void StartMeasuringPauses()
     {
         Interlocked.Exchange(ref _measuredSince, Environment.TickCount64);

@@ -39,7 +39,8 @@ public sealed class SocketPeersTests
                 var member = new ClusterMember($"m{cluster.Members.Count}", host, program);
                 authority.Sign(member.Name, System.Net.IPAddress.Parse(host.Address)).Dispose();
 
-                // A Unix socket has no remote address that Go etcd could check against the certificate.
+                // Go etcd must skip its check of a peer's IP address against the peer's certificate, because a Unix socket
+                // connection has no IP address.
                 member.ExtraArguments.AddRange([$"--peer-cert-file={folder}/{member.Name}.crt", "--peer-client-cert-auth",
                     $"--peer-key-file={folder}/{member.Name}.key", $"--peer-trusted-ca-file={authority.CaFile}",
                     $"--experimental-peer-skip-client-san-verification={program != Programs.Etcd}"]);

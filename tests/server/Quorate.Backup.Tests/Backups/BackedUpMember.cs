@@ -109,7 +109,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
         return moment;
     }
 
-    /// <summary>Waits until the backup has saved a hash of the cluster's present revision.</summary>
+    /// <summary>Waits until the backup has saved the cluster's key-value hash for the current revision.</summary>
     public async Task AwaitHashAsync()
     {
         long revision = (await Client.RangeAsync("any")).Revision;

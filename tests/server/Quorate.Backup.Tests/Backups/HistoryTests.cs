@@ -25,7 +25,7 @@ public sealed class HistoryTests
         await member.SettleAsync();
         await member.StopBackupAsync();
 
-        // The backup's alarm about the wiped cluster must still be active after the backup restarts.
+        // After a restart, the backup must still report that the cluster was wiped unexpectedly.
         await member.StartBackupAsync(s_week);
         await member.StopBackupAsync();
         Assert.Equal(1, member.Report.IsUnexpected.Value);
@@ -43,7 +43,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task A_restore_warns_if_it_uses_an_older_backup_history_or_one_not_yet_confirmed_with_backup_accept()
+    public async Task Restoring_data_from_before_or_after_an_unconfirmed_cluster_wipe_prints_a_warning()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.PutAsync("precious", "1");
@@ -66,7 +66,7 @@ public sealed class HistoryTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_backup_starts_a_new_history_for_a_different_cluster_even_if_its_revision_and_last_change_match(
+    public async Task A_backup_detects_that_its_cluster_was_replaced_even_if_the_revision_and_the_last_put_are_the_same(
         bool hasOnlyBase)
     {
         await using var member = await BackedUpMember.StartAsync();
@@ -111,7 +111,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task Compacting_at_the_last_saved_revision_leaves_no_gap_in_the_backup_but_compacting_later_does()
+    public async Task Compacting_the_cluster_leaves_a_gap_in_the_backup_only_if_it_removes_revisions_that_were_not_yet_saved()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -141,7 +141,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task A_restore_can_be_repeated_exactly_with_the_point_flag_even_after_the_restored_cluster_was_backed_up()
+    public async Task The_token_printed_by_a_restore_reproduces_that_restore_even_after_the_restored_cluster_was_backed_up()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -175,7 +175,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task A_backup_folder_from_the_first_release_can_be_verified_restored_and_continued()
+    public async Task A_backup_written_by_the_first_Quorate_release_can_be_verified_restored_and_appended_to()
     {
         const long Lease = 0x694da2b30f460f0e;
         await using var member = await BackedUpMember.StartAsync();

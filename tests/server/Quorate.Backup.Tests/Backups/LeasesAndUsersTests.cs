@@ -37,7 +37,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_restored_lease_gets_its_full_TTL_even_if_the_snapshot_has_a_checkpoint_for_it()
+    public async Task A_restored_lease_gets_its_full_TTL_even_if_the_snapshot_records_a_shorter_remaining_TTL()
     {
         await using var member = await BackedUpMember.StartAsync();
         member.LoadOldFormat();
@@ -107,7 +107,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_restore_to_a_time_when_the_backup_was_not_running_warns_that_accounts_changed_during_that_gap()
+    public async Task A_restore_to_a_time_when_the_backup_was_not_running_warns_if_users_or_roles_changed_during_that_gap()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.AddUserAsync("app", "first");
@@ -123,7 +123,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_restore_warns_if_its_keys_are_newer_than_the_last_saved_list_of_users()
+    public async Task A_restore_warns_if_the_backup_has_saved_a_put_but_has_not_read_the_users_and_roles_since()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();

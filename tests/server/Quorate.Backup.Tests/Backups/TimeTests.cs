@@ -10,7 +10,7 @@ public sealed class TimeTests
     private static readonly TimeSpan s_day = TimeSpan.FromDays(1);
 
     [Fact]
-    public async Task Hung_backup_storage_stalls_the_progress_metric_and_a_restore_to_that_period_prints_a_warning()
+    public async Task While_backup_storage_hangs_the_saved_timestamp_metric_stands_still_and_a_restore_to_that_period_warns()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -42,7 +42,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public void A_lagging_backup_is_complete_up_to_a_time_only_once_it_has_received_all_earlier_revisions()
+    public void A_lagging_backup_covers_a_point_in_time_only_after_it_has_received_all_revisions_written_before_then()
     {
         var backlog = new Backlog(At(0), first: 1, TimeSpan.FromSeconds(1));
         backlog.Check(At(1), revision: 1, received: 1);
@@ -58,7 +58,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_restore_accepts_the_first_and_last_times_that_the_backup_lists_but_no_time_outside_that_range()
+    public async Task A_restore_accepts_the_first_and_last_time_that_the_backup_covers_but_no_time_outside_that_range()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();

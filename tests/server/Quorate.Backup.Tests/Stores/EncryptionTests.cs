@@ -29,7 +29,7 @@ public sealed class EncryptionTests
 
     /// <summary>The test data was encrypted with Python's "cryptography" library, following docs/backups.md.</summary>
     [Fact]
-    public void A_file_in_the_documented_format_is_read()
+    public void A_file_that_another_tool_encrypted_in_the_documented_format_can_be_decrypted()
     {
         _files.Files["h/a.enc"] = Convert.FromBase64String("cXVvcmF0ZSBlbmNyeXB0ZWQgMQp7"
             + "ZzufcBS6JwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHhdeSqgddj1dyBuUBQWMfApazH8v9r08yDg==");
@@ -125,7 +125,7 @@ public sealed class EncryptionTests
     [InlineData("efbbbf", "")]
     [InlineData("20", "0a")]
     [InlineData("", "0d0a")]
-    public void A_binary_key_is_not_trimmed_when_its_first_or_last_bytes_look_like_whitespace_or_a_BOM(string start, string end)
+    public void A_binary_key_file_is_not_trimmed_if_its_ends_look_like_whitespace_or_a_BOM(string start, string end)
     {
         byte[] content = Convert.FromHexString(start + new string('9', 64 - start.Length - end.Length) + end);
         Assert.Equal(Key(content).Id, Key([.. content, .. "\n"u8]).Id);

@@ -31,7 +31,7 @@ public sealed class FolderStoreTests : IDisposable
         StoreContract.Check(new MemoryStore(), largeLength: 1000);
 
     [Fact]
-    public void A_second_writer_is_refused_until_the_first_one_ends()
+    public void A_second_writer_cannot_lock_the_backup_folder_until_the_first_writer_unlocks_it()
     {
         using FolderStore first = new(Folder), second = new(Folder);
         using (first.Claim())
@@ -60,7 +60,7 @@ public sealed class FolderStoreTests : IDisposable
     [InlineData(true)]
     [InlineData(false)]
     [NotOnWindows]
-    public void A_folder_that_disappears_is_not_recreated_and_is_used_again_when_it_returns(bool leavesMountPoint)
+    public void An_unmounted_backup_folder_is_not_recreated_and_is_used_again_after_it_is_remounted(bool leavesMountPoint)
     {
         using var store = new FolderStore(Folder);
         using IDisposable claim = store.Claim();

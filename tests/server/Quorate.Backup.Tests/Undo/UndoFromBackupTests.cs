@@ -38,7 +38,7 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     [Fact]
-    public async Task Undo_restores_the_state_at_a_given_time_even_if_the_cluster_compacts_while_the_undo_is_planned()
+    public async Task Undo_restores_keys_to_a_given_time_even_if_the_cluster_compacts_while_the_command_is_running()
     {
         await using var member = await BackedUpMember.StartAsync();
         string good = Moments.Text(await BackUpMistakeAsync(member));
@@ -57,7 +57,7 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     [Fact]
-    public async Task Undo_from_a_backup_of_another_cluster_requires_a_flag_and_does_not_reuse_the_lease_IDs_in_the_backup()
+    public async Task Undo_from_a_backup_of_another_cluster_requires_the_other_cluster_flag_and_skips_keys_that_had_a_lease()
     {
         await using var member = await BackedUpMember.StartAsync();
         await BackUpMistakeAsync(member);
@@ -88,7 +88,7 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     [Fact]
-    public async Task Keys_that_do_not_fit_into_memory_together_are_read_in_several_passes()
+    public async Task Keys_are_read_from_a_backup_in_several_passes_if_they_do_not_all_fit_into_memory()
     {
         await using var member = await BackedUpMember.StartAsync();
         await using var etcd = new UndoCluster(member.Client);

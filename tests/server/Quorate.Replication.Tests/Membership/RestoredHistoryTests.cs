@@ -20,7 +20,7 @@ public sealed class RestoredHistoryTests
     private const string Snapshots = "/data/member/snap";
 
     [Fact]
-    public void Different_snapshot_files_of_the_same_state_get_the_same_history_id()
+    public void Members_restored_from_different_snapshot_files_of_the_same_state_are_identified_as_having_the_same_data()
     {
         History history = Restore(WithOldRevisions);
         Assert.Equal(HistoryOrigin.Restored, history.Origin);

@@ -100,7 +100,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void At_startup_a_learner_is_kept_despite_the_max_learners_limit_if_the_database_lists_it(bool wasAdded)
+    public void Log_replay_adds_a_learner_beyond_the_max_learners_limit_only_if_the_database_lists_that_learner(bool wasAdded)
     {
         ClusterStore cluster = Fill(_backend, null, SnapshotIndex + 1);
         var second = new ClusterMember(3, ["http://c:2380"], "", [], IsLearner: true);

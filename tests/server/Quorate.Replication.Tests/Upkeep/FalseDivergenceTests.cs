@@ -27,7 +27,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void A_member_that_applies_entries_late_raises_no_alarm()
+    public void A_member_that_lags_in_applying_entries_raises_no_corruption_alarm()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.MoveLeader(cluster[1]);
@@ -38,7 +38,9 @@ public sealed class FalseDivergenceTests
         AssertNoAlarm(cluster);
     }
 
-    /// <summary>A peer can report an old revision if it installs a snapshot, or restarts between two hash requests.</summary>
+    /// <summary>
+    /// A peer can answer a HashKV request with an old revision if the peer has just installed a snapshot or restarted.
+    /// </summary>
     [Fact]
     public void Intermittent_wrong_hashes_raise_no_alarm_however_often_they_recur()
     {
@@ -99,7 +101,7 @@ public sealed class FalseDivergenceTests
     /// revision.
     /// </summary>
     [Fact]
-    public void An_outdated_current_revision_in_a_hash_response_raises_no_alarm()
+    public void A_HashKV_response_with_a_stale_header_revision_raises_no_corruption_alarm()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Compact(5);
@@ -117,7 +119,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void Peers_that_do_not_serve_hashes_raise_no_alarm()
+    public void Peers_that_do_not_answer_HashKV_requests_cause_no_corruption_alarm()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster[1].ReportedHash = cluster[2].ReportedHash = _ => null;

@@ -206,7 +206,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stream_that_fails_immediately_returns_an_HTTP_error_status_and_a_nested_error_object()
+    public async Task A_streaming_call_that_fails_immediately_returns_an_HTTP_error_status_and_a_JSON_body_with_an_error_field()
     {
         await EnableAuthAsync();
         using HttpResponseMessage response =
@@ -217,7 +217,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_auth_token_is_accepted_in_each_supported_header()
+    public async Task An_auth_token_is_accepted_in_the_Authorization_header_and_in_Grpc_Metadata_headers()
     {
         string token = await EnableAuthAsync();
         (string Name, string Value)[] forms =

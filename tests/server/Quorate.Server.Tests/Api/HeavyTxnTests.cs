@@ -44,7 +44,7 @@ public sealed class HeavyTxnTests
     }
 
     [Fact]
-    public async Task The_parsed_size_of_a_transaction_counts_in_the_memory_budget()
+    public async Task The_memory_that_a_transaction_takes_after_deserialization_is_charged_to_the_memory_budget()
     {
         await using TestServer server = await TestServer.StartAsync(api: new ApiOptions { Accounts = new(1 << 20) });
         TxnRequest txn = Nest(s_get, 64, 64);
@@ -57,7 +57,7 @@ public sealed class HeavyTxnTests
     [InlineData(false, false)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public async Task A_write_that_visits_millions_of_keys_is_refused_before_it_is_proposed(bool areDeleted, bool deletes)
+    public async Task A_write_that_would_scan_millions_of_keys_is_refused_before_it_is_proposed(bool areDeleted, bool deletes)
     {
         await using TestServer server = await StartWithKeysAsync();
         if (areDeleted)
@@ -76,7 +76,7 @@ public sealed class HeavyTxnTests
     }
 
     [Fact]
-    public async Task A_user_without_permission_for_an_oversized_range_gets_PermissionDenied_instead_of_the_size_error()
+    public async Task A_transaction_that_would_scan_too_many_keys_fails_with_PermissionDenied_if_the_user_may_not_read_them()
     {
         await using TestServer server = await StartWithKeysAsync();
         var auth = new Protocol.Auth.AuthClient(server.Channel);
@@ -97,7 +97,7 @@ public sealed class HeavyTxnTests
     }
 
     [Fact]
-    public void Merged_delete_ranges_cover_the_same_keys_as_the_original_ranges()
+    public void DeletedKeys_contains_a_key_exactly_if_one_of_the_added_key_ranges_contains_it()
     {
         var random = new Random(1);
         ByteString RandomKey() => ByteString.CopyFrom([.. random.GetItems<byte>([0, 1, 2, 3], random.Next(1, 4))]);

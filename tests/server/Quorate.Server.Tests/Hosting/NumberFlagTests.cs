@@ -18,7 +18,7 @@ public sealed class NumberFlagTests
 
     [Theory]
     [MemberData(nameof(NumbersAndDurations))]
-    public void A_value_that_Go_cannot_parse_is_a_usage_error(string name) =>
+    public void A_number_or_duration_that_Go_etcd_cannot_parse_is_rejected_as_an_invalid_flag_value(string name) =>
         Assert.All(["99999999999999h", "--5s", "+-5s", "--5", "", "18446744073709551616", "-9223372036854775809", "1e3", "5 s"],
             value => Assert.StartsWith($"invalid value \"{value}\" for flag -{name}: ",
                 Assert.Throws<FlagException>(() => Parse($"--{name}={value}")).Message, StringComparison.Ordinal));
@@ -43,7 +43,9 @@ public sealed class NumberFlagTests
     private static EtcdOptions Parse(params string[] flags) =>
         EtcdOptions.FromCommandLine(flags, new Dictionary<string, string>());
 
-    /// <summary>Parses the flag, and returns all integer settings of the resulting member and API options by name.</summary>
+    /// <summary>
+    /// Parses the flag, builds the member's options and the API's options from it, and returns their integer properties by name.
+    /// </summary>
     private static Dictionary<string, long> SettingsOf(string flag)
     {
         using var log = new RecordedLog();

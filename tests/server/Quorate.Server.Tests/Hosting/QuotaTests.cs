@@ -3,7 +3,9 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>The default quota, and the warning about a large one.</summary>
+/// <summary>
+/// Tests the default of --quota-backend-bytes, and the warning that is logged if the flag's value is very large.
+/// </summary>
 public sealed class QuotaTests
 {
     private const long GiB = 1 << 30;

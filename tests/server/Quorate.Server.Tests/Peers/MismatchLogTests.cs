@@ -7,7 +7,10 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Peers;
 
-/// <summary>Tests the log lines that startup scripts search for to detect an outdated data directory (spec 06 §13).</summary>
+/// <summary>
+/// Tests the log lines about a mismatch of member IDs or cluster IDs. Operators' startup scripts search for these lines to detect
+/// a stale data directory (spec 06 §13).
+/// </summary>
 public sealed class MismatchLogTests : IAsyncDisposable
 {
     private readonly RecordedLog _log = new();
@@ -47,7 +50,7 @@ public sealed class MismatchLogTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_peer_of_another_cluster_is_logged_with_the_exact_error()
+    public async Task A_peer_of_another_cluster_is_logged_with_etcds_cluster_ID_mismatch_message()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();

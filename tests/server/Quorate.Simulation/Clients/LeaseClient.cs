@@ -58,8 +58,8 @@ internal sealed class LeaseClient(ClusterOfMachines cluster, int number, Random 
         int renewals = random.Next(12);
         for (int i = 0; i < renewals && !cluster.IsEnding; i++)
         {
-            // Delay some keep-alives and send them to the member that claims leadership with the lowest term, which may be
-            // deposed.
+            // Delay some keep-alives, and try to send them to a deposed leader: of all members that claim to be the leader, pick
+            // the one with the lowest term.
             bool isLate = random.Next(6) == 0;
             await _caller.Sleep(isLate ? lease.Ttl * (0.8 + (1.5 * random.NextDouble())) : lease.Ttl / 3);
             if ((isLate ? cluster.Machines.Where(machine => machine is { IsServing: true, Member.IsLeader: true })

@@ -145,10 +145,12 @@ public sealed partial class Machine
     /// <summary>The number of file system calls that this machine made, across restarts, before the fault phase ended.</summary>
     public long Calls { get; private set; }
 
-    /// <summary>The call that failed because of <see cref="FailCall"/>.</summary>
+    /// <summary>The file system call that failed because of <see cref="FailCall"/>.</summary>
     public string? FailedCall => _disk.FailedCall;
 
-    /// <summary>Makes one file system call fail. Calls are counted across restarts.</summary>
+    /// <summary>
+    /// Makes the file system call with the given sequence number fail. The numbering continues across restarts.
+    /// </summary>
     public void FailCall(FailingCall call) => _disk.FailCall(call.Number, call.Failure);
 
     /// <summary>Makes the database unreadable while the machine is down.</summary>
@@ -162,7 +164,7 @@ public sealed partial class Machine
         Clock.Jump(by);
     }
 
-    /// <summary>Silently corrupts a file. Returns false if the chosen file is too small.</summary>
+    /// <summary>Silently corrupts a random data file of the member. Returns false if the chosen file is too small.</summary>
     public bool Damage(Random random)
     {
         string[] files = [.. _disk.AllFiles().Where(path => Path.GetExtension(path) is ".wal" or ".snap" or "")];
@@ -173,7 +175,7 @@ public sealed partial class Machine
             return false;
         }
 
-        // Leave the last write intact, because corruption there cannot be distinguished from a torn write.
+        // Leave the end of the file's data intact, because corruption there cannot be distinguished from a torn write.
         written -= LastWrite;
         _isDamaged = true;
         switch (random.Next(3))
@@ -285,8 +287,8 @@ public sealed partial class Machine
             _disk.Crash(CrashLoss.None);
             if (_random.Next(3) == 0)
             {
-                // Cut the power during or soon after the restart, in case the new process relies on data that the disk error left
-                // unsynced.
+                // Cut the power during or soon after the restart. The disk error may have left data unsynced, and the restarted
+                // process must not treat that data as durable.
                 CrashAfter(_random.Next(20), CrashLoss.All);
             }
 

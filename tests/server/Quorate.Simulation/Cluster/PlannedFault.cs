@@ -1,10 +1,10 @@
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// One fault of a run. Each fault has its own random seed, so that it stays the same when other faults are left out.
+/// One fault of a simulation run. It has its own random seed, so it stays the same if the run is repeated without other faults.
 /// </summary>
-/// <param name="Number">Its position in the plan, which identifies it on the command line.</param>
-/// <param name="At">The virtual time since the clients started.</param>
+/// <param name="Number">The fault's position in the run's list of faults. It identifies the fault on the command line.</param>
+/// <param name="At">When the fault is injected, in virtual time since the clients started.</param>
 public sealed record PlannedFault(int Number, TimeSpan At, FaultKind Kind, int Seed)
 {
     /// <summary>Generates the faults for a whole run.</summary>

@@ -1,6 +1,8 @@
 namespace Quorate.Simulation.Network;
 
-/// <summary>The current probabilities and delays of message faults.</summary>
+/// <summary>
+/// How likely the simulated network is to drop, duplicate or corrupt a message, and how long it delays messages.
+/// </summary>
 public sealed record LinkFaults
 {
     public static readonly LinkFaults None = new();
@@ -9,7 +11,7 @@ public sealed record LinkFaults
 
     public double Duplicate { get; init; }
 
-    /// <summary>The probability that a message is delayed for a long time, perhaps into another term.</summary>
+    /// <summary>The probability that a message is delayed for a long time, perhaps until a later Raft term.</summary>
     public double HoldUp { get; init; }
 
     /// <summary>
@@ -17,7 +19,9 @@ public sealed record LinkFaults
     /// </summary>
     public double Garbage { get; init; }
 
-    /// <summary>The lower bound of the random delay. With a wide range of delays, messages overtake each other.</summary>
+    /// <summary>
+    /// The lower bound of each message's random delay. With a wide range of delays, messages overtake each other.
+    /// </summary>
     public TimeSpan MinDelay { get; init; } = TimeSpan.FromMilliseconds(1);
 
     public TimeSpan MaxDelay { get; init; } = TimeSpan.FromMilliseconds(2);

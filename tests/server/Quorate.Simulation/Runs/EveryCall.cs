@@ -7,7 +7,7 @@ namespace Quorate.Simulation.Runs;
 /// Repeats a simulation once for each file system call of one member and each kind of error, and makes that call fail. No
 /// acknowledged write may be lost, no response may be wrong, and the other members must keep working.
 /// </summary>
-/// <param name="seed">Selects the calls to try if there is not enough time for all.</param>
+/// <param name="seed">Selects which file system calls are made to fail, if there is not enough time to try all.</param>
 internal sealed class EveryCall(int seed, TimeSpan time)
 {
     private const int MostFailures = 3;

@@ -131,7 +131,8 @@ public sealed partial class SimulatedRun
 
     private void ExpectToStay(ulong leader, ulong term, string what)
     {
-        // A new term is allowed only if the old leader was removed from the cluster, perhaps by an earlier request.
+        // A new term is allowed only if the old leader was removed from the cluster, perhaps by an earlier "member remove"
+        // request.
         IMember now = Leader().Member!;
         Truth.Expect(now.Term == term || now.Cluster.Removed.Contains(leader),
             $"{what} moved the term from {term} to {now.Term}");

@@ -8,7 +8,8 @@ namespace Quorate.Simulation.Runs;
 public sealed partial class SimulatedRun
 {
     /// <summary>
-    /// Restores a snapshot into a new cluster, which must have the same history and accept writes (spec 05 §13.3).
+    /// Restores a snapshot into a new cluster. That cluster must have the same keys and revisions as the original cluster, and
+    /// must accept writes (spec 05 §13.3).
     /// </summary>
     private void CheckRestore()
     {

@@ -117,7 +117,7 @@ public sealed class BoltModelTests
         Assert.True(searches > 3, $"only {searches} searches");
     }
 
-    /// <summary>Looks up runs of neighbouring keys from random starting points. Some of the keys do not exist.</summary>
+    /// <summary>Looks up sequences of adjacent keys, each starting at a random key. Some of the keys do not exist.</summary>
     private static void AssertFound(SortedDictionary<string, string> model, BoltReadTransaction reader, Random random)
     {
         if (reader.Bucket("key"u8) is not { } bucket)

@@ -55,7 +55,7 @@ public sealed class DatabaseCrashes
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_crash_during_the_replacement_of_a_memory_mapped_database_does_not_lose_the_new_file(
+    public void A_crash_while_a_new_file_replaces_a_memory_mapped_database_file_does_not_lose_the_new_file(
         bool isLikeWindows)
     {
         var disk = new SimulatedDisk(6) { IsLikeWindows = isLikeWindows };

@@ -42,21 +42,21 @@ public sealed class LinuxFileTests : IDisposable
     }
 
     [Fact]
-    public void A_file_system_that_reports_no_size_is_not_treated_as_full()
+    public void A_file_system_that_reports_a_total_size_of_zero_is_not_treated_as_full()
     {
         Assert.Equal(long.MaxValue, s_files.FreeSpace("/proc"));
         Assert.InRange(s_files.FreeSpace(_directory.Path), 1, new DriveInfo(_directory.Path).TotalSize);
     }
 
     [Fact]
-    public void The_database_maps_only_a_small_part_of_a_limited_address_space()
+    public void With_a_limit_on_virtual_memory_the_database_reserves_only_a_small_part_of_it_for_its_memory_map()
     {
         using var database = BoltDatabase.Open(s_files, _directory["db"], new BoltOptions { AddressSpaceLeft = () => 11L << 30 });
         Assert.InRange(database.MapSize, 1L << 30, 3L << 30);
     }
 
     [Fact]
-    public void A_mapping_replaced_by_a_larger_one_is_released_after_its_last_reader_ends()
+    public void When_the_database_grows_its_old_memory_map_is_released_after_the_last_read_transaction_on_it_ends()
     {
         string path = _directory["db"];
         using var database = BoltDatabase.Open(s_files, path, new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
@@ -84,7 +84,7 @@ public sealed class LinuxFileTests : IDisposable
     }
 
     [Fact]
-    public void A_snapshot_file_that_cannot_be_opened_is_skipped_when_loading_the_newest()
+    public void Loading_the_newest_snapshot_skips_a_snap_file_that_cannot_be_opened()
     {
         // The snapshot file is a symbolic link to itself, which not even root can open.
         string path = _directory["0000000000000001-0000000000000002.snap"];

@@ -90,7 +90,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_password_hash_is_rejected_in_a_cluster_with_etcd_3_4_members()
+    public void Setting_a_pre_hashed_password_is_rejected_in_a_cluster_with_etcd_3_4_members()
     {
         var cluster = new VirtualCluster("a", "b");
         cluster[0].CompatVersion = new Version(3, 5);
@@ -106,7 +106,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_lease_query_during_a_leadership_transfer_is_answered_by_the_new_leader()
+    public void A_LeaseTimeToLive_request_during_a_leadership_transfer_is_answered_by_the_new_leader()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

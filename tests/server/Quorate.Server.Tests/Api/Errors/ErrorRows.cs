@@ -111,7 +111,8 @@ internal static class ErrorRows
     /// <summary>
     /// Errors that etcd's client library defines but a member never sends over gRPC. A cluster ID mismatch is reported only
     /// between peers, over HTTP. A read is retried instead of failing with "leader changed". A cancelled or expired call gets
-    /// gRPC's own error. Until the cluster version is known, every call fails with "not capable".
+    /// gRPC's own error. "Cluster version not found" cannot occur, because without that version every call fails with "not
+    /// capable".
     /// </summary>
     public static readonly string[] Unsent =
     [
