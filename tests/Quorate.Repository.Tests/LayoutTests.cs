@@ -26,11 +26,11 @@ public sealed class LayoutTests
         AssertNone(Checkout.Sources.GroupBy(file => file.Project).SelectMany(project => FolderCycles.Find([.. project])));
 
     [Fact]
-    public void The_check_reports_a_file_that_is_too_long() =>
+    public void The_file_length_check_reports_a_file_that_is_too_long() =>
         Assert.Equal(["p/A.cs"], StyleRules.FindLongFile(new("p/A.cs", new string('\n', StyleRules.MaxFileLines + 1))));
 
     [Fact]
-    public void The_check_reports_a_long_line_unless_it_is_inside_a_raw_string()
+    public void The_line_length_check_reports_a_long_line_unless_it_is_inside_a_raw_string()
     {
         var file = new SourceFile("p/A.cs", $""""
             string a = "{s_longText}";
@@ -47,17 +47,17 @@ public sealed class LayoutTests
     [InlineData("x = a ? 1 : b ? 2 : 3;", 1)]
     [InlineData("x = a ? (b ? 1 : 2) : 3;", 1)]
     [InlineData("x = F(a ? 1 : 2, b ? 3 : 4);", 0)]
-    public void The_check_reports_a_nested_conditional_expression(string code, int count) =>
+    public void The_style_check_reports_a_nested_conditional_expression(string code, int count) =>
         Assert.Equal(count, StyleRules.FindNestedConditionals(new("p/A.cs", code)).Count());
 
     [Fact]
-    public void The_check_reports_a_declaration_of_two_fields() =>
+    public void The_style_check_reports_two_fields_in_one_declaration() =>
         Assert.Equal(["p/A.cs:2"], StyleRules.FindSharedFieldDeclarations(new("p/A.cs", "class A { int _a;\nint _b, _c; }")));
 
     [Theory]
     [InlineData("p", "p/Inner")]
     [InlineData("p/Api", "p/Api/Rpc")]
-    public void The_check_reports_a_dependency_cycle_between_a_folder_and_its_subfolder(string outer, string inner)
+    public void The_folder_dependency_check_reports_a_cycle_between_a_folder_and_its_subfolder(string outer, string inner)
     {
         SourceFile[] project =
         [

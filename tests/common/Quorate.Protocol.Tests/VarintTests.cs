@@ -26,7 +26,7 @@ public sealed class VarintTests
     [InlineData("")]
     [InlineData("80")]
     [InlineData("8080808080808080808000")]
-    public void A_truncated_or_overlong_number_is_refused(string hex)
+    public void A_truncated_or_overlong_varint_is_rejected(string hex)
     {
         int position = 0;
         Assert.False(Varint.TryRead(Convert.FromHexString(hex), ref position, out _));

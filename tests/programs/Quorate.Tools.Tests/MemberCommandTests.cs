@@ -48,7 +48,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
     [InlineData("member update twin --peer-urls=http://a:1")]
     [InlineData("member replace twin --wait=60s")]
     [InlineData("move-leader twin")]
-    public async Task A_name_that_two_members_share_is_rejected_with_both_ids(string line)
+    public async Task A_name_that_two_members_share_is_rejected_with_an_error_that_lists_both_ids(string line)
     {
         AddNamed();
 
@@ -101,12 +101,12 @@ public sealed class MemberCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Member_replace_prints_two_ways_to_start_the_new_member_and_gives_up_after_the_wait_time()
+    public async Task Member_replace_prints_how_to_start_the_new_member_and_times_out_if_that_member_does_not_start()
     {
         _members.Add(new Member { ID = 0xb2, IsLearner = true, PeerURLs = { "http://b2:2380" } });
         _members[0].Name = "$m1";
 
-        // On a slow machine, the command can time out before it prints anything. Retry with a longer limit in that case.
+        // On a slow machine, the command can time out before it prints anything. In that case, retry with a longer --wait.
         (int Code, string Output, string Error) result = (0, "", "");
         for (int limit = 50; limit < 60_000 && result.Output.Length == 0; limit *= 4)
         {

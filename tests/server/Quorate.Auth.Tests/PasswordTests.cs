@@ -29,7 +29,7 @@ public sealed class PasswordTests
         Assert.Equal(hasHash, !store.View.Users["u"].Password.IsEmpty);
     }
 
-    /// <param name="stored">What etcd 3.5.30 stores; null if it refuses the hash.</param>
+    /// <param name="stored">The decoded password hash that etcd 3.5.30 stores; null if etcd rejects the base64 text.</param>
     [Theory]
     [InlineData("QUJD", "ABC")]
     [InlineData("QR==", "A")]

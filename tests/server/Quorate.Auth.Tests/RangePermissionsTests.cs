@@ -72,8 +72,8 @@ public sealed class RangePermissionsTests
     }
 
     /// <summary>
-    /// The result depends on how the permissions are sorted. etcd 3.7 sorts those with the same start key by their range end, and
-    /// earlier versions do not.
+    /// Whether a user may access a range whose end is before its start depends on the sort order of the user's permissions. etcd
+    /// 3.7 sorts permissions with the same start key by their range end. Earlier versions do not.
     /// </summary>
     [Theory]
     [InlineData("b", "d", "c", false, true)]
@@ -81,7 +81,7 @@ public sealed class RangePermissionsTests
     [InlineData("d", "c", "b", false, false)]
     [InlineData("b", "d", "d", true, true)]
     [InlineData("d", "b", "\0", true, false)]
-    public void The_permission_check_for_an_empty_range_follows_the_etcd_version(
+    public void The_permission_check_for_a_range_that_ends_before_its_start_differs_between_etcd_3_7_and_earlier_versions(
         string first, string second,
         string third, bool from37, bool before37)
     {

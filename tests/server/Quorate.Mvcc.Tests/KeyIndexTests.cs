@@ -68,7 +68,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public void Loading_the_key_index_sorts_keys_with_long_prefixes_and_trailing_zeros()
+    public void Loading_the_key_index_correctly_sorts_keys_that_share_a_long_prefix_or_end_in_zero_bytes()
     {
         for (int seed = 1; seed <= 20; seed++)
         {
@@ -78,7 +78,7 @@ public sealed class KeyIndexTests
             var expected = new SortedSet<string>(StringComparer.Ordinal);
             for (int row = 2; row < 3000; row++)
             {
-                // The keys have few distinct characters, trailing zeros and a long common prefix.
+                // The keys share a long prefix, consist of few distinct characters, and often end in zero bytes.
                 string key = prefix + string.Concat(Enumerable.Range(0, random.Next(30)).Select(_ => "\0\0ab"[random.Next(4)]));
                 key += random.Next(3) == 0 ? new string('\0', random.Next(20)) : "";
                 expected.Add(key);
@@ -120,14 +120,15 @@ public sealed class KeyIndexTests
             return builder.Build()[0];
         }
 
-        // Reuse one block (PackedRun) with a 1 MiB key 2100 times, to exceed 2 GiB without allocating that much.
+        // A PackedRun is a block of sorted keys. Each block here has one key of 1 MiB. Reuse a block 2,100 times, so that keys
+        // exceed 2 GiB in total without using that much memory.
         PackedRun last = RunOf(2);
         var keys = new PackedKeys([.. Enumerable.Repeat(RunOf(1), 2100), last]);
         Assert.Equal(2100, keys.CountBelow(last.Keys[0]));
     }
 
     [Fact]
-    public async Task Readers_see_whole_revisions_while_the_key_index_is_written_reorganized_and_compacted()
+    public async Task Readers_of_the_key_index_see_the_correct_keys_for_their_revision_during_concurrent_writes_and_compactions()
     {
         const int Keys = 300, Changes = 20_000;
         var history = new History();
@@ -259,7 +260,9 @@ public sealed class KeyIndexTests
         Assert.Equal(expected.Order(), removed.Order());
     }
 
-    /// <summary>Builds the index from the model, as a restart builds it from the database.</summary>
+    /// <summary>
+    /// Builds a key index from the revisions in <c>_model</c>, as a restarted member builds one from its database.
+    /// </summary>
     private KeyIndex Reloaded(int leastChanged, int runLength)
     {
         using var loader = new IndexLoader();

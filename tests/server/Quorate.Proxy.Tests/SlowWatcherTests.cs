@@ -14,7 +14,9 @@ using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Proxy.Tests;
 
-/// <summary>Tests a watcher whose client has read only part of a large response. The memory budget uses virtual time.</summary>
+/// <summary>
+/// Tests when the gRPC proxy cancels a watcher to free memory. The watcher's client has read only part of a large response.
+/// </summary>
 public sealed class SlowWatcherTests
 {
     private const int Limit = 32_000_000;
@@ -41,8 +43,8 @@ public sealed class SlowWatcherTests
             call.NoteProgress();
         }
 
-        // Try to reserve more memory than the watcher holds. A request this large may evict the watcher only if the watcher's
-        // client has stopped reading.
+        // Try to reserve so much memory that the proxy would have to cancel the watcher to provide it. The proxy may do that only
+        // if the watcher's client has stopped reading.
         Assert.Equal(!isReading, accounts.Create().Reserve(evict: null).TryAdd(Limit - (ValueSize / 2)));
         await ending.CancelAsync();
         await Assert.ThrowsAsync<RpcException>(() => running);

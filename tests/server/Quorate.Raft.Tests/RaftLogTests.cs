@@ -24,7 +24,8 @@ public sealed class RaftLogTests
     [InlineData("2@2", "1,2,3")]
     [InlineData("2@4 3@4", "1,4,4")]
     [InlineData("1@1 2@2 3@4", "1,2,4")]
-    public void Merging_entries_truncates_from_the_first_conflict_and_keeps_matching_entries(string entries, string expected)
+    public void Appending_a_leaders_entries_keeps_matching_entries_and_truncates_the_log_at_the_first_conflict(
+        string entries, string expected)
     {
         RaftLog log = Log("1,2,3");
         log.Merge(Entries(entries));
@@ -100,7 +101,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_disk_write_started_before_a_snapshot_was_received_does_not_mark_later_entries_as_durable()
+    public void Completing_a_disk_write_from_before_a_received_snapshot_does_not_mark_entries_after_the_snapshot_as_durable()
     {
         RaftLog log = Log("1,1");
         log.Merge(Entries("3@1 4@1 5@1"));

@@ -18,7 +18,9 @@ internal sealed unsafe class SimulatedContent
     private readonly ReservedMemory _range = new();
     private readonly byte* _memory;
 
-    /// <summary>The sectors that the next sync will write, each with its current durable content.</summary>
+    /// <summary>
+    /// The sectors that the next sync will write. Each sector number maps to the old content that is still on the disk.
+    /// </summary>
     private readonly Dictionary<long, byte[]> _unsynced = [];
 
     /// <summary>

@@ -3,7 +3,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Simulation.Disks;
 
 /// <summary>
-/// A mounted <see cref="SimulatedDisk"/>. After the next crash, every call throws a <see cref="SimulatedCrashException"/>.
+/// The file system of a <see cref="SimulatedDisk"/>, as one process sees it. Once that process has crashed, every call on this
+/// object throws a <see cref="SimulatedCrashException"/>.
 /// </summary>
 public sealed class SimulatedFileSystem : IFileSystem
 {

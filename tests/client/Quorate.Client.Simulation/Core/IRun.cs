@@ -5,7 +5,9 @@ internal interface IRun : IDisposable
 {
     World World { get; }
 
-    /// <summary>How often each notable event has happened. The counts show that the runs really exercise these events.</summary>
+    /// <summary>
+    /// How often each kind of event has occurred in this run. The counts show which situations the simulation really covers.
+    /// </summary>
     IEnumerable<(string What, int Count)> Counts { get; }
 
     /// <exception cref="Finding">A correctness check failed.</exception>

@@ -5,7 +5,7 @@ using Quorate.Simulation.Cluster;
 
 namespace Quorate.Client.Simulation.Network;
 
-/// <summary>The client's side of a call. In each direction, the messages arrive in the order in which they were sent.</summary>
+/// <summary>The client's side of a simulated gRPC call. In each direction, messages arrive in the order of sending.</summary>
 /// <param name="requestArrival">Chooses when a request that is sent now arrives.</param>
 /// <param name="answerArrival">Chooses when a response that is sent now arrives; null if it is lost.</param>
 internal sealed class ClientCall(World world, string name, Func<TimeSpan> requestArrival, Func<TimeSpan?> answerArrival)

@@ -11,7 +11,7 @@ internal sealed class ClientNetwork(World world, Plan plan, Etcd etcd)
 {
     private readonly List<Link[]> _programs = [];
 
-    /// <summary>For each client program, its simulated connections to the members.</summary>
+    /// <summary>For each simulated client application, its connections to the members.</summary>
     public IReadOnlyList<Link[]> Programs => _programs;
 
     public IEnumerable<Link> Links => _programs.SelectMany(links => links);

@@ -4,8 +4,8 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// Checks mutual exclusion: the client library must tell a holder that its lock is lost before the lock's key disappears. It may
-/// do so afterwards only if an operator deleted the key, revoked its lease or restored a backup.
+/// Checks mutual exclusion: the client library must tell a lock holder that the lock is lost before the lock's key disappears. A
+/// later notification is allowed only if an operator deleted the key, revoked its lease or restored a backup.
 /// </summary>
 internal sealed class Holders
 {
@@ -27,7 +27,7 @@ internal sealed class Holders
         };
     }
 
-    /// <summary>The number of locks and leaderships that were acquired.</summary>
+    /// <summary>How many times a client has acquired a lock or won an election.</summary>
     public int Count { get; private set; }
 
     /// <summary>

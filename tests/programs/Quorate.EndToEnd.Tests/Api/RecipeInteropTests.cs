@@ -19,7 +19,8 @@ public sealed class RecipeInteropTests
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
 
-        // The "get" after each kill gives "etcdctl lock" time to handle that signal.
+        // The script sends SIGTERM to its parent, "etcdctl lock", three times. After each signal it runs "etcdctl get", which
+        // gives the parent time to handle the signal.
         string[] ctl = ["--endpoints", cluster.Members[0].Host.ClientUrl];
         string script = $"for i in 1 2 3; do kill $PPID; '{Programs.Etcdctl}' {string.Join(' ', ctl)} get x; done; exit 7";
         await using RunningProgram holder =

@@ -74,8 +74,8 @@ internal sealed class RightsSide : IDisposable
     }
 
     /// <summary>
-    /// Sends a request over gRPC and to each JSON gateway path of its method. Returns "ok" or the error's code and message,
-    /// followed by any gateway result that differs.
+    /// Sends a request over gRPC, and then to each JSON gateway path of the same RPC. Returns the gRPC result: "ok", or the
+    /// error's code and message. Gateway results that differ from the gRPC result are appended.
     /// </summary>
     public async Task<string> AskAsync(string caller, string method, IMessage request)
     {

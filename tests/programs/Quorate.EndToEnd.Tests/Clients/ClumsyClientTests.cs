@@ -115,8 +115,8 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
             client.Call(stream, Range, new RangeRequest { Key = Running.Large });
         }
 
-        // Send many small requests on the same connection. The server must answer them without waking up all the slow streams
-        // each time.
+        // Send many small requests on the same connection. The server must not revisit all 5,000 slow streams for each of these
+        // requests.
         await client.SendAsync(cancellation);
         Task draining = client.DrainAsync(cancellation);
         for (uint stream = 10_001; await client.SendAsync(cancellation); stream += 2)

@@ -79,7 +79,7 @@ public sealed class ReverseProxyTests : IDisposable
 
     /// <summary>As in Go etcd, the JSON gateway accepts HTTP/2 only over TLS. Cleartext HTTP/2 is reserved for gRPC.</summary>
     [Fact]
-    public async Task Curl_and_nghttp_work_with_HTTP2()
+    public async Task Curl_and_nghttp_can_call_a_member_over_HTTP2_with_TLS()
     {
         Needs.Require(File.Exists("/usr/bin/curl") && File.Exists("/usr/bin/nghttp"), "curl or nghttp is not installed");
         string address = Host.Loopback().Address, url = $"https://{address}:2379", peers = $"http://{address}:2380";

@@ -3,7 +3,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Operations;
 
 /// <summary>
-/// Tests how the programs handle the manifests, signals and command lines that operators commonly use, and common mistakes.
+/// Tests how etcd, etcdctl and the gRPC proxy handle the flags and signals that operators commonly use, and the mistakes that
+/// operators commonly make.
 /// </summary>
 public sealed class OperatorHabitTests
 {
@@ -16,7 +17,7 @@ public sealed class OperatorHabitTests
     private const int Power = 30;
 
     [Fact]
-    public async Task A_member_starts_with_the_kubeadm_flags_for_etcd_3_5_and_ignores_unused_signals()
+    public async Task A_member_starts_with_the_kubeadm_flags_for_etcd_3_5_and_ignores_signals_such_as_SIGUSR1()
     {
         Host host = Host.Loopback();
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");

@@ -12,7 +12,7 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
 
     public RunningProgram? Program { get; private set; }
 
-    /// <summary>The output of all runs.</summary>
+    /// <summary>The output of all "etcdutl backup run" processes that this object has started.</summary>
     public string Output => string.Join('\n', _outputs.Append(Program?.Output ?? ""));
 
     public void Start(params string[] options)

@@ -30,8 +30,8 @@ public sealed partial class RunningProgram : IAsyncDisposable
     }
 
     /// <summary>
-    /// The last part of the output. If Go etcd has crashed, the text also includes the cause, which Go prints before a long stack
-    /// trace.
+    /// The last 6,000 characters of the program's output. If the output contains a Go panic, this is the text around the panic
+    /// message instead, because a long stack trace follows that message.
     /// </summary>
     public string Ending
     {

@@ -61,7 +61,7 @@ public sealed class TwoHistoriesTests
     }
 
     [Fact]
-    public async Task A_surviving_member_and_two_wiped_members_reject_each_other_and_keep_their_data()
+    public async Task A_member_with_old_data_and_a_new_cluster_of_its_two_wiped_peers_reject_each_other_and_keep_their_data()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember survivor = cluster.Members[2];
@@ -79,7 +79,7 @@ public sealed class TwoHistoriesTests
         Assert.DoesNotContain("ready to serve", survivor.Program!.Output, StringComparison.Ordinal);
         Assert.Equal("key\nsecond\n", await Ctl.To(cluster.Members[1]).RunAsync("get", "key"));
 
-        // The operator chooses to keep the survivor's data.
+        // Simulate an operator who keeps the data of the member that was not wiped.
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
         survivor.ExtraArguments.Add("--force-new-cluster");
         survivor.Restart();
@@ -185,8 +185,8 @@ public sealed class TwoHistoriesTests
     }
 
     /// <summary>
-    /// Covers two quirks of a restored database after etcd 3.5 has run on it: the member records lack client URLs, and the
-    /// storage version is still the newer one that the restore wrote.
+    /// Restores a snapshot, runs etcd 3.5 on it, and then switches each member to Quorate. Quorate then finds two oddities in the
+    /// database: the members have no client URLs, and the storage version that the restore wrote is newer than 3.5.
     /// </summary>
     [Fact]
     [Interop]

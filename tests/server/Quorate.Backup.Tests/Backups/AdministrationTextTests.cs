@@ -10,7 +10,7 @@ namespace Quorate.Backup.Tests.Backups;
 public sealed class AdministrationTextTests
 {
     [Fact]
-    public void The_report_lists_each_changed_user_or_role_once_and_escapes_special_characters()
+    public void The_diff_of_users_and_roles_lists_each_changed_user_or_role_once_and_escapes_special_characters()
     {
         var all = new Permission { Key = ByteString.CopyFromUtf8("a\n"), RangeEnd = ByteString.CopyFrom(0) };
         var before = new Administration { AuthRevision = 5 };

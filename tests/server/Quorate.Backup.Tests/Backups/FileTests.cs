@@ -22,7 +22,8 @@ public sealed class FileTests
         var store = new MemoryStore();
         using SegmentWriter writer = NewWriter(store);
 
-        // Revision 3 is spread over three watch fragments. The connection is lost before revision 4 is complete.
+        // The events of revision 3 arrive in three fragments of a watch response. The watch then breaks before all events of
+        // revision 4 have arrived.
         writer.Add(Puts((2, "a"), (3, "a")), isWhole: false, s_start, 0);
         writer.Add(Puts((3, "b")), isWhole: false, s_start, 0);
         writer.Add(Puts((3, "c"), (4, "d")), isWhole: false, s_start, 0);
@@ -91,7 +92,7 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task Loading_a_backup_ignores_unrelated_files_and_does_not_list_the_root_of_the_backup_store()
+    public async Task Loading_a_backup_ignores_unrelated_files_and_never_requests_a_listing_of_the_top_level_folder()
     {
         await using var member = await BackedUpMember.StartAsync();
         member.LoadOldFormat();
@@ -109,7 +110,7 @@ public sealed class FileTests
         Damage(history.Bases[2].Name);
         Assert.Contains("the one before it", member.Restore(new()).Notes, StringComparison.Ordinal);
 
-        // Damage the file with the changes that lead up to the second base snapshot (revision 3).
+        // Damage the backup file that holds the key changes up to revision 3, which is the revision of the second full snapshot.
         Damage(history.Segments.First(segment => segment.Through == 3).Name);
         Assert.Equal(3, member.Restore(new() { Revision = 3 }).Revision);
         Assert.Equal("day=3", member.KeysAt(new()));
@@ -131,7 +132,7 @@ public sealed class FileTests
         retention.Apply();
         Assert.Equal([2, 3, 4], Bases());
 
-        // Simulate restarting the backup a month later.
+        // Simulate a restart of the backup process after a month of downtime.
         member.Clock.Pass(30 * s_day);
         await using var next =
             new Retention(member.Store, 2.5 * s_day, new BackupClock(member.Clock, member.Catalog), member.Report);
@@ -163,7 +164,8 @@ public sealed class FileTests
         retention.Apply();
         Assert.Subset(member.Store.Files.Keys.ToHashSet(), listed.ToHashSet());
 
-        // A copy that is made while expired files are being deleted contains only some of them. It must still be valid.
+        // If a job copies the backup while expired files are being deleted, the copy gets only some of the expired files. Such a
+        // copy must still be valid.
         Dictionary<string, byte[]> before = new(member.Store.Files);
         member.Clock.Pass(TimeSpan.FromHours(6));
         retention.Apply();

@@ -36,7 +36,8 @@ public sealed class CompressionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_file_written_with_another_compression_setting_can_be_read_and_deleted_but_not_overwritten(bool compresses)
+    public void A_backup_file_written_with_another_compression_setting_can_be_read_and_deleted_but_not_overwritten(
+        bool compresses)
     {
         new CompressedStore(_files, !compresses).Write("a", s_text);
         var store = new CompressedStore(_files, compresses);
@@ -47,7 +48,7 @@ public sealed class CompressionTests
     }
 
     [Fact]
-    public void A_file_that_an_operator_has_decompressed_in_place_is_listed_once()
+    public void A_backup_file_that_exists_both_compressed_and_uncompressed_is_listed_once()
     {
         Store.Write("a", s_text);
         _files.Files["a"] = s_text;

@@ -21,7 +21,7 @@ public sealed class StoreFlagsTests : IDisposable
     [InlineData("--compression=none", "history-1/base.db")]
     [InlineData("--encryption-key-file=ROOT/key", "history-1/base.db.gz.enc")]
     [InlineData("--encryption-key-file=ROOT/key --compression=none", "history-1/base.db.enc")]
-    public void A_stored_file_can_be_extracted_by_its_name_on_disk(string flags, string stored)
+    public void A_backup_file_can_be_extracted_by_the_file_name_that_it_has_on_disk(string flags, string stored)
     {
         using IBackupStore store = Open("ROOT/backup", flags);
         store.Claim();
@@ -56,7 +56,7 @@ public sealed class StoreFlagsTests : IDisposable
     [InlineData("ROOT/backup", "--encryption-key-file=", "--encryption-key-file is empty")]
     [InlineData("ROOT/backup", "--encryption-key-file=ROOT/missing", "cannot read the key file")]
     [InlineData("ROOT/backup", "--encryption-key-file=ROOT", "cannot read the key file")]
-    public void Wrong_flags_are_refused_as_bad_arguments(string location, string flags, string message)
+    public void Invalid_backup_storage_flags_are_reported_as_argument_errors(string location, string flags, string message)
     {
         Exception error = Assert.ThrowsAny<Exception>(() => Open(location, flags));
         Assert.True(error is CommandException or BackupException { IsInvalidArgument: true }, error.ToString());

@@ -33,7 +33,7 @@ public sealed class UndoTests
     [InlineData("no", "--revision=5", 1)]
     [InlineData("", "--revision=5", 1)]
     [InlineData("yes", "--dry-run", 0)]
-    public async Task Nothing_is_written_without_confirmation(string? answer, string flag, int expectedCode)
+    public async Task Undo_writes_no_key_unless_the_operator_confirms(string? answer, string flag, int expectedCode)
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         etcd.Operator = answer is null ? null : () => Task.FromResult(answer);
@@ -73,7 +73,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task Keys_that_a_concurrent_undo_has_already_restored_are_reported_as_written()
+    public async Task Undo_counts_a_key_as_written_if_a_concurrent_undo_has_already_restored_it()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         etcd.Operator = async () =>
@@ -132,7 +132,8 @@ public sealed class UndoTests
     [Theory]
     [InlineData("create  \"/p/0000\"", 1, 0)]
     [InlineData("Keys: 40", 0, 40)]
-    public async Task A_compaction_makes_an_undo_fail_during_planning_but_not_afterwards(string line, int expectedCode, int keys)
+    public async Task Undo_fails_if_its_target_revision_is_compacted_while_it_plans_its_writes_but_not_if_that_happens_later(
+        string line, int expectedCode, int keys)
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         long good = await etcd.PutManyAsync(40);
@@ -159,7 +160,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task For_long_values_the_plan_shows_the_part_that_differs()
+    public async Task A_dry_run_prints_only_the_part_of_a_long_value_that_undo_would_change()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         string same = new('x', 100);
@@ -190,7 +191,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task JSON_output_has_one_line_per_planned_write_then_a_plan_summary_and_the_result()
+    public async Task The_JSON_output_of_undo_has_a_line_for_each_key_to_write_then_a_summary_line_and_a_result_line()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         JsonElement[] lines = [.. (await etcd.OutputAsync("undo", "/p/", "--revision=5", "--yes", "-w", "json"))
@@ -204,7 +205,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task Bad_arguments_are_refused()
+    public async Task Undo_rejects_invalid_command_line_arguments()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         foreach ((string command, string expected) in ((string, string)[])

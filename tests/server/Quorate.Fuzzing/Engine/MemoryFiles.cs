@@ -2,7 +2,9 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Fuzzing.Engine;
 
-/// <summary>An in-memory directory of small files that is cheap to reset for each input.</summary>
+/// <summary>
+/// An in-memory file system for small files. It is cheap to reset, so each fuzzing input can start with a clean one.
+/// </summary>
 internal sealed class MemoryFiles : IFileSystem
 {
     private readonly Dictionary<string, MemoryFile> _files = [];

@@ -79,7 +79,8 @@ internal sealed class RequestTarget : Target
             InternalRaftRequest request = InternalRaftRequest.Parser.ParseFrom(input);
             if (request.AuthUserAdd is not null || request.AuthUserChangePassword is not null || request.AuthEnable is not null)
             {
-                // Skip these requests: password hashing is deliberately slow, and authentication is not tested here.
+                // Skip the requests that add a user, change a password or enable auth. Password hashing is slow, and auth is not
+                // fuzzed here.
                 return "";
             }
 

@@ -56,7 +56,8 @@ internal sealed class SnapshotFileTarget : Target
 
     public override void Repair(byte[] input)
     {
-        // In the samples, protobuf field 1 (the checksum) takes five bytes, and field 2 (the data) extends to the end.
+        // In the sample .snap files, protobuf field 1 is a checksum of five bytes. Field 2 (tag 0x12) holds the snapshot, and
+        // extends to the end of the file.
         int at = Array.IndexOf(input, (byte)0x12);
         if (at != 6 || input.Length < 16)
         {

@@ -184,8 +184,8 @@ public sealed class TestNode
     {
         try
         {
-            // Dry-run the change, to skip it if no voter would remain. A change that leaves a joint configuration is never
-            // skipped: it fails only if the leader proposed it twice, and that bug must fail the test.
+            // Try the configuration change on a copy first, and skip it if no voter would remain. Never skip a change that ends a
+            // joint configuration. Such a change fails only if the leader proposed it twice, and that bug must fail the test.
             if (RefusesImpossibleChanges && !change.LeavesJoint)
             {
                 Configuration.From(Raft.ConfState).Apply(change);

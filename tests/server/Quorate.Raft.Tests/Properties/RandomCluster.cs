@@ -59,10 +59,9 @@ internal sealed class RandomCluster
     }
 
     /// <summary>
-    /// Ends all faults and restarts all nodes. The cluster must then converge on equal logs (spec 08 §20.5). Returns false if no
-    /// leader can be elected because of a known flaw of etcd's Raft (B-12 in spec 08 §21). Configuration changes take effect only
-    /// when applied. So the node with the longest log may have applied its own removal, while the others still count it as a
-    /// voter.
+    /// Ends all faults and restarts the crashed nodes. All nodes must then converge on the same log (spec 08 §20.5). Returns
+    /// false if a known flaw of etcd's Raft prevents any election (B-12 in spec 08 §21): the node with the longest log has
+    /// applied its own removal, but the other nodes have not, so they still count it as a voter.
     /// </summary>
     public bool Heal()
     {

@@ -18,7 +18,7 @@ public sealed class FoundingTests
     public FoundingTests() => _joining = new JoiningCluster(_cluster);
 
     [Fact]
-    public void Members_wait_for_cluster_init_and_each_new_cluster_gets_new_ids()
+    public void Empty_members_wait_for_the_cluster_init_command_which_generates_new_cluster_and_member_ids_each_time()
     {
         List<ulong> ids = [];
         for (int founding = 0; founding < 2; founding++)
@@ -94,7 +94,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Cluster_init_fails_unless_the_join_host_name_resolves_to_the_expected_number_of_members()
+    public void Cluster_init_fails_unless_the_host_name_in_the_join_flag_resolves_to_as_many_members_as_the_size_flag_says()
     {
         _joining.Names[Name] = [_cluster[0], _cluster[1]];
         Task<Member>[] starts = StartAll(new JoinSettings([Name]));

@@ -7,7 +7,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class ForcedRecoveryTests
 {
     [Fact]
-    public void Recovery_of_a_single_member_keeps_the_last_write_before_its_crash()
+    public void Force_new_cluster_on_the_only_member_keeps_the_last_write_before_its_crash()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster.Put(cluster[0], "key", "last");
@@ -31,7 +31,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Recovery_of_a_learner_makes_it_the_only_voter()
+    public void Force_new_cluster_on_a_learner_makes_it_the_only_voter()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember learner = cluster.AddMachine("b");
@@ -44,7 +44,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Recovery_also_removes_a_member_whose_addition_was_not_committed()
+    public void Force_new_cluster_also_removes_a_member_whose_addition_was_not_committed()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(6));

@@ -78,7 +78,7 @@ public sealed class ForeignEntriesTests
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
 
-        // This is field 1100 (AuthUserAdd) with a name whose length exceeds the entry.
+        // The entry is an AuthUserAdd request (protobuf field 1100). The declared length of the user name exceeds the entry.
         Apply(cluster, [0xe2, 0x44, 0x04, 0x0a, 0x09, 0xff, 0xfe]);
         Restart(cluster);
         cluster.Put(cluster[0], "a", "b");

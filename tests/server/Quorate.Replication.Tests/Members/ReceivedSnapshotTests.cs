@@ -57,7 +57,7 @@ public sealed class ReceivedSnapshotTests
     [Theory]
     [InlineData(CrashLoss.Tail)]
     [InlineData(CrashLoss.AnySector)]
-    public void A_member_restarts_after_a_crash_while_it_writes_a_snapshot_and_entries_to_its_log(CrashLoss loss)
+    public void A_member_that_crashes_while_writing_a_snapshot_record_and_entries_to_its_WAL_can_restart(CrashLoss loss)
     {
         for (int time = 0; time < 10; time++)
         {

@@ -13,7 +13,7 @@ public sealed class RefusalTests
         VirtualCluster cluster = VirtualCluster.Started("a");
         ulong id = cluster[0].Running.NextRequestId();
 
-        // The entry has a header with the request id, followed by the unknown field 2000 with an empty message.
+        // The Raft entry has a header with the request id. An empty message follows in protobuf field 2000, which is undefined.
         byte[] entry = [.. new InternalRaftRequest { Header = new RequestHeader { ID = id } }.ToByteArray(), 0x82, 0x7d, 0x00];
         _ = cluster[0].Running.ProposeRaw(id, entry, CancellationToken.None).AsTask();
         for (int start = 0; start < 2; start++)

@@ -61,7 +61,7 @@ public sealed class LostSnapshotFileTests
     [InlineData(null, false)]
     [InlineData(ConfChangeType.UpdateNode, false)]
     [InlineData(ConfChangeType.AddNode, true)]
-    public void Without_the_snap_file_a_promotion_recorded_in_the_database_is_trusted_only_if_the_WAL_confirms_it(
+    public void Without_the_snap_file_a_learner_promotion_in_the_database_is_trusted_only_if_the_WAL_confirms_it(
         ConfChangeType? later, bool isTrusted)
     {
         Dictionary<ulong, ClusterMember> members =

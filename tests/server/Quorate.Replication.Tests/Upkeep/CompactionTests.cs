@@ -15,14 +15,15 @@ public sealed class CompactionTests
     [InlineData("periodic", "1h30m", 5400, 0)]
     [InlineData("revision", "1000", 0, 1000)]
     [InlineData("revision", "1s", 0, 1_000_000_000)]
-    public void Retention_is_parsed_as_hours_revisions_or_a_duration(string mode, string text, int seconds, long revisions) =>
+    public void The_auto_compaction_retention_is_parsed_as_a_number_of_hours_a_duration_or_a_number_of_revisions(
+        string mode, string text, int seconds, long revisions) =>
         Assert.Equal(new CompactionRetention(TimeSpan.FromSeconds(seconds), revisions), CompactionRetention.Parse(mode, text));
 
     [Theory]
     [InlineData("soon")]
     [InlineData("99999999999999")]
     [InlineData("99999999999999h")]
-    public void A_malformed_or_too_long_retention_is_rejected(string text) =>
+    public void A_malformed_or_overflowing_auto_compaction_retention_is_rejected(string text) =>
         Assert.StartsWith("error parsing CompactionRetention: ",
             Assert.Throws<FormatException>(() => CompactionRetention.Parse("periodic", text)).Message);
 
@@ -48,7 +49,7 @@ public sealed class CompactionTests
     }
 
     [Fact]
-    public async Task A_follower_samples_revisions_but_compacts_only_after_it_becomes_leader()
+    public async Task A_follower_periodically_records_the_current_revision_but_compacts_only_after_it_becomes_leader()
     {
         var target = new Target { IsPaused = true };
         var time = new FakeTimeProvider();

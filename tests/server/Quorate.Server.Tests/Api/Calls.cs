@@ -24,7 +24,10 @@ internal static class Calls
         return ((int)error.StatusCode, error.Status.Detail);
     }
 
-    /// <summary>Creates the context for calling a service directly. The call gets its own memory budget.</summary>
+    /// <summary>
+    /// Creates a call context for invoking a gRPC service method without a network. The call shares no memory limit with other
+    /// calls.
+    /// </summary>
     public static GatewayCall Context(CancellationToken cancellation)
     {
         var method = new Method<string, string>(MethodType.DuplexStreaming, "service", "method",

@@ -48,7 +48,7 @@ public sealed class CompressionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_unknown_encoding_is_rejected_with_an_error_that_names_it()
+    public async Task A_request_with_an_unknown_grpc_encoding_is_rejected_with_an_error_that_names_the_encoding()
     {
         using HttpResponseMessage answer = await CallAsync("KV/Range", "snappy", new RangeRequest { Key = Bytes("a") });
         Assert.Equal(("12", "grpc: Decompressor is not installed for grpc-encoding \"snappy\""),

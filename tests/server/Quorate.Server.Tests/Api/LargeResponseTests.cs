@@ -69,7 +69,7 @@ public sealed class LargeResponseTests : IDisposable
     [InlineData(7)]
     [InlineData(16 * 1024)]
     [InlineData(1 << 24)]
-    public void The_gRPC_body_is_identical_whatever_chunk_size_it_is_encoded_with(int pieceSize)
+    public void A_gRPC_response_is_encoded_to_the_same_bytes_for_every_chunk_size(int pieceSize)
     {
         var body = new LazyBody(_response);
         byte[] bytes = new byte[body.Size];

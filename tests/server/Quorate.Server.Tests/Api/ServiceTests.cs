@@ -63,7 +63,7 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void MemberList_has_no_revision_and_invalid_member_changes_are_rejected()
+    public void The_MemberList_header_has_revision_0_and_invalid_membership_changes_are_rejected()
     {
         MemberListResponse list = _cluster.MemberList(new MemberListRequest { Linearizable = true });
         Quorate.Protocol.Member member = Assert.Single(list.Members);

@@ -159,7 +159,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Passwords_are_masked_in_logged_variables_and_arguments()
+    public void Passwords_are_masked_when_environment_variables_and_command_line_arguments_are_logged()
     {
         var environment = new Dictionary<string, string>
         {

@@ -71,7 +71,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_member_waits_until_its_join_urls_resolve_unless_it_remembers_its_own_IP_address_from_the_last_start()
+    public async Task A_member_waits_for_DNS_to_resolve_its_join_urls_unless_it_saved_its_own_IP_address_at_an_earlier_start()
     {
         // The first join URL has a host name that is too long to resolve. The second one stands for the member's own host.
         string gone = string.Join('.', Enumerable.Repeat(new string('a', 60), 5));
@@ -92,7 +92,7 @@ public sealed class JoinTests : IDisposable
     [Theory]
     [InlineData("http", true)]
     [InlineData("https", false)]
-    public async Task The_password_is_never_sent_in_plain_text_if_the_join_urls_use_TLS(string scheme, bool logsIn)
+    public async Task A_joining_member_never_sends_its_password_unencrypted_if_its_join_urls_use_https(string scheme, bool logsIn)
     {
         await using EtcdServer server = await EtcdServer.StartAsync(Embedded("plain"), _limit.Token);
         await using var root = new EtcdClient(new EtcdClientOptions { Endpoints = server.ClientUrls });
@@ -184,7 +184,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_member_waiting_to_join_is_alive_but_not_ready_and_keeps_its_ports_when_the_cluster_is_created()
+    public async Task A_member_waiting_to_join_passes_livez_and_fails_readyz_until_cluster_init_makes_it_ready_on_the_same_ports()
     {
         var place = Place.Find();
         string client = $"http://{place.Address}:{place.ClientPort}", metrics = $"http://{place.Address}:{place.PeerPort}";
@@ -214,7 +214,7 @@ public sealed class JoinTests : IDisposable
 
     [Fact]
     [LinuxOnly]
-    public async Task Members_form_a_cluster_using_their_server_certificates_and_reject_a_client_without_a_certificate()
+    public async Task Joining_members_use_their_server_certificates_as_client_certificates_and_reject_a_client_that_has_none()
     {
         using var authority = new TestAuthority(_directory.FullName);
         var place = Place.Find();

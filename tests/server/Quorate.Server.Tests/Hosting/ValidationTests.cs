@@ -77,7 +77,7 @@ public sealed class ValidationTests
     }
 
     [Fact]
-    public void The_maximum_election_timeout_and_a_config_file_without_advertised_URLs_are_accepted()
+    public void Validation_accepts_an_election_timeout_of_50_seconds_and_accepts_a_config_file_without_advertised_URLs()
     {
         EtcdOptions.FromCommandLine(["--election-timeout=50000"], new Dictionary<string, string>()).Validate();
         var values = new Dictionary<string, string> { ["listen-client-urls"] = "http://127.0.0.1:1" };

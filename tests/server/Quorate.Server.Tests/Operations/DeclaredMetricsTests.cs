@@ -53,8 +53,8 @@ public sealed class DeclaredMetricsTests
         || (type.IsGenericType && type.Name.StartsWith("LabeledFamily", StringComparison.Ordinal));
 
     /// <summary>
-    /// Returns the fields that a method reads and the methods that it calls. A metric whose value is discarded does not count as
-    /// used, because such an access only registers the metric.
+    /// Returns the fields that the given method reads and the methods that it calls. Skips reads and calls whose result is
+    /// discarded, because such code only registers a metric and does not update it.
     /// </summary>
     private static IEnumerable<MemberInfo> UsedBy(MethodBase method)
     {

@@ -75,7 +75,7 @@ public sealed partial class MetricsTests
         grows("etcd_server_proposals_committed_total", 1);
         grows("etcd_debugging_mvcc_total_put_size_in_bytes", 6);
 
-        // The counter includes the framing of WAL records, which are padded to multiples of 8 bytes.
+        // The WAL byte counter includes the padding of each WAL record to a multiple of 8 bytes.
         Assert.Equal(0, after["etcd_disk_wal_write_bytes_total"] % 8);
         grows("etcd_debugging_mvcc_current_revision", 1);
         grows("""etcd_server_apply_duration_seconds_count{op="Put",success="true",version="v3"}""", 1);

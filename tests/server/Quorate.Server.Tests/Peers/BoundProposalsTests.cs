@@ -8,7 +8,7 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class BoundProposalsTests
 {
     [Fact]
-    public async Task A_forwarded_proposal_with_a_Raft_term_is_ignored_unless_the_receiver_knows_Quorates_message_type_for_it()
+    public async Task Raft_ignores_a_proposal_with_a_Quorate_specific_message_type_unless_the_peer_endpoint_has_converted_it()
     {
         var cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

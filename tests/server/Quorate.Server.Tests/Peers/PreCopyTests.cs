@@ -80,8 +80,8 @@ public sealed class PreCopyTests
     }
 
     /// <summary>
-    /// Copies a database, and overwrites all values in the source after each chunk is sent. The bytes of each value hold the
-    /// number of the overwrite: 1, 2, and so on.
+    /// Copies a database in chunks, and overwrites all values in the source database after each chunk. The first overwrite fills
+    /// each value with the byte 1, the second with the byte 2, and so on.
     /// </summary>
     private static async Task CopyUnderWritesAsync(IFileSystem files, long capacity, Stream records)
     {

@@ -4,7 +4,8 @@ using Quorate.Simulation.Runs;
 namespace Quorate.Simulation.Bugs;
 
 /// <summary>
-/// The child process of <see cref="BugHunt"/>. It switches on each deliberate bug in turn, runs seeds, and prints the results.
+/// The child process of <see cref="BugHunt"/>. It switches on each deliberate bug in turn, runs simulations with different seeds,
+/// and prints whether they found the bug.
 /// </summary>
 internal static class BugTrap
 {

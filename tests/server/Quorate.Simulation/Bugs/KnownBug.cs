@@ -5,12 +5,12 @@ namespace Quorate.Simulation.Bugs;
 /// together with the check or test that finds it.
 /// </summary>
 /// <param name="Rows">
-/// The historic bugs of etcd that it reproduces, by their numbers in spec 08 §21; empty if etcd never had it.
+/// The numbers in spec 08 §21 of the past etcd bugs that this bug reproduces; empty if etcd never had this bug.
 /// </param>
 /// <param name="Text">A description of the wrong behaviour.</param>
 /// <param name="NeedsBareRaft">
-/// True if only a cluster of bare Raft nodes can reveal the bug, because it needs joint configurations or messages that real
-/// members never send.
+/// True if the bug shows only in a simulation of Raft nodes without the rest of the server. Such a bug needs joint
+/// configurations, or Raft messages that real members never send.
 /// </param>
 internal sealed record KnownBug(Bug Bug, string Rows, string Text, bool NeedsBareRaft = false)
 {

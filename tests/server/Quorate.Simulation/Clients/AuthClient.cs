@@ -17,7 +17,10 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
 
     private readonly Caller _caller = new(cluster, random);
 
-    /// <summary>The first requests, as case numbers of <see cref="Draw"/>. They create both users and enable auth.</summary>
+    /// <summary>
+    /// The requests that this client sends first, to create two users and enable auth. Each number selects a switch case in
+    /// <see cref="Draw"/>.
+    /// </summary>
     private readonly Queue<int> _setup = new([0, 1, 2, 3, 4, 5, 6, 6, 6, 9]);
     private int _writes;
 
@@ -71,7 +74,8 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
     }
 
     /// <summary>
-    /// As root, grants a short lease and attaches a key to it. The guest user may have no write permission for that key.
+    /// As root, grants a lease with a short TTL and attaches a key to it. The non-root user "guest" might lack write permission
+    /// for that key.
     /// </summary>
     private async Task<long> GrantLeaseAsync(IMember member)
     {

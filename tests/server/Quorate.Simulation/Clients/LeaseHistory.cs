@@ -9,7 +9,7 @@ public sealed class LeaseHistory
 
     public TimeSpan Ttl { get; set; }
 
-    /// <summary>The revision of the put that attached the key to the lease; 0 if the put was not acknowledged.</summary>
+    /// <summary>The revision of the put that attached <c>Key</c> to this lease; 0 if the put was not acknowledged.</summary>
     public long PutRevision { get; set; }
 
     /// <summary>The virtual time until which the last acknowledged renewal keeps the lease alive.</summary>

@@ -66,7 +66,7 @@ public sealed class ClusterOfMachines
 
     public bool HasEnded { get; set; }
 
-    /// <summary>The highest revision that was compacted, or may have been.</summary>
+    /// <summary>The highest revision for which a compaction was requested, whether or not the request succeeded.</summary>
     public long Compacted { get; set; }
 
     /// <summary>The first exception of a background task of a client or a member.</summary>
@@ -92,8 +92,8 @@ public sealed class ClusterOfMachines
     }
 
     /// <summary>
-    /// Starts the machines whose "member add" request took effect although it returned an error or timed out. This method finds
-    /// them in the member list, as an operator would.
+    /// A "member add" request can take effect even if it fails or times out. Like an operator, this method looks for such members
+    /// in the member list, and starts their machines.
     /// </summary>
     public async Task StartAddedMachinesAsync()
     {

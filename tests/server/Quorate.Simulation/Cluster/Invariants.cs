@@ -30,7 +30,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
     /// <summary>The highest index that any member has applied. No acknowledged write has a higher index.</summary>
     public ulong HighestApplied { get; private set; }
 
-    /// <summary>The highest index at which any member has had a configuration change in its log.</summary>
+    /// <summary>The highest log index of any configuration change that has appeared in any member's Raft log.</summary>
     public ulong LastChange { get; private set; }
 
     /// <summary>Whether any member has applied the removal of the member with this id.</summary>
@@ -46,8 +46,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
             $"{message.From:x} has lost its disk, and sends {message.Type} under its old id");
 
     /// <summary>
-    /// Checks that a member votes only once per term, even across crashes (N8). Also records the acknowledged appends, which are
-    /// checked at the member's next start.
+    /// Checks that a member votes only once per term, even across crashes (N8). Also records which log entries the member has
+    /// acknowledged, to check after a restart that it still has them.
     /// </summary>
     public void Sent(Message message)
     {
@@ -104,8 +104,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
     }
 
     /// <summary>
-    /// Records that a member has lost its disk. A voter's earlier acknowledgements still count for pending commits. A learner's
-    /// acknowledgements are discarded, because the learner's id may be used again.
+    /// Records that a member has lost its disk. If it was a voter, the log entries that it had acknowledged still count towards a
+    /// majority. If it was a learner, its acknowledgements are forgotten, because its member id may be used again.
     /// </summary>
     public void LostDisk(RaftNode core)
     {
@@ -126,8 +126,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
     }
 
     /// <summary>
-    /// Checks log matching (N3): entries with the same index and term are equal in all logs, and so are the terms of the entries
-    /// before them.
+    /// Checks log matching (N3). If two logs have an entry with the same index and term, the two entries must be equal, and the
+    /// entries at the previous index must have the same term.
     /// </summary>
     private void CheckEntries(RaftNode core, PreviousState last)
     {
@@ -197,7 +197,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
         bool Has(ulong voter) => cluster.Machines.Select(machine => machine.Core).Concat(_lostCores).Any(core => core?.Id == voter
             && (core.LogEntries.Durable >= index
                 ? core.LogEntries.CompactedIndex >= index || core.LogEntries.TermAt(index) == term
-                // A write can be durable before the voter's Raft node learns of it, so an acknowledgement also counts.
+                // A log entry can be on disk before the voter's Raft node is told so. So also count a voter that has acknowledged
+                // the entry to the leader.
                 : _acknowledged.GetValueOrDefault(voter) is var (inTerm, upTo) && inTerm == leading && upTo >= index));
         bool Agrees(IReadOnlyList<ulong> voters) => voters.Count == 0 || voters.Count(Has) > voters.Count / 2;
         return Agrees(configuration.Voters) && Agrees(configuration.VotersOutgoing);

@@ -1,7 +1,8 @@
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// The parameters of one run. The seed enables and scales each feature separately, so that runs differ widely (swarm testing).
+/// The parameters of one simulation run. The random seed decides separately for each feature and kind of fault whether and how
+/// heavily it is used, so that runs differ widely (swarm testing).
 /// </summary>
 public sealed record Settings
 {
@@ -39,7 +40,7 @@ public sealed record Settings
     /// <summary>Mean time between two faults.</summary>
     public required TimeSpan FaultInterval { get; init; }
 
-    /// <summary>The maximum deviation of a machine's clock rate from 1.</summary>
+    /// <summary>How much a machine's clock may run fast or slow, as a fraction: 0.01 means up to 1%.</summary>
     public required double ClockDrift { get; init; }
 
     public required bool UsesAuth { get; init; }

@@ -21,7 +21,7 @@ public sealed class Trace(Scheduler scheduler, TextWriter? output, Timeline? tim
 
     public void Write(int machine, string line)
     {
-        // Each machine has its own column.
+        // Indent the machine number, so that each machine has its own column in the trace.
         string text =
             $"{scheduler.Now.TotalSeconds,9:f4} {(machine < 0 ? "" : new string(' ', 2 * machine) + machine),-16} {line}";
         foreach (char letter in text)

@@ -5,9 +5,9 @@ namespace Quorate.Simulation.Runs;
 /// <summary>The options of one simulation run.</summary>
 /// <param name="Only">The numbers of the planned faults to inject; null for all.</param>
 /// <param name="Seconds">How long faults are injected; null to derive the duration from the seed.</param>
-/// <param name="Lines">Receives one line per event.</param>
+/// <param name="Lines">Receives the trace of the run, one line per event.</param>
 /// <param name="Failing">
-/// For a run of the fixed <see cref="EveryCall"/> scenario, the file system call to fail; null for a random run.
+/// The file system call that is made to fail in a run started by <see cref="EveryCall"/>; null in a run with random faults.
 /// </param>
 public sealed record RunOptions(int Seed, IReadOnlySet<int>? Only = null, int? Seconds = null, TextWriter? Lines = null,
     Timeline? Timeline = null,

@@ -33,8 +33,9 @@ public sealed partial class SimulatedRun
         Truth.Expect(rests, "after the faults the cluster does not come to rest: "
             + string.Join("; ", _cluster.Machines.Select(machine => machine.ToString())));
 
-        // Give removed members time to learn of their removal and shut down. Exempt are those that have no current member to ask:
-        // they were removed before they received any entry, or were cut off while all other members were replaced.
+        // Give removed members time to learn of their removal and shut down. A removed member may keep running if it knows no
+        // current member that it could ask. That happens if it was removed before it received any log entry, or if it was
+        // partitioned while all other members were replaced.
         ulong?[] current = [.. Members().Select(machine => machine.Id)];
         Truth.Expect(_cluster.RunUntil(() => !_cluster.Machines.Except(Members()).Any(machine =>
                 machine.IsUp && machine.Id is not null && CanLearnOfRemoval(machine.Member)), s_convergenceTimeout),
@@ -56,7 +57,7 @@ public sealed partial class SimulatedRun
                 _cluster.RunUntil(() => call.IsCompleted || machine.IsGone, TimeSpan.FromSeconds(20));
             }
 
-            // A member need not answer if a delayed request has removed it from the cluster in the meantime.
+            // A member need not answer if it has just been removed by an earlier "member remove" request that was delayed.
             Truth.Expect(_cluster.Answered > before || machine.IsGone || !Members().Contains(machine),
                 $"after the faults machine {machine.Number} answers nobody");
         }

@@ -4,8 +4,8 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// Makes a disk, a process or its network hang without an error, for longer than any timeout of the server. The other members
-/// must keep accepting writes, and their memory use must stay bounded.
+/// Makes the disk, the process or the network of one member hang without an error, for longer than any timeout of the server. The
+/// other members must keep accepting writes, and their memory use must stay bounded.
 /// </summary>
 public sealed partial class SimulatedRun
 {

@@ -72,7 +72,8 @@ public sealed partial class SimulatedRun
             CheckAllMembersServe();
             if (!_nemesis.IsChanging && _failing is null)
             {
-                // A membership change that was requested earlier may have taken effect only now.
+                // Wait for convergence again, because a delayed membership change may have taken effect during the previous
+                // check.
                 CheckConvergence();
                 InjectLastFault();
             }

@@ -55,7 +55,7 @@ public sealed partial class UnreadableFileTests
     }
 
     [Fact]
-    public void After_Recheck_reading_a_page_that_became_unreadable_throws_instead_of_crashing_the_process()
+    public void After_all_pages_are_marked_for_rechecking_a_page_that_became_unreadable_causes_an_exception_not_a_crash()
     {
         SimulatedDisk disk = Fill();
         Exception? reported = null;

@@ -93,7 +93,10 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
         $"--key={_folder}/pki/apiserver-etcd-client.key", "--command-timeout=60s",
     ];
 
-    /// <summary>Adds a member as kubeadm does: the first one alone, later ones as learners that are promoted.</summary>
+    /// <summary>
+    /// Adds a member as kubeadm does. The first member creates the cluster. Each later member joins as a learner and is then
+    /// promoted.
+    /// </summary>
     private async Task AddAsync(List<ManifestMember> members, string name, Host host)
     {
         ManifestMember member = await ManifestMember.CreateAsync(name, host, _folder, Programs.Etcd);
@@ -116,8 +119,8 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
 
     private static async Task StartLearnerAsync(ManifestMember member, Ctl ctl, string id)
     {
-        // StartAsync waits for the manifest's health probes, which succeed only after the promotion, so await StartAsync after
-        // promoting.
+        // StartAsync waits for the health probes of the etcd pod manifest. They fail on a learner, so promote the member before
+        // awaiting the task.
         Task ready = member.StartAsync();
         await ctl.UntilAsync(_ => true, "member", "promote", id);
         await ready;

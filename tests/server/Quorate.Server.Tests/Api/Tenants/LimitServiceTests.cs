@@ -71,7 +71,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void The_first_write_after_setting_a_limit_or_compacting_is_checked_against_the_up_to_date_usage()
+    public void A_prefix_size_limit_counts_earlier_writes_at_once_and_stops_counting_old_values_once_they_are_compacted()
     {
         var put = new PutRequest { Key = Bytes("/a/k"), Value = Bytes(new string('v', 932)) };
         _server.Keys.Put(put);
@@ -84,9 +84,10 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void LimitSet_replaces_duplicate_limit_roles_and_repeating_the_call_keeps_auth_tokens_valid()
+    public void LimitSet_replaces_duplicate_entries_for_a_limit_and_setting_the_same_limits_again_keeps_auth_tokens_valid()
     {
-        // Create two roles for the same limit, as an interrupted change of the limit would leave them.
+        // A tenant limit is stored in the name of a role. Create two roles for the same limit, as if a change of that limit had
+        // been interrupted.
         _auth.RoleAdd(new AuthRoleAddRequest { Name = "quorate-limit:leases=20:a" });
         _auth.RoleAdd(new AuthRoleAddRequest { Name = "quorate-limit:leases=3:a" });
         Assert.Equal(["Leases a 3"], List([]));
@@ -153,7 +154,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_request_with_an_invalid_limit_changes_nothing()
+    public void A_LimitSet_request_with_one_invalid_limit_sets_none_of_its_limits()
     {
         (Limit Limit, string Text)[] rows =
         [
