@@ -8,10 +8,12 @@ public sealed class TypeSizeTests
         [.. TypeSizes.FindLarge(Checkout.Sources.Where(file => file.Path.StartsWith("src/", StringComparison.Ordinal)))];
 
     [Fact]
-    public void Only_exempt_types_exceed_the_size_limit() => Assert.Empty(s_large.Except(TypeSizes.Exceptions.Keys));
+    public void Only_types_on_the_exemption_list_exceed_the_line_limit() =>
+        Assert.Empty(s_large.Except(TypeSizes.Exceptions.Keys));
 
     [Fact]
-    public void Each_exempt_type_still_exceeds_the_size_limit() => Assert.Empty(TypeSizes.Exceptions.Keys.Except(s_large));
+    public void Each_type_on_the_exemption_list_still_exceeds_the_line_limit() =>
+        Assert.Empty(TypeSizes.Exceptions.Keys.Except(s_large));
 
     [Fact]
     public void A_partial_type_is_reported_if_its_parts_together_exceed_the_size_limit() =>

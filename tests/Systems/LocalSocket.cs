@@ -11,7 +11,10 @@ internal static class LocalSocket
 {
     private const string Unix = "unix:";
 
-    /// <summary>Returns an address to bind. Clients must use the address that the bound socket reports.</summary>
+    /// <summary>
+    /// Returns an address for a test server to bind to. On Windows its port is 0, so clients must use the LocalEndPoint of the
+    /// bound socket.
+    /// </summary>
     public static EndPoint In(string directory, string name = "socket") => OperatingSystem.IsWindows()
         ? new IPEndPoint(IPAddress.Loopback, 0)
         : new UnixDomainSocketEndPoint(Path.Combine(directory, name));
@@ -20,7 +23,7 @@ internal static class LocalSocket
         ? new Socket(place.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }
         : new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
 
-    /// <summary>Returns an address as an endpoint for a client.</summary>
+    /// <summary>Formats a socket address as an endpoint URL for an etcd client.</summary>
     public static string Format(EndPoint place) => place is IPEndPoint ? $"http://{place}" : $"{Unix}{place}";
 
     public static EndPoint Parse(string endpoint) => endpoint.StartsWith(Unix, StringComparison.Ordinal)

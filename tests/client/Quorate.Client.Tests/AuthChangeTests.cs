@@ -22,7 +22,7 @@ public sealed class AuthChangeTests
     [InlineData(null, false, 51)]
     [InlineData("an old web token", false, 1)]
     [InlineData(null, true, 1)]
-    public async Task A_client_retries_an_old_auth_revision_error_a_limited_number_of_times_and_never_with_a_supplied_token(
+    public async Task A_client_limits_its_retries_after_AuthOldRevision_and_does_not_retry_if_the_application_supplied_the_token(
         string? token, bool forwardsTokens, int attempts)
     {
         var keys = new Keys(refusals: int.MaxValue);

@@ -3,7 +3,7 @@ namespace Quorate.Client.Tests;
 public sealed class CacheTests : MemberTests
 {
     [Fact]
-    public async Task A_cache_loads_smaller_pages_if_its_range_exceeds_the_message_size_limit()
+    public async Task A_cache_loads_its_keys_in_smaller_pages_if_a_range_response_exceeds_MaxReceiveBytes()
     {
         for (int key = 0; key < 10; key++)
         {
@@ -71,7 +71,7 @@ public sealed class CacheTests : MemberTests
     }
 
     [Fact]
-    public async Task ViewsAsync_yields_a_new_view_after_a_change_in_the_range()
+    public async Task ViewsAsync_yields_a_new_CacheView_after_a_cached_key_changes()
     {
         await using EtcdCache cache = await Etcd.OpenCacheAsync(KeyRange.Prefix("c/"));
         await using IAsyncEnumerator<CacheView> views = cache.ViewsAsync().GetAsyncEnumerator();

@@ -47,7 +47,7 @@ public sealed class DistributedLockContractTests : MemberTests
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task Deleting_the_key_cancels_HandleLostToken(string kind)
+    public async Task Deleting_the_etcd_key_of_a_held_lock_cancels_HandleLostToken(string kind)
     {
         await using IDistributedSynchronizationHandle? held = await TryAcquireAsync(Etcd, kind, TimeSpan.Zero);
         await Etcd.DeleteAsync(KeyRange.All);
@@ -68,7 +68,7 @@ public sealed class DistributedLockContractTests : MemberTests
     }
 
     [Fact]
-    public async Task A_handle_that_is_garbage_collected_releases_its_lock()
+    public async Task A_lock_is_released_when_its_handle_is_garbage_collected()
     {
         EtcdDistributedLock exclusive = new EtcdDistributedSynchronizationProvider(Etcd).CreateLock("a");
         CancellationToken lost = AcquireAndForget(exclusive);

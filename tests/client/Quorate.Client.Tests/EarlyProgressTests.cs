@@ -32,7 +32,7 @@ public sealed class EarlyProgressTests
     [InlineData("3.4.23", true)]
     [InlineData("3.4.25", false)]
     [InlineData("3.7.0-rc.1", false)]
-    public async Task A_cache_reads_keys_to_verify_a_progress_notification_only_on_old_etcd_versions(
+    public async Task A_cache_verifies_a_progress_notification_with_a_range_request_only_on_old_etcd_versions(
         string version, bool isChecked)
     {
         var keys = new Keys(hasNewerKey: false, count: 1);
@@ -78,7 +78,8 @@ public sealed class EarlyProgressTests
     }
 
     /// <summary>
-    /// A fake Watch service that answers each progress request at once, but sends the event only after the third request.
+    /// A fake Watch service that answers each progress request at once, but delays the given watch event until the third progress
+    /// request.
     /// </summary>
     private sealed class Watches(Event? change) : Watch.WatchBase
     {

@@ -103,7 +103,7 @@ public sealed class Relay : IAsyncDisposable
         }
         catch (Exception error) when (error is SocketException or ObjectDisposedException)
         {
-            // The connection was cut.
+            // One side has closed the connection, or the test has called Cut.
         }
 
         from.Dispose();

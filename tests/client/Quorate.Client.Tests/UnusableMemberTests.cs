@@ -5,7 +5,9 @@ using Status = Grpc.Core.Status;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Tests members that are reachable but cannot serve requests, and members that are replaced.</summary>
+/// <summary>
+/// Tests how the client handles members that are reachable but cannot serve requests, and members that are replaced.
+/// </summary>
 public sealed class UnusableMemberTests
 {
     private static readonly TimeSpan s_long = TimeSpan.FromSeconds(60);
@@ -47,7 +49,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task Calls_that_need_no_leader_stay_on_the_current_member_while_the_other_members_hang()
+    public async Task Calls_that_need_no_leader_are_served_by_a_leaderless_member_while_the_other_member_hangs()
     {
         FakeMember alone = new() { HasLeader = false }, hung = new() { Hangs = true };
         await using FakeServer first = await alone.StartAsync(), second = await hung.StartAsync();
@@ -60,7 +62,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task A_write_that_failed_with_no_leader_is_not_retried_on_an_unresponsive_member()
+    public async Task A_write_rejected_with_a_no_leader_error_is_not_retried_on_an_unresponsive_member()
     {
         FakeMember electing = new() { HasLeader = false }, hung = new() { Hangs = true };
         await using FakeServer first = await electing.StartAsync(), second = await hung.StartAsync();

@@ -89,7 +89,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public async Task A_change_callback_can_dispose_the_configuration()
+    public async Task A_change_callback_can_dispose_the_IConfigurationRoot()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         IConfigurationRoot settings = new ConfigurationBuilder().AddEtcd("app/", etcd.Client.Options).Build();
@@ -119,7 +119,8 @@ public sealed class ConfigurationTests
     [InlineData("Endpoints=http://a:1;Endpoints:0=http://b:2", "both as one value and as a list")]
     [InlineData("Endpoints=", "is empty")]
     [InlineData("ConnectionString=", "is empty")]
-    public void An_unknown_empty_or_wrongly_structured_setting_is_rejected(string section, string message) =>
+    public void A_client_setting_with_an_unknown_name_an_empty_value_or_the_wrong_nesting_is_rejected(
+        string section, string message) =>
         Assert.Contains(message, Assert.Throws<InvalidOperationException>(() => OptionsOf(section)).Message);
 
     [Theory]
@@ -154,7 +155,7 @@ public sealed class ConfigurationTests
     /// This test project uses the configuration binding source generator, so the build fails if an option cannot be bound.
     /// </summary>
     [Fact]
-    public async Task Settings_bound_from_configuration_have_only_the_configured_endpoints()
+    public async Task Client_options_bound_from_IConfiguration_contain_only_the_configured_endpoints()
     {
         IConfiguration configuration = new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
         {

@@ -19,7 +19,7 @@ public sealed class ElectedWorkerTests
     private readonly RecordingLogs _logs = new();
 
     [Fact]
-    public async Task A_timeout_in_the_worker_is_logged_and_the_next_host_takes_over()
+    public async Task A_timeout_in_the_elected_worker_is_logged_and_another_host_becomes_the_leader()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         using Candidate first = await StartAsync(etcd);
@@ -74,7 +74,7 @@ public sealed class ElectedWorkerTests
     }
 
     [Fact]
-    public async Task A_disconnected_worker_is_stopped_before_its_lease_can_expire()
+    public async Task An_elected_worker_that_cannot_reach_etcd_is_stopped_before_its_lease_can_expire()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         using Candidate host = await StartAsync(etcd, options => options.Ttl = TimeSpan.FromHours(1));

@@ -22,12 +22,13 @@ public sealed class HostingTests
         await other.StartAsync();
         Assert.Equal("one", await LeaderAsync(etcd));
 
-        // When the host of the leader stops, the other host takes over.
+        // When the .NET host that leads the election stops, the other host takes over.
         await one.StopAsync();
         await Eventually.HoldsAsync(() => runs.Started == 2 && runs.Current.Count == 1);
         Assert.Equal("other", await LeaderAsync(etcd));
 
-        // While etcd is down no host can be sure that it is the leader, so the elected service stops. Its host keeps running.
+        // While etcd is down, no .NET host can be sure that it leads the election. So the leader-elected service stops, but its
+        // host keeps running.
         await etcd.StopAsync(0);
         await Eventually.HoldsAsync(() => runs.Current.IsEmpty);
         await etcd.StartAsync(0);
@@ -48,7 +49,7 @@ public sealed class HostingTests
         builder.Services.AddEtcdRegistration("web", "http://10.0.0.7", options => options.Ttl = s_ttl);
         using IHost host = builder.Build();
 
-        // The host must be able to start while the cluster is still down.
+        // The .NET host must be able to start while etcd is still down.
         await etcd.StopAsync(0);
         await host.StartAsync();
         await etcd.StartAsync(0);
@@ -122,7 +123,7 @@ public sealed class HostingTests
     }
 
     [Fact]
-    public async Task A_service_provider_with_a_client_can_be_disposed_synchronously()
+    public async Task A_ServiceProvider_that_contains_an_EtcdClient_can_be_disposed_synchronously()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         EtcdClient client;

@@ -29,8 +29,9 @@ public sealed class ProviderTypeTests
     }
 
     [Fact]
-    public void An_unknown_setting_is_an_error() => Assert.Contains("no setting \"Orleans:Clustering:Url\"",
-        Assert.Throws<InvalidOperationException>(() => Builder("Orleans:Clustering:Url=http://a:1").UseOrleans()).Message);
+    public void An_unknown_setting_in_the_Orleans_clustering_section_is_rejected() =>
+        Assert.Contains("no setting \"Orleans:Clustering:Url\"",
+            Assert.Throws<InvalidOperationException>(() => Builder("Orleans:Clustering:Url=http://a:1").UseOrleans()).Message);
 
     private static HostApplicationBuilder Builder(params string[] settings)
     {

@@ -12,7 +12,7 @@ public sealed class GoTextTests
     [InlineData("c2a0", "\"\\u00a0\"")]
     [InlineData("f09f9880", "\"😀\"")]
     [InlineData("eda080", "\"\\xed\\xa0\\x80\"")]
-    public void Bytes_are_quoted_as_Go_does(string hex, string expected) =>
+    public void Byte_strings_are_quoted_and_escaped_as_in_Go(string hex, string expected) =>
         Assert.Equal(expected, GoText.Quote(Convert.FromHexString(hex)));
 
     [Theory]
@@ -48,7 +48,8 @@ public sealed class GoTextTests
     [InlineData(28672, "29 kB")]
     [InlineData(100000, "100 kB")]
     [InlineData(2147483648, "2.1 GB")]
-    public void Sizes_are_rounded_as_in_etcds_tables(long bytes, string expected) => Assert.Equal(expected, GoText.Size(bytes));
+    public void Byte_sizes_are_rounded_as_in_the_table_output_of_etcdctl(long bytes, string expected) =>
+        Assert.Equal(expected, GoText.Size(bytes));
 
     [Theory]
     [InlineData(30119120, "3.011912s")]

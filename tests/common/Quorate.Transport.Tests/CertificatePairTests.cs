@@ -34,7 +34,7 @@ public sealed class CertificatePairTests : IDisposable
         + "after skipping PEM blocks of the following types: [PUBLIC KEY] ({key})")]
     [InlineData("swapped", "tls: failed to find certificate PEM data in certificate input, but did find a private key; "
         + "PEM inputs may have been switched ({key})")]
-    public void Each_kind_of_unusable_key_file_has_its_own_error_message(string kind, string expected)
+    public void Each_kind_of_unusable_private_key_file_has_its_own_error_message(string kind, string expected)
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256), other = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using RSA rsa = RSA.Create(2048);
@@ -72,7 +72,7 @@ public sealed class CertificatePairTests : IDisposable
     [InlineData("in one file")]
     [InlineData("UTF-16")]
     [InlineData("Windows")]
-    public void A_key_is_read_in_each_supported_PEM_format_and_text_encoding(string form)
+    public void A_private_key_is_read_in_each_supported_PEM_format_and_text_encoding(string form)
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         string certificate = Write(key), text = form == "PRIVATE KEY" ? key.ExportPkcs8PrivateKeyPem()

@@ -6,7 +6,7 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.Tools.Tests;
 
-/// <summary>"etcdutl migrate" to and from storage versions that it does not know (spec 07 §12.5).</summary>
+/// <summary>Tests "etcdutl migrate" with an unknown source or target storage version (spec 07 §12.5).</summary>
 [Collection("console")]
 public sealed class MigrateTests : IDisposable
 {

@@ -25,6 +25,6 @@ public sealed class SymptomsTests
     }
 
     [Fact]
-    public void A_usage_error_that_quotes_the_text_of_a_timeout_error_triggers_no_quorum_check() =>
+    public void Etcdctl_does_not_suspect_a_lost_quorum_if_a_usage_error_merely_contains_the_text_of_a_timeout_error() =>
         Assert.False(Symptoms.MayLackQuorum(CommandException.BadArguments("no member is named \"context deadline exceeded\"")));
 }

@@ -2,7 +2,10 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Quorate.Fairness.Tests;
 
-/// <summary>Tests which reservation is refused or evicted when a memory budget of 100 bytes is used up.</summary>
+/// <summary>
+/// Tests a memory budget of 100 bytes. When it is used up, it must either refuse a caller's request for memory or evict (take
+/// back) memory that was reserved earlier.
+/// </summary>
 public sealed class MemoryBudgetTests
 {
     private readonly FakeTimeProvider _time = new();
@@ -48,7 +51,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void A_reservation_that_is_not_evictable_is_never_evicted()
+    public void A_memory_reservation_without_an_eviction_callback_is_never_evicted()
     {
         Reservation proposal = _accounts.Of("large").Reserve(evict: null);
         Assert.True(proposal.TryAdd(95));
@@ -60,7 +63,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void A_request_for_more_than_the_whole_budget_evicts_nothing()
+    public void Trying_to_reserve_more_than_the_whole_memory_budget_evicts_no_other_reservation()
     {
         Reservation other = Hold("other", 50);
         _time.Advance(MemoryBudget.StallTime);
@@ -70,7 +73,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void Caches_take_at_most_half_of_the_budget()
+    public void TryAddSpare_fills_at_most_half_of_the_memory_budget()
     {
         Reservation cache = Hold("a", 40);
 

@@ -108,7 +108,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task Large_requests_are_queued_in_the_scheduler_and_never_run_if_they_are_cancelled_while_queued()
+    public async Task Large_requests_wait_in_the_FairScheduler_and_do_not_reach_their_handler_if_cancelled_meanwhile()
     {
         var scheduler = new FairScheduler(maxThreads: 0, TimeProvider.System);
         Accounts = new Accounts(scheduler, Accounts.Budget);
@@ -183,7 +183,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_response_that_the_client_does_not_read_is_reset_at_the_deadline()
+    public async Task A_stream_whose_response_the_client_does_not_read_is_reset_at_the_deadline_of_the_call()
     {
         await BeginAsync(window: 10);
 

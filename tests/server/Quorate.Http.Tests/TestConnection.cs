@@ -20,7 +20,9 @@ internal sealed class TestConnection : IAsyncDisposable
     private readonly Pipe _toClient;
     private readonly Task _running;
 
-    /// <param name="unreadLimit">The number of unread bytes at which the server cannot send any more; 0 for no limit.</param>
+    /// <param name="unreadLimit">
+    /// The server's writes block once the client has left this many bytes unread; 0 for no limit.
+    /// </param>
     public TestConnection(Func<RequestHead, GrpcMethod?>? find = null, Http2Limits? limits = null, Accounts? accounts = null,
         int unreadLimit = 0)
     {

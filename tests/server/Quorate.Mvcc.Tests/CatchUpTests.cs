@@ -48,8 +48,8 @@ public sealed class CatchUpTests : IDisposable
         Watch(near, "k", 6_000);
         Assert.True(near.TryRead()!.Created && far.TryRead()!.Created);
 
-        // Reading either stream makes both watchers catch up, in batches of 1000 revisions. While "near" gets the six batches
-        // that it needs, "far" gets one.
+        // Both watchers replay past events in batches of 1000 revisions, whichever stream is read. "near" lags less and has
+        // priority: while it gets all of its six batches, "far" gets only one.
         Assert.Equal(Enumerable.Range(6_000, 6_002).Select(revision => (long)revision), Revisions(Read(near)));
         Assert.Equal(Enumerable.Range(2, 1000).Select(revision => (long)revision), Revisions([far.TryRead()!]));
         Assert.Equal(Enumerable.Range(1_002, 11_000).Select(revision => (long)revision), Revisions(Read(far)));

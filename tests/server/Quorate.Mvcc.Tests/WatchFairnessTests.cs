@@ -56,7 +56,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void A_stream_with_many_watchers_uses_the_fair_scheduler_to_replay_past_events_and_to_close()
+    public void Replaying_past_events_to_many_watchers_of_a_stream_and_removing_those_watchers_both_run_on_the_FairScheduler()
     {
         _store.Put("a", "1");
         _ = _store.Watches.RunAsync(_ended.Token);
@@ -73,7 +73,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task Watchers_that_get_no_processor_time_use_little_memory_and_later_receive_every_event()
+    public async Task Watchers_use_little_memory_while_the_scheduler_does_not_run_them_and_later_receive_every_event()
     {
         const int Watchers = 200;
         const int Puts = 40;
@@ -89,7 +89,7 @@ public sealed class WatchFairnessTests : IDisposable
         stream.RequestProgress();
         Assert.InRange(_budget.Used, 1, Budget / 4);
 
-        // Stop the thread that dispatches watch events. The stream then catches up only while it is being read.
+        // Stop the thread that dispatches watch events. From now on, the watchers catch up only when the test reads the stream.
         await _ended.CancelAsync();
         var outputs = new List<WatchOutput>();
         for (int events = 0; events < Watchers * Puts;)
@@ -101,7 +101,7 @@ public sealed class WatchFairnessTests : IDisposable
             events += more.Sum(output => output.Events.Count);
         }
 
-        // Expect only events. The progress request was ignored, because the watchers were lagging when it was made.
+        // Expect events but no progress notification. RequestProgress above was ignored, because the watchers were still behind.
         Assert.All(outputs.GroupBy(output => output.WatchId), own => Assert.Equal(Revisions(2, Puts), Revisions(own)));
     }
 
@@ -148,7 +148,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void An_event_shared_by_several_streams_counts_once_against_the_memory_budget_until_all_have_sent_it()
+    public void An_event_shared_by_several_watch_streams_is_charged_to_the_memory_budget_once_and_freed_when_all_have_sent_it()
     {
         const int Size = 1_000_000;
         WatchStream[] streams = [.. Enumerable.Range(0, 50).Select(_ => Open())];
@@ -168,7 +168,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void A_large_revision_is_read_from_the_history_only_when_all_of_it_fits_into_the_memory_budget()
+    public void A_large_past_revision_is_loaded_for_a_watcher_only_when_all_its_events_fit_into_the_memory_budget()
     {
         const int Size = Budget * 15 / 32;
         _store.Put("a", "small");
@@ -186,7 +186,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void Memory_held_by_idle_streams_does_not_block_the_events_of_other_streams()
+    public void A_watch_event_is_delivered_even_if_another_client_holds_most_of_the_memory_budget()
     {
         using WatchStream stream = Open();
         Watch(stream, "a");
@@ -230,7 +230,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task A_watch_stream_is_notified_when_its_unfinished_response_is_evicted_to_free_memory()
+    public async Task SendingEvicted_is_called_when_the_memory_budget_reclaims_the_memory_of_a_watch_response_that_is_being_sent()
     {
         var evicted = new TaskCompletionSource();
         using WatchStream stream = Open();
@@ -246,7 +246,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void An_event_that_is_larger_than_the_budget_is_delivered()
+    public void A_watch_event_that_is_larger_than_the_whole_memory_budget_is_delivered()
     {
         using WatchStream stream = Open();
         Watch(stream, "a");
@@ -256,7 +256,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void A_caller_with_too_many_watchers_cannot_create_more_while_other_callers_still_can()
+    public void A_client_whose_watchers_use_too_much_memory_cannot_create_more_watchers_but_other_clients_can()
     {
         var request = new WatchCreateRequest { Key = TestStore.Bytes(new string('k', 10_000)) };
         using WatchStream greedy = Open(), other = Open();
@@ -275,7 +275,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task A_watch_stream_with_many_unread_responses_pauses_requests_and_skips_progress_notifications()
+    public async Task A_watch_stream_with_many_unread_responses_stops_taking_requests_and_skips_progress_notifications()
     {
         using WatchStream stream = Open();
         stream.Create(new WatchCreateRequest { ProgressNotify = true });
@@ -301,10 +301,11 @@ public sealed class WatchFairnessTests : IDisposable
     [InlineData("b", "\0", "b bz c d")]
     [InlineData("bb", "bzz", "bz")]
     [InlineData("b", "c", "b bz")]
-    public void A_range_watch_receives_only_keys_in_its_range_both_live_and_from_the_history(
+    public void A_range_watch_receives_new_and_past_events_only_for_keys_in_its_range(
         string key, string end, string expected)
     {
-        // The second iteration prepends 300 bytes to all keys, because watchers are indexed by at most 256 bytes of a key.
+        // The second iteration prepends 300 bytes to all keys. This tests keys that differ only after the first 256 bytes, which
+        // is all that the index of watchers uses.
         foreach (string start in end == "\0" ? [""] : (string[])["", new string('x', 300)])
         {
             var request = new WatchCreateRequest

@@ -30,7 +30,7 @@ public sealed class AnswerQueueTests
     }
 
     [Fact]
-    public async Task Adding_to_a_full_queue_waits_until_a_response_has_been_sent()
+    public async Task Adding_a_watch_response_to_a_full_queue_waits_until_an_earlier_response_has_been_sent()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         using var queue = new AnswerQueue(Capacity, _accounts.Create(), () => { });
@@ -60,7 +60,7 @@ public sealed class AnswerQueueTests
     }
 
     [Fact]
-    public void Unread_response_queues_together_stay_within_the_memory_budget_and_release_their_memory_when_disposed()
+    public void The_queues_of_unsent_watch_responses_together_stay_within_the_memory_budget_and_free_their_memory_when_disposed()
     {
         Account account = _accounts.Create();
         AnswerQueue[] queues = [.. Enumerable.Range(0, 100).Select(_ => new AnswerQueue(1_000_000, account, () => { }))];
@@ -71,7 +71,7 @@ public sealed class AnswerQueueTests
     }
 
     [Fact]
-    public async Task A_response_is_charged_to_the_memory_budget_while_it_is_being_sent()
+    public async Task A_watch_response_counts_against_the_memory_budget_while_it_is_being_sent()
     {
         using var queue = new AnswerQueue(Capacity, _accounts.Create(), () => { });
         Assert.True(queue.TryAdd(Answer(100_000), maySplit: false));

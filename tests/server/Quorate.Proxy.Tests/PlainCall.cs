@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Quorate.Proxy.Tests;
 
-/// <summary>A call without headers and without a deadline.</summary>
+/// <summary>A fake ServerCallContext without request headers and without a deadline.</summary>
 internal sealed class PlainCall : ServerCallContext
 {
     protected override string MethodCore => "";

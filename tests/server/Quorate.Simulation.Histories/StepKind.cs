@@ -1,7 +1,8 @@
 namespace Quorate.Simulation.Histories;
 
 /// <summary>
-/// The kind of a <see cref="KeyStep"/>: which state the key must have before the step, and which it has afterwards.
+/// The kind of a <see cref="KeyStep"/>, which is one operation on a key. The kind determines which state the key must have before
+/// the operation, and which it has afterwards.
 /// </summary>
 internal enum StepKind
 {
@@ -12,7 +13,7 @@ internal enum StepKind
     FindChanged,
     Delete,
 
-    /// <summary>A deletion without a response, so it is unknown whether the key existed.</summary>
+    /// <summary>A delete request that got no response, so it is unknown whether the key existed.</summary>
     DeleteAnything,
 
     /// <summary>A deletion of a key that did not exist.</summary>

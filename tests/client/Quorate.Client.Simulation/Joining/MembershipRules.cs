@@ -49,8 +49,8 @@ internal sealed class MembershipRules
     private World World => _site.World;
 
     /// <summary>
-    /// Like <see cref="IsQuorumLost"/>, but uses the voters known to the surviving member with the longest log. The results can
-    /// differ if the only member that knew of the last commit has lost its data.
+    /// Like <see cref="IsQuorumLost"/>, but takes the voters from the Raft configuration of the surviving member with the longest
+    /// log. That configuration can be out of date if the only member that knew of the last commit has lost its data.
     /// </summary>
     public bool IsQuorumLostForSurvivors => _site.Hosts.Select(host => host.Core).OfType<RaftNode>()
         .Where(core => Voters.Contains(core.Id) && !_lost.Contains(core.Id))
@@ -76,8 +76,8 @@ internal sealed class MembershipRules
     }
 
     /// <summary>
-    /// Normally, removing a voter that still has its data fails the run. This method permits the removal as long as the given
-    /// condition is true.
+    /// Allows the given member to be removed from the cluster while the condition is true. Otherwise, the simulation fails if a
+    /// voter that still has its data is removed.
     /// </summary>
     public void AllowRemoval(ulong id, Func<bool> condition) => _mayBeRemoved[id] = condition;
 

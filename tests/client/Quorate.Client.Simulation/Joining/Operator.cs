@@ -7,7 +7,7 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Client.Simulation.Joining;
 
 /// <summary>
-/// Acts as an operator: creates the cluster, adds hosts, and replaces and removes members, with the commands of the manual.
+/// Simulates a human operator who follows the documentation to create the cluster, add hosts, and replace and remove members.
 /// </summary>
 internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis nemesis)
 {
@@ -17,7 +17,7 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
     private readonly Random _random = site.World.NewRandom();
     private readonly ClientNetwork _network = new(site.World, site.Plan, site.Etcd);
 
-    /// <summary>The operator's current task; null after the last one.</summary>
+    /// <summary>Describes what the simulated operator is doing; null once all planned membership changes are done.</summary>
     public string? Activity { get; private set; } = "founding";
 
     private World World => site.World;
@@ -69,8 +69,8 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
 
         Activity = null;
 
-        // A joining member cannot find the cluster if its --join list names none of the remaining hosts. The member logs this
-        // problem, and the operator restarts it with a new list.
+        // A new member cannot join if all hosts in its --join flag have left the cluster. The member logs this problem, and the
+        // operator restarts it with an updated --join flag.
         while (true)
         {
             await World.SleepAsync(s_patience, stop);
@@ -84,16 +84,16 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
     }
 
     /// <summary>
-    /// Asks a random initial member to create the cluster, at a random time. Unlike <c>etcdctl cluster init</c>, it does not
-    /// check the members first, so the member itself must reject an unsafe request.
+    /// Asks a random initial member to create the cluster. Unlike <c>etcdctl cluster init</c>, this method does not check the
+    /// state of the members first, so the member itself must reject an unsafe request.
     /// </summary>
     private void RequestFounding()
     {
         Machine machine = _random.Pick(site.Founders);
         if (site.MayFound && machine is { IsUp: true, Joiner: { } joiner })
         {
-            // Count the request as pending until the member has answered or crashed. The loop sleeps at least once, which gives
-            // the member time to write its first files.
+            // The request to create the cluster counts as pending until the member has answered or crashed. The loop below sleeps
+            // at least once, which gives the member time to write its first files.
             int incarnation = machine.Incarnation;
             site.OpenFoundings++;
             Task request = joiner.FoundAsync(joiner.Describe().Run, site.UsesCommonUrl ? site.Hosts.Count : 0);
@@ -118,7 +118,7 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
         {
             await CommandAsync(client => client.RemoveMemberAsync(id, stop), stop);
 
-            // The cluster correctly refuses to remove the last member that has the data.
+            // Give up if only one voter is left and all hosts are due for removal. The cluster never removes its last voter.
             if (site.Hosts.Count(rules.IsVoter) == 1 && site.Hosts.All(site.Leaving.Contains))
             {
                 return;
@@ -170,8 +170,8 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
             }
             catch (ArgumentException refusal)
             {
-                // After an interrupted replacement, the old and the new member can have the same name. The error message then
-                // asks for the member id, or names the command to run next.
+                // After an interrupted replacement, the old and the new member can have the same name. The client then refuses to
+                // replace a member by name. Its error message asks for the member id, or says which command to run next.
                 World.Write("replace", $"refuses: {refusal.Message}");
                 replacement = replacement with { Member = $"{id:x}" };
                 if (refusal.Message.Contains("start the new member with --join", StringComparison.Ordinal) && !successor.UsesJoin)

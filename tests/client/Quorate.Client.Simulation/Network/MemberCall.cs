@@ -11,8 +11,8 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Client.Simulation.Network;
 
 /// <summary>
-/// The member's side of a call. It passes requests to the member as the real gRPC services do. The simulation cannot use those
-/// services, because they have their own threads.
+/// The server side of a simulated gRPC call. It passes requests to the member as the real gRPC services do. The simulation cannot
+/// use those services, because they have their own threads.
 /// </summary>
 /// <param name="answer">Sends a message to the client.</param>
 /// <param name="end">Ends the call with an error.</param>
@@ -41,7 +41,9 @@ internal sealed class MemberCall(World world, Etcd etcd, Machine machine, bool w
         _watches?.Dispose();
     });
 
-    /// <summary>Runs an action in the member's process. A paused member runs it when it resumes.</summary>
+    /// <summary>
+    /// Runs an action in the member's simulated process. If the process is paused, the action runs when it resumes.
+    /// </summary>
     private void InMember(Action action)
     {
         if (IsOpen)

@@ -25,7 +25,7 @@ internal sealed class Nemesis(Scene scene)
 
     private Etcd Etcd => scene.Etcd;
 
-    /// <summary>Injects faults for the planned duration of the run, and then ends all faults.</summary>
+    /// <summary>Injects faults for the planned duration of the simulation, and then repairs all of them.</summary>
     public async Task RunAsync()
     {
         for (TimeSpan end = World.Now + scene.Plan.Duration; World.Now < end;)

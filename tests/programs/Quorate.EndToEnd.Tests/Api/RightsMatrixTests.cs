@@ -63,7 +63,7 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
         var differences = new StringBuilder();
         foreach ((string caller, (string method, IMessage request, Right right)) in Calls())
         {
-            // Skip one case: Go etcd lets an administrator disable auth with an outdated JWT.
+            // Skip one case: Go etcd lets an administrator disable auth with a JWT from an old auth revision.
             if (!hasWebTokens || (caller, method) != ("old", RightsTable.Last.Method))
             {
                 Task<string> ourAnswer = our.AskAsync(caller, method, request),
@@ -102,8 +102,8 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
         };
 
     /// <summary>
-    /// The expected error, or an empty string if the request is allowed. The server validates a token even if the request
-    /// needs none.
+    /// Returns the error that the caller should get for the method, or an empty string if the call is allowed. The server
+    /// validates an auth token even if the method does not require one.
     /// </summary>
     private static string ExpectedError(string caller, string method, Right right, bool hasWebTokens) => (caller, right) switch
     {

@@ -15,12 +15,12 @@ public sealed class RandomBackupTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public Task Each_restore_from_a_folder_matches_the_cluster_state_at_the_requested_point_or_reports_why_not() =>
+    public Task Each_restore_from_a_backup_folder_yields_the_cluster_state_of_the_requested_time_or_revision_or_says_why_not() =>
         RunAsync(first: 1, count: 2, steps: 150, seed => new StoreOptions($"{_folder}/backup-{seed}"));
 
     [Fact]
     [Interop]
-    public async Task Each_restore_from_S3_matches_the_cluster_state_at_the_requested_point_or_reports_why_not()
+    public async Task Each_restore_from_S3_yields_the_cluster_state_of_the_requested_time_or_revision_or_says_why_not()
     {
         await using S3Server server = await S3Server.StartAsync("rclone", $"{_folder}/s3");
         await RunAsync(first: 3, count: 1, steps: 40,

@@ -14,14 +14,14 @@ namespace Quorate.EndToEnd.Tests.Backups;
 internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClock clock, long keep, Action<string> log)
 {
     /// <summary>
-    /// The backup may record the time of a change this many milliseconds late (two ticks of its timer). A longer delay requires
-    /// a warning.
+    /// The timestamp that the backup records for a change may be this many milliseconds late (two ticks of the backup's timer).
+    /// If it is later than that, the restore must print a warning.
     /// </summary>
     private const long Tolerance = 2000;
 
     /// <summary>
     /// The backup starts a new, numbered history whenever the cluster is restored or wiped. This is the number of the newest
-    /// history that the operator has accepted as replacing the older ones, which may then be deleted.
+    /// history that the operator has confirmed with "etcdutl backup accept". Older histories may be deleted.
     /// </summary>
     public int Accepted { get; set; }
 
@@ -39,9 +39,9 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     public bool IsCovered(Moment moment) => timeline.HistoryOf(moment) is not null && moment.Start >= clock.Now - keep;
 
     /// <summary>
-    /// Restores to a point in time and checks the result. The time lies within the given <c>Moment</c> (a period in which the
-    /// cluster's state did not change), as measured by the host's clock. Returns null if the restore is rejected for a valid
-    /// reason.
+    /// Restores the backup to a point in time, and checks the result. The time lies within the given <c>Moment</c>, a period in
+    /// which the cluster's state did not change. It is expressed by the backup host's clock, which may be wrong. Returns null if
+    /// the restore is rejected for a valid reason.
     /// </summary>
     public Restored? CheckTime(Moment moment, double fraction, bool keepsRevision = true)
     {
@@ -62,8 +62,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Restores to the revision of the given moment and checks the result. Revisions can repeat after a cluster is restored, so
-    /// the request also selects the moment's backup history, if known.
+    /// Restores the backup to the revision that the cluster had in the given period, and checks the result. Revisions can repeat
+    /// after a cluster is restored, so the request also names the backup history of that period, if known.
     /// </summary>
     public Restored? CheckRevision(Moment moment, bool keepsRevision = true)
     {
@@ -93,8 +93,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Checks a restore of the latest state. The restore must be rejected if the cluster was wiped or reset to an older state,
-    /// and must otherwise match the cluster.
+    /// Restores the newest state in the backup, and checks that it matches the cluster. If the cluster was wiped or reset to an
+    /// older state, the restore must be rejected instead.
     /// </summary>
     public void CheckLatest(bool hasGoneBack)
     {
@@ -107,8 +107,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Checks that the oldest state within the --keep retention period can still be restored. Also checks the last state of each
-    /// backup history that has not been replaced.
+    /// Checks that the oldest cluster state within the --keep retention period can still be restored. Does the same for the last
+    /// state in each backup history numbered <c>Accepted</c> or higher.
     /// </summary>
     public void CheckRetention()
     {
@@ -126,8 +126,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Repeats an earlier restore, using the --point value that it returned. Both restores must give the same data, unless the
-    /// needed backup files are gone.
+    /// Repeats an earlier restore by passing the token from its result as --point. Both restores must give the same data, unless
+    /// the needed backup files are gone.
     /// </summary>
     public void CheckToken(Restored first)
     {
@@ -177,8 +177,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
             == (restored.Result.GuessedLeases.Contains(id) ? BackupRestore.DefaultLeaseSeconds : moment.State.Leases[id]))),
             "leases");
 
-        // The restore may warn that it is unsure of the point in time, or of the users and roles. Even then, the restored users
-        // and roles must match some past or present state of the cluster.
+        // A restore may warn that its point in time, or its users and roles, may be inaccurate. Even then, the restored users and
+        // roles must be ones that the cluster had at some time.
         bool hasDoubts = restored.Result.AreAccountsUncertain || restored.Point!.IsUncertain;
         Require((hasDoubts ? timeline.Moments : ofAccounts ?? matching)
             .Any(moment => moment.State.Accounts.SetEquals(state.Accounts)), "accounts");

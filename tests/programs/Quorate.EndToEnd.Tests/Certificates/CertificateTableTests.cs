@@ -10,8 +10,8 @@ using Quorate.Transport.Tls;
 namespace Quorate.EndToEnd.Tests.Certificates;
 
 /// <summary>
-/// Presents each kind of certificate to each program that verifies certificates. The tests also run against Go etcd if it is
-/// installed, to confirm that Go etcd gives the expected results too.
+/// Presents valid and invalid TLS certificates to the server, etcdctl, the gRPC proxy and the client library. The tests also run
+/// against Go etcd if it is installed, to confirm that it accepts and rejects the same certificates.
 /// </summary>
 [Long]
 public sealed class CertificateTableTests : IDisposable
@@ -106,8 +106,8 @@ public sealed class CertificateTableTests : IDisposable
     public Task A_member_accepts_only_valid_certificates_from_the_peers_that_it_dials(
         string version) => CompareAsync(async probes =>
     {
-        // The dial timeout derives from the election timeout. Raise it so that a slow handshake does not count as a
-        // rejection.
+        // The peer dial timeout derives from the election timeout. Raise the election timeout so that a slow TLS handshake is not
+        // mistaken for a rejected certificate.
         await using RunningProgram member = StartMember(version,
             string.Join(',', probes.Select((probe, number) => $"m{number}={probe.Url}")
                 .Prepend($"one=https://{_host.Address}:2380")),

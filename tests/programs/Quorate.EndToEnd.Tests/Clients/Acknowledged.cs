@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Quorate.EndToEnd.Tests.Clients;
 
-/// <summary>Retries writes while members are being killed.</summary>
+/// <summary>Helps tests retry writes that fail because a member was killed.</summary>
 internal static class Acknowledged
 {
     /// <summary>Retries a write until it is acknowledged. The write must be idempotent.</summary>

@@ -12,6 +12,6 @@ internal sealed record HeavyCall(string Method, string Path, int Count, Func<int
     /// <summary>Whether the client withholds the last byte of the request.</summary>
     public bool Stalls { get; init; }
 
-    /// <summary>Writes the keys that the calls will delete; null if they delete none.</summary>
+    /// <summary>A setup step that writes the keys which the calls will delete; null if the calls delete no keys.</summary>
     public Func<Task>? PrepareAsync { get; init; }
 }

@@ -14,7 +14,7 @@ public sealed class BackupTests : IDisposable
     [InlineData("")]
     [InlineData("3.4", Traits = [Needs.Key, Needs.Interop])]
     [InlineData("3.5", Traits = [Needs.Key, Needs.Interop])]
-    public async Task A_backup_continues_across_a_restart_a_compaction_and_a_restore_of_the_cluster(string version)
+    public async Task A_continuous_backup_keeps_recording_after_the_cluster_is_restarted_compacted_and_restored(string version)
     {
         await using TestCluster cluster =
             await TestCluster.StartAsync([version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd")]);
@@ -84,7 +84,8 @@ public sealed class BackupTests : IDisposable
         Assert.Contains("it was restored", backup.Output, StringComparison.Ordinal);
         await backup.Program.StopAsync();
 
-        // By default a restore bumps the revision and marks it compacted, so that watchers of the old cluster notice.
+        // By default, a restore bumps the revision and marks it compacted. Clients that were watching the old cluster then get a
+        // compaction error.
         await member.KillAsync();
         Directory.Delete(member.DataDirectory, recursive: true);
         Assert.Contains("--history history-0003", (await backup.RunAsync("restore", place)).Error, StringComparison.Ordinal);
@@ -104,7 +105,7 @@ public sealed class BackupTests : IDisposable
     }
 
     [Fact]
-    public async Task Rejected_backup_commands_change_no_files()
+    public async Task Backup_commands_with_invalid_arguments_fail_without_changing_any_file()
     {
         string other = $"{_folder}/other", nowhere = "--endpoints=127.0.0.1:1";
         Directory.CreateDirectory(other);

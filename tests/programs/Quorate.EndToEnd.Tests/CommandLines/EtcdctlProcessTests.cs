@@ -43,7 +43,8 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     [InlineData("user passwd nobody <&-", 128, "Error: empty password")]
     [InlineData("put closed 1 >&-", 0, "")]
     [InlineData("put closed 1 <&- >&- 2>&-", 0, "")]
-    public async Task Closed_standard_streams_are_treated_as_empty(string line, int code, string error)
+    public async Task A_closed_stdin_reads_as_empty_and_output_to_a_closed_stdout_or_stderr_is_discarded(
+        string line, int code, string error)
     {
         foreach (string program in (string[])[Programs.Etcdctl, Programs.Go("3.5", "etcdctl")])
         {
@@ -106,7 +107,8 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     [InlineData("ETCDCTL_ENDPOINTS=unix://$(printf %0200d 0) etcdctl", "the path of the socket is too long")]
     [InlineData("ETCDCTL_ENDPOINTS=unix://missing.sock etcdctl --command-timeout=100ms", "no such file or directory")]
     [InlineData("ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS/:2379/:2380} etcdctl --command-timeout=1s", "not the peer port")]
-    public async Task Unusual_connection_settings_work_or_report_the_cause_of_the_failure(string line, string expected)
+    public async Task Etcdctl_accepts_huge_timeouts_and_explains_a_bad_socket_path_or_a_peer_port_given_as_endpoint(
+        string line, string expected)
     {
         Command command = await member.TypeAsync($"{line} put unusual 1");
         Assert.True((command.Output + command.Error).Contains(expected, StringComparison.Ordinal), command.ToString());

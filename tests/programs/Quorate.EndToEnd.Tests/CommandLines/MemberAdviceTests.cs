@@ -3,7 +3,9 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>Tests etcdctl's advice on membership problems. The tests check the message and then follow its remedy.</summary>
+/// <summary>
+/// Tests etcdctl's advice on membership problems. Each test checks the printed message and then follows the advice.
+/// </summary>
 [Long]
 public sealed partial class MemberAdviceTests
 {
@@ -33,7 +35,7 @@ public sealed partial class MemberAdviceTests
     }
 
     [Fact]
-    public async Task Without_a_quorum_etcdctl_lists_the_dead_voters_and_works_again_once_one_of_them_restarts()
+    public async Task Without_a_quorum_etcdctl_lists_the_unreachable_voters_and_succeeds_after_one_of_them_restarts()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         Ctl ctl = Ctl.To(cluster.Members[0]);

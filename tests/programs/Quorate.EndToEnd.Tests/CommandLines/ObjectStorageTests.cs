@@ -20,7 +20,7 @@ public sealed class ObjectStorageTests : IDisposable
     [Theory]
     [InlineData("seaweedfs")]
     [InlineData("rclone")]
-    public async Task The_S3_store_handles_paged_listings_multipart_uploads_and_dropped_connections_and_reports_bad_settings(
+    public async Task The_S3_backup_store_handles_paged_listings_multipart_uploads_dropped_connections_and_wrong_settings(
         string kind)
     {
         await using S3Server server = await S3Server.StartAsync(kind, $"{_folder}/s3");

@@ -17,7 +17,8 @@ public sealed partial class OperatingPageTests : IDisposable
     private const string ChangeAddresses = "Change addresses\n";
 
     /// <summary>
-    /// The hosts that members move to. Their addresses replace 10.0.0.4 and higher in the operating guide's commands.
+    /// The hosts for new or relocated members. The test substitutes their addresses for 10.0.0.4, 10.0.0.5 and so on in the
+    /// operating guide's commands.
     /// </summary>
     private readonly Host[] _newHosts = Host.Loopbacks(4);
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
@@ -27,7 +28,7 @@ public sealed partial class OperatingPageTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task The_commands_of_the_operating_guide_solve_the_problem_of_each_section()
+    public async Task The_commands_in_each_section_of_the_operating_guide_have_the_documented_effect()
     {
         string[] blocks = [.. (await SectionsAsync())
             .Where(section => !section.StartsWith(LostQuorum, StringComparison.Ordinal)
@@ -104,8 +105,8 @@ public sealed partial class OperatingPageTests : IDisposable
             Host[] hosts = [cluster.Members[0].Host, cluster.Members[1].Host, _newHosts[0]];
             await PrintedCommands.AssertVotersAsync(hosts, "k", "first");
 
-            // Kill m1 before the write, so that its data directory is out of date. The guide's next command lists that directory
-            // (m1.etcd) first.
+            // Kill m1 before the next put, so that its data directory (m1.etcd) is out of date. The next command in the operating
+            // guide has that directory as its first argument.
             await cluster.Members[0].KillAsync();
             await Ctl.To(cluster.Members[1]).UntilAsync(_ => true, "put", "k", "last");
             await cluster.Members[1].KillAsync();

@@ -37,8 +37,8 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
             await File.WriteAllBytesAsync(cut, []);
             Assert.Equal(1, (await Command.RunAsync(Programs.Etcdutl, ["hashkv", cut])).ExitCode);
 
-            // If a killed restore has left files behind, etcd refuses to start rather than create an empty cluster. A new restore
-            // still succeeds.
+            // Imitate the files that a killed "etcdutl snapshot restore" leaves behind. The server must refuse to start on them
+            // rather than create an empty cluster. Running the restore again must succeed.
             Directory.CreateDirectory(Path.Combine(data, "member.restoring", "snap"));
             Command started = await Command.RunAsync(Programs.Etcd, ["--data-dir", data]);
             Assert.Equal(1, started.ExitCode);

@@ -44,8 +44,9 @@ internal static partial class KnownDifferences
     private static bool IsCheck(string answer) => s_checksOfTxn.Any(check => answer.StartsWith(check, StringComparison.Ordinal));
 
     /// <summary>
-    /// Whether two HashKV responses for the compacted revision differ only in compact_revision. That field names the current
-    /// compaction while it is running, and the previous one once it has finished (spec 03 §4.5).
+    /// Whether two HashKV responses differ only in compact_revision, for a request at the revision of the latest compaction. The
+    /// field holds that revision while the compaction is running, and the revision of the previous compaction afterwards (spec 03
+    /// §4.5).
     /// </summary>
     private static bool IsBesideCompaction(Step step, string ours, string theirs)
     {

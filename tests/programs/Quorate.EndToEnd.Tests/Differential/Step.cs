@@ -3,12 +3,14 @@ using Grpc.Core;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>A request that is sent to both servers. Its response is returned as text without IDs, terms and times.</summary>
+/// <summary>
+/// A request that is sent to both Quorate and Go etcd. Each response is returned as text without IDs, Raft terms and times.
+/// </summary>
 internal sealed record Step(string Request, Func<Side, Task<string>> AskAsync)
 {
     /// <summary>
-    /// Whether, in a mixed cluster, this request may be sent only to the Quorate member. The Go etcd member would propose it to
-    /// Raft, and the two members would apply it differently. Quorate does not propose such a request.
+    /// Whether, in a mixed cluster, this request must be sent only to the Quorate member, which does not propose it to Raft. The
+    /// Go etcd member would propose it, and the two members would then apply it differently.
     /// </summary>
     public bool IsForOurs { get; init; }
 

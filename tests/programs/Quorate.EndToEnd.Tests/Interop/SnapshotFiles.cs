@@ -37,7 +37,8 @@ public sealed class SnapshotFiles
                     Assert.Equal((hash, revision), (own[0], own[1]));
                 }
 
-                // Each server must start on a directory that the other implementation's etcdutl has restored.
+                // Quorate must start on a data directory restored by Go's etcdutl, and Go etcd on one restored by Quorate's
+                // etcdutl.
                 await RestoreAsync(goUtl, ours, Programs.Etcd);
                 await RestoreAsync(Programs.Etcdutl, gos, goEtcd);
             }

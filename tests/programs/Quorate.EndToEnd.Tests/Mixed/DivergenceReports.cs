@@ -17,9 +17,9 @@ internal static class DivergenceReports
     private const string Mismatches = "quorate_divergence_hash_mismatches_total ";
 
     /// <summary>
-    /// Waits for the member's next hash comparison, and asserts that the member has never logged a divergence or counted a hash
-    /// mismatch. One mismatch is enough to fail, because without further writes the member would have reported it as a
-    /// divergence.
+    /// Waits until the member next compares its key-value hash with those of its peers. Then asserts that the member has never
+    /// logged a divergence or counted a hash mismatch. Even one mismatch fails the test, because the member would have reported
+    /// it as a divergence if writes had stopped.
     /// </summary>
     /// <returns>The number of comparisons so far.</returns>
     public static async Task<long> AssertNoneAsync(ClusterMember member)

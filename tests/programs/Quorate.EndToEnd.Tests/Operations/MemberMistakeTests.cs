@@ -91,7 +91,7 @@ public sealed class MemberMistakeTests
     [Theory]
     [InlineData("new")]
     [InlineData("existing")]
-    public async Task A_wiped_member_is_rejected_and_can_be_replaced_by_following_the_logged_remedy(string state)
+    public async Task A_member_whose_data_directory_was_wiped_fails_to_start_and_logs_working_steps_to_replace_it(string state)
     {
         await using TestCluster cluster = await StartThreeAsync();
         ClusterMember wiped = cluster.Members[2];

@@ -24,22 +24,22 @@ public sealed class ClusterMember : IAsyncDisposable
 
     public string DataDirectory => Path.Combine(_dataDirectory, "data");
 
-    /// <summary>Flags to pass after the standard ones.</summary>
+    /// <summary>Flags that are appended to the server's command line.</summary>
     public List<string> ExtraArguments { get; } = [];
 
-    /// <summary>Environment variables of the next start.</summary>
+    /// <summary>Environment variables to set when the server process next starts.</summary>
     public Dictionary<string, string> Variables { get; } = [];
 
     public string PeerEntry => $"{Name}={Host.PeerUrl}";
 
-    /// <summary>Starts the member with the flags that the README uses.</summary>
+    /// <summary>Starts the member with the given --initial-cluster and --initial-cluster-state.</summary>
     public void Start(string initialCluster, string state = "new")
     {
         _clusterFlags = ClusterFlags(initialCluster, state);
         Restart();
     }
 
-    /// <summary>Starts the member with --join.</summary>
+    /// <summary>Starts the member with a --join flag that lists the client URLs of the given members.</summary>
     public void Join(IEnumerable<ClusterMember> members)
     {
         _clusterFlags = ["--join", Ctl.EndpointsOf(members)];

@@ -24,7 +24,7 @@ public sealed record Ctl(string Program, string Endpoints, string? NetworkNamesp
             : Command.RunAsync("ip", ["netns", "exec", NetworkNamespace, Program, .. words], input);
     }
 
-    /// <summary>Runs a command that must succeed, and returns its standard output.</summary>
+    /// <summary>Runs an etcdctl command, asserts that it succeeds, and returns its standard output.</summary>
     public async Task<string> RunAsync(params string[] arguments)
     {
         Command command = await TryAsync(arguments);

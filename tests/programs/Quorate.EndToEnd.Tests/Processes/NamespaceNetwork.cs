@@ -54,7 +54,7 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     {
         foreach (string name in _namespaces)
         {
-            // "ip netns exec" mounts these files over those in /etc.
+            // "ip netns exec" mounts each file in this directory over the file of the same name in /etc.
             Directory.CreateDirectory(FilesOf(name));
             await File.WriteAllTextAsync(Path.Combine(FilesOf(name), "resolv.conf"), $"nameserver {SwitchAddress}\n");
         }

@@ -36,7 +36,9 @@ public static class Programs
     /// <summary>Returns the path of a sample program that was built together with the tests.</summary>
     public static string Sample(string name) => Built("samples", name);
 
-    /// <summary>Returns the path of a program that was built with the tests, and so is not a native executable.</summary>
+    /// <summary>
+    /// Returns the path of a program in the output of the regular build, as opposed to a published native executable.
+    /// </summary>
     public static string Built(string folder, string name)
     {
         string configuration = typeof(Programs).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()

@@ -36,7 +36,7 @@ public sealed class RecordedClients : IAsyncDisposable
         _clients = [.. Enumerable.Range(0, clients).Select(number => Task.Run(() => RunAsync(number)))];
     }
 
-    /// <summary>Waits until the clients have received the given number of further responses.</summary>
+    /// <summary>Waits until the clients have received <c>count</c> more responses.</summary>
     public async Task MoreAsync(int count)
     {
         int target = Volatile.Read(ref _answered) + count;
@@ -55,7 +55,7 @@ public sealed class RecordedClients : IAsyncDisposable
     }
 
     /// <summary>
-    /// Asserts that every recorded response is consistent with the given changes of the store, and returns the number of
+    /// Asserts that every recorded response is consistent with the given history of key changes, and returns the number of
     /// operations checked. The clients must have stopped.
     /// </summary>
     public int AssertExplainedBy(IReadOnlyList<StoredChange> changes)
@@ -73,7 +73,9 @@ public sealed class RecordedClients : IAsyncDisposable
         await Task.WhenAll(_clients);
     }
 
-    /// <summary>Reads every change of the clients' keys with a watch, from the first revision up to a marker key.</summary>
+    /// <summary>
+    /// Puts a marker key, and then uses a watch to read all changes of the clients' keys, from the first revision up to that put.
+    /// </summary>
     private static async Task<List<StoredChange>> ChangesAsync(ClusterMember member)
     {
         using var connection = new Connection(member);

@@ -32,7 +32,9 @@ public sealed class RecordedWatch : IAsyncDisposable
     /// <summary>The recorded events with their values. Await <see cref="UntilAsync"/> before reading this list.</summary>
     public IReadOnlyList<StoredChange> Changes => _events;
 
-    /// <summary>Waits until a revision has arrived, and returns all events in order.</summary>
+    /// <summary>
+    /// Waits until the watch has reached the given revision, stops the watch, and returns all recorded events in order.
+    /// </summary>
     public async Task<IReadOnlyList<(long Revision, string Key)>> UntilAsync(long revision)
     {
         await Eventually.HoldsAsync(() => Task.FromResult(Interlocked.Read(ref _next) > revision),

@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Calls to a cluster whose members may be down or electing a leader.</summary>
+/// <summary>Retries gRPC calls to a cluster whose members may be down or electing a leader.</summary>
 public static class RetriedCall
 {
     /// <summary>Retries a call, with a new deadline each time, while the cluster is unavailable.</summary>

@@ -7,8 +7,8 @@ using Quorate.Server.Tests.Security;
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
-/// A real S3 server with the bucket "backups", on a loopback address of its own. QUORATE_S3_SERVERS names the folder with the
-/// programs of SeaweedFS and rclone.
+/// A real S3 server with the bucket "backups", on a loopback address of its own. The environment variable QUORATE_S3_SERVERS
+/// names the folder that contains the SeaweedFS and rclone executables.
 /// </summary>
 internal sealed class S3Server : IAsyncDisposable
 {
@@ -33,7 +33,9 @@ internal sealed class S3Server : IAsyncDisposable
 
     public IPEndPoint Address => new(IPAddress.Parse(_address), _ports[0]);
 
-    /// <summary>The CA of a server with TLS.</summary>
+    /// <summary>
+    /// The path of the CA certificate that signed the S3 server's certificate; null if the server does not use TLS.
+    /// </summary>
     public string? AuthorityFile { get; private set; }
 
     public string Endpoint => $"{(AuthorityFile is null ? "http" : "https")}://{Address}";

@@ -8,7 +8,9 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>An independent model that replays the changes of a store to find its keys at any revision.</summary>
+/// <summary>
+/// Replays a member's watch events to compute its key-value pairs at any revision, independently of the server's code.
+/// </summary>
 public sealed class StoreHistory
 {
     private readonly List<Event> _events = [];

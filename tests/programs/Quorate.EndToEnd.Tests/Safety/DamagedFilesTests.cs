@@ -36,7 +36,8 @@ public sealed class DamagedFilesTests
             await load.MoreAsync(100);
         }
 
-        // Corrupt the database while the member runs. The member verifies a page again if its last check is over a second old.
+        // Corrupt the database while the member runs. The member notices on a read, because it verifies a page's checksum again
+        // if the last verification is more than a second old.
         await FlipMarksAsync(database);
         using (var connection = new Connection(member))
         {
@@ -61,8 +62,8 @@ public sealed class DamagedFilesTests
         await PutMarkAsync(cluster.Members[0]);
         ClusterMember member = cluster.Members[1];
 
-        // Saving a snapshot forces a database commit. Otherwise the first commit, which extends the file, could race with the
-        // truncation below and undo it.
+        // Saving a snapshot forces a database commit now. Otherwise the member's first commit could happen after the truncation
+        // below, and extend the file again.
         await Ctl.To(member).RunAsync("get", "marked");
         await Ctl.To(member).RunAsync("snapshot", "save", $"{member.DataDirectory}.db");
         await TruncateAsync(Path.Combine(member.DataDirectory, "member", "snap", "db"), 9000);
@@ -125,8 +126,8 @@ public sealed class DamagedFilesTests
         Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database", other));
         Assert.Equal((404, "member not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database/request", "1234"));
 
-        // The request claims to come from another, healthy member. The server sends the database to that member, not to the
-        // actual caller. That member has not asked for the database, and declines it.
+        // This request for the database carries the ID of another, healthy member as its sender. The server sends the database to
+        // that member, not in the HTTP response. That member has not asked for the database, and declines it.
         Assert.Equal((202, ""), await AskAsync(HttpMethod.Post, "/quorate/database/request", other));
         await Eventually.HoldsAsync(() => Task.FromResult(cluster.Members[0].Program!.Output.Contains("the member answered 404",
             StringComparison.Ordinal)),
@@ -184,7 +185,8 @@ public sealed class DamagedFilesTests
     }
 
     /// <summary>
-    /// Flips one bit in each copy of the marker value in the database file. Uses cp and dd, which ignore the file lock.
+    /// Finds every occurrence of the test value <c>Mark</c> in the database file, and flips one bit in it. Uses cp and dd, which
+    /// ignore the file lock.
     /// </summary>
     private static async Task FlipMarksAsync(string path)
     {

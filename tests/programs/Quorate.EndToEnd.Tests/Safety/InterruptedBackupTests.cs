@@ -115,7 +115,7 @@ public sealed class InterruptedBackupTests : IAsyncDisposable
             }
             catch (IOException)
             {
-                // The disk has no room for another block of this size.
+                // The disk has no room for another write of this size.
             }
         }
     }

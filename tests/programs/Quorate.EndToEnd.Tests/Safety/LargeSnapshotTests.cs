@@ -16,7 +16,7 @@ public sealed class LargeSnapshotTests
     [InlineData(true)]
     public async Task An_interrupted_database_transfer_resumes_if_the_receiver_still_has_the_partial_file(bool losesPart)
     {
-        // A slow disk leaves time to interrupt the copy.
+        // Slow down the new member's disk writes, so that the test has time to interrupt the database transfer.
         using var slow = new FailingProgram(Programs.Etcd, "pwrite64:delay_enter=30000");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], Ballast.Flags);
         ClusterMember leader = cluster.Members[0], added = new("added", Host.Loopback(), slow.Path);

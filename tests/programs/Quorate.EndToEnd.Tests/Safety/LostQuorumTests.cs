@@ -22,7 +22,7 @@ public sealed class LostQuorumTests
             await ctl.RunAsync("put", $"k{key}", $"{key}", LongTimeout);
         }
 
-        // Recovery is rejected while a member is still running.
+        // "etcdutl recover" rejects the data directory of a member that is still running.
         await members[1].KillAsync();
         await members[2].KillAsync();
         string[] paths = [.. members.Select(member => member.DataDirectory)];
@@ -44,7 +44,7 @@ public sealed class LostQuorumTests
             StringComparison.Ordinal);
         Assert.Equal(1, (await RecoverAsync(paths[0], paths[1], "--apply", "--data-dir", output)).ExitCode);
 
-        // An unreadable directory is an error, and so is an output directory inside one of the inputs.
+        // "etcdutl recover" rejects an input directory that it cannot read, and an output directory inside an input directory.
         string log = paths[2] + ".wal";
         Directory.Move($"{paths[2]}/member/wal", log);
         Command unread = await RecoverAsync(paths[0], paths[1] + "typo", paths[2], "--apply", "--data-dir", output);
@@ -76,7 +76,7 @@ public sealed class LostQuorumTests
         Assert.Contains("would each become a cluster of their own", twins.Error, StringComparison.Ordinal);
     }
 
-    /// <summary>Go etcd must be able to start on the directory that Quorate's etcdutl recovers.</summary>
+    /// <summary>Go etcd must be able to start on the data directory that Quorate's "etcdutl recover" produces.</summary>
     [Theory]
     [Interop]
     [InlineData("3.5")]
@@ -108,7 +108,8 @@ public sealed class LostQuorumTests
     }
 
     /// <summary>
-    /// The only voter has lost its database. The learner, which uses a separate --wal-dir, becomes the new cluster.
+    /// The only voter has lost its database. The new cluster is built from the data of the learner, which uses a separate
+    /// --wal-dir.
     /// </summary>
     [Fact]
     public async Task Recover_builds_a_cluster_from_a_learner_when_the_only_voter_is_damaged()

@@ -6,7 +6,7 @@ namespace Quorate.Backup.Tests.Stores;
 public sealed class S3ClaimTests : S3Fixture
 {
     [Fact]
-    public void A_second_writer_is_refused_until_the_first_one_releases_the_lock()
+    public void A_second_backup_process_is_refused_until_the_first_one_releases_the_S3_lock()
     {
         using S3Store first = Open(), second = Open();
         using (first.Claim())
@@ -26,7 +26,7 @@ public sealed class S3ClaimTests : S3Fixture
     [InlineData("ended", 0)]
     [InlineData("same process ID", 0)]
     [InlineData("copied folder", 0)]
-    public void A_new_writer_takes_over_the_lock_of_a_dead_writer(string holder, int seconds)
+    public void A_new_backup_process_takes_over_the_S3_lock_of_a_dead_process(string holder, int seconds)
     {
         LockHolder earlier = LockHolder.ForThisProcess() with { Run = Guid.NewGuid() };
         Service.Objects["p/lock"] = (Encoding.UTF8.GetBytes(holder switch
@@ -42,12 +42,12 @@ public sealed class S3ClaimTests : S3Fixture
     }
 
     [Fact]
-    public void A_writer_whose_lock_was_taken_over_cannot_change_anything()
+    public void A_backup_process_whose_S3_lock_was_taken_over_cannot_write_or_delete_objects()
     {
         S3Store first = OpenClaimed();
         first.Write("a", "1"u8);
 
-        // Drop the requests with which the first writer renews its lock.
+        // Fail the requests with which the first backup process renews its S3 lock.
         Service.Fault = (request, answer) => request.Method == HttpMethod.Put && Time.GetUtcNow() <= Time.Start.AddSeconds(30)
             && !request.Content!.ReadAsStringAsync().Result.Contains(" 0 ", StringComparison.Ordinal)
             ? FakeS3.Error(500, "InternalError") : answer();
@@ -62,7 +62,7 @@ public sealed class S3ClaimTests : S3Fixture
     }
 
     [Fact]
-    public void A_writer_stops_writing_if_its_S3_prefix_was_emptied()
+    public void A_backup_process_stops_writing_if_all_objects_under_its_S3_prefix_were_deleted()
     {
         using S3Store store = OpenClaimed();
         Service.Objects.Clear();

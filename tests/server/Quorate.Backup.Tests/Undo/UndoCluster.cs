@@ -16,9 +16,7 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
 {
     public EtcdClient Client => client;
 
-    /// <summary>
-    /// Supplies the answer when a command asks for confirmation. If null, the command runs as if it had no terminal.
-    /// </summary>
+    /// <summary>Supplies the answer when etcdutl asks for confirmation. If null, etcdutl runs as if it had no terminal.</summary>
     public Func<Task<string>>? Operator { get; set; }
 
     /// <summary>Called for each line that a command writes to standard output.</summary>
@@ -55,7 +53,7 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
         }
     });
 
-    /// <summary>Runs a command that must succeed, and returns its standard output.</summary>
+    /// <summary>Runs an etcdutl command, asserts that it succeeds, and returns its standard output.</summary>
     public async Task<string> OutputAsync(params string[] words)
     {
         (int code, string output, string error) = await RunAsync(words);
@@ -64,7 +62,8 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
     }
 
     /// <summary>
-    /// Returns the arguments of each follow-up command suggested in the output. Arguments that need quotes are not supported.
+    /// Returns the arguments of each etcdutl command that the given output suggests running next. Quoted arguments are not
+    /// supported.
     /// </summary>
     public static string[][] CommandsIn(string output) => [.. output.Split('\n')
         .Where(line => line.StartsWith("  etcdutl ", StringComparison.Ordinal)).Select(line => line.Trim().Split(' ')[1..])];
@@ -81,7 +80,7 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
         return revision;
     }
 
-    /// <summary>Puts the keys /p/0000 and so on, and returns the last revision.</summary>
+    /// <summary>Puts <c>count</c> keys named /p/0000, /p/0001 and so on, and returns the last revision.</summary>
     public Task<long> PutManyAsync(int count, string value = "v") =>
         PutAsync([.. Enumerable.Range(0, count).Select(number => $"/p/{number:D4}={value}")]);
 

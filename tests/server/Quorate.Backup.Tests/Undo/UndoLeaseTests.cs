@@ -8,7 +8,7 @@ public sealed class UndoLeaseTests
     private static readonly TimeSpan s_hour = TimeSpan.FromHours(1);
 
     [Fact]
-    public async Task A_restored_key_is_attached_to_its_lease_again_or_skipped_if_the_lease_has_ended()
+    public async Task Undo_reattaches_a_recreated_key_to_its_lease_and_skips_the_key_if_the_lease_no_longer_exists()
     {
         await using UndoCluster etcd = await StartAsync();
         string output = await etcd.OutputAsync("undo", "/p/", "--revision=3", "--yes");
@@ -37,7 +37,7 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
-    public async Task Undo_skips_a_key_whose_lease_ends_after_planning_and_still_writes_the_other_keys()
+    public async Task Undo_skips_a_key_whose_lease_is_revoked_during_the_confirmation_prompt_and_still_writes_the_other_keys()
     {
         await using UndoCluster etcd = await StartAsync();
         etcd.Operator = async () =>
@@ -52,7 +52,7 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
-    public async Task The_undo_plan_shows_which_leased_keys_will_become_permanent_or_be_deleted()
+    public async Task Undo_prints_which_keys_it_will_detach_from_their_lease_and_which_leased_keys_it_will_delete()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         await etcd.Client.GrantLeaseAsync(s_hour, 1);
@@ -70,7 +70,7 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
-    public async Task Undo_skips_a_key_and_continues_if_the_user_may_not_write_another_key_with_the_same_lease()
+    public async Task Undo_skips_a_key_and_continues_if_its_lease_also_holds_a_key_that_the_user_may_not_write()
     {
         await using UndoCluster etcd = await StartAsync();
         await etcd.Client.PutAsync("/q", "theirs", lease: 1);

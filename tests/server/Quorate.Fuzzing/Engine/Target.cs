@@ -12,8 +12,8 @@ internal abstract class Target
     public virtual IReadOnlyList<byte[]> Words => [];
 
     /// <summary>
-    /// Parses an input and catches the errors that the parser is allowed to throw. Any other exception is a finding. Returns a
-    /// short description of the outcome; inputs with a new outcome are mutated further.
+    /// Parses an input and catches the exceptions that the parser is allowed to throw. Any other exception is reported as a bug.
+    /// Returns a short description of the outcome; the fuzzer keeps mutating inputs that produce a new outcome.
     /// </summary>
     public abstract string Run(byte[] input);
 

@@ -62,7 +62,7 @@ internal sealed class Http2Target : Target
         [.. Frame(4, 0, 0), .. Frame(1, 5, 1, 0x82, 0x86, 0x84), .. Frame(8, 0, 0, 0, 0, 1, 0), .. Frame(3, 0, 1, 0, 0, 0, 8)],
     ];
 
-    /// <summary>Repairs the length fields of the frames.</summary>
+    /// <summary>Corrects the length field of each HTTP/2 frame in a mutated input, so that the frame fits in the input.</summary>
     public override void Repair(byte[] input)
     {
         const int HeadLength = 9;
@@ -89,7 +89,9 @@ internal sealed class Http2Target : Target
         return toClient.Reader.TryRead(out ReadResult read) ? Outcome(read.Buffer) : "";
     }
 
-    /// <summary>Describes the types and flags of the server's frames, and the reason in its GOAWAY.</summary>
+    /// <summary>
+    /// Returns the types and flags of the HTTP/2 frames that the server sent, and the reason in its GOAWAY frame, as text.
+    /// </summary>
     private static string Outcome(ReadOnlySequence<byte> bytes)
     {
         const int HeadLength = 9, GoAway = 7, MostFrames = 12;

@@ -59,7 +59,9 @@ internal sealed partial class Conversation
         return _reaction;
     }
 
-    /// <summary>Lets every node process its pending work. Outgoing messages are queued, not delivered.</summary>
+    /// <summary>
+    /// Lets every Raft node process its pending work. The messages that the nodes send are queued, not delivered.
+    /// </summary>
     private void Settle()
     {
         foreach (TestNode node in _nodes.Values)

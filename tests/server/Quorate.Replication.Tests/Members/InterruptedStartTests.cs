@@ -2,7 +2,9 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Crashes the first start at each disk operation in turn. The next start must succeed and serve writes.</summary>
+/// <summary>
+/// Crashes a member during its first start, at each disk operation in turn. After a restart, the member must serve writes.
+/// </summary>
 public sealed class InterruptedStartTests
 {
     [Theory]

@@ -3,7 +3,9 @@ using Quorate.Protocol;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Creates virtual clusters in which some members pretend to be Go etcd, and makes the data of members differ.</summary>
+/// <summary>
+/// Creates simulated clusters in which some members pretend to be Go etcd. Also has helpers that make the members' data diverge.
+/// </summary>
 public static class MixedClusters
 {
     /// <summary>

@@ -5,7 +5,7 @@ namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
 /// A member saves its in-memory key index to a file, so that a restart need not rebuild the index. These tests check that the
-/// file is recent enough to be used after a crash, even if no periodic save was due.
+/// member can use the file after a crash, even if the timer that saves the file periodically has not fired yet.
 /// </summary>
 public sealed class QuickStartTests
 {

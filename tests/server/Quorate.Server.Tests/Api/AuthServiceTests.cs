@@ -40,7 +40,7 @@ public sealed class AuthServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_user_has_the_permissions_of_its_roles_and_other_requests_are_denied()
+    public async Task A_user_may_make_only_the_requests_that_its_roles_permit()
     {
         string root = Enable();
         global::Grpc.Core.Metadata user = With("authorization", $"Bearer {Token("u", "q")}");

@@ -48,7 +48,7 @@ public sealed class FreshTokenTests
     [Theory]
     [InlineData("kv/range")]
     [InlineData("kv/txn")]
-    public void A_read_that_waits_for_the_member_to_catch_up_succeeds_even_if_a_role_is_added_meanwhile(string path)
+    public void An_authenticated_read_on_a_lagging_member_succeeds_even_if_a_role_is_added_while_the_read_waits(string path)
     {
         Apply(new InternalRaftRequest { AuthEnable = new AuthEnableRequest() });
         string token = LogIn();

@@ -77,7 +77,7 @@ public sealed class RefusedCallsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_cancelled_lock_request_removes_its_key_and_its_lease()
+    public async Task Cancelling_a_waiting_lock_request_removes_the_key_and_the_lease_that_the_request_created()
     {
         var locks = new Protocol.Locks.Lock.LockClient(_server.Channel);
         await locks.LockAsync(new LockRequest { Name = Bytes("l") });

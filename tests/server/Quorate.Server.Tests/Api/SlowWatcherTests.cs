@@ -12,8 +12,8 @@ using static Quorate.Server.Tests.Api.Calls;
 namespace Quorate.Server.Tests.Api;
 
 /// <summary>
-/// Tests watchers whose clients have read only part of a large response, over gRPC and JSON. The server's MemoryBudget runs on a
-/// fake clock, so the tests control when a watcher counts as stalled.
+/// Tests watchers whose clients have read only part of a large response, over gRPC and the JSON gateway. The server's
+/// MemoryBudget runs on a fake clock, so the tests control when the server decides that a client has stopped reading.
 /// </summary>
 public sealed class SlowWatcherTests : IAsyncLifetime
 {
@@ -53,7 +53,8 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         _time.Advance(MemoryBudget.StallTime);
         await body.ReadExactlyAsync(start.AsMemory(1000), _timeout.Token);
 
-        // Ask for almost the whole memory budget. This must not evict the watcher, because its client is still reading.
+        // Try to reserve almost the whole memory budget. The server must not reset the watch stream to free memory, because its
+        // client is still reading.
         using (Reservation other = _accounts.Create().Reserve(evict: null))
         {
             other.TryAdd(Limit - ValueSize);
@@ -190,7 +191,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         return body;
     }
 
-    /// <param name="start">The bytes of the response that were read already.</param>
+    /// <param name="start">The first bytes of the watch response, which the test has already read from the body.</param>
     private async Task<WatchResponse> ReadResponseAsync(string route, Stream body, byte[] start, bool mayReadAhead = true)
     {
         var bytes = new MemoryStream();

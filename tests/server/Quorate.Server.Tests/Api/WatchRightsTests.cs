@@ -65,7 +65,7 @@ public sealed class WatchRightsTests : IAsyncLifetime
     [Theory]
     [InlineData("u", "root")]
     [InlineData("root", "u")]
-    public async Task A_password_change_ends_the_streams_of_that_user_with_a_retryable_status(string user,
+    public async Task A_password_change_ends_the_watch_streams_of_that_user_with_status_Unavailable(string user,
         string other)
     {
         Enable();

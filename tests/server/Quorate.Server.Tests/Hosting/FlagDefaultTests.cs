@@ -22,7 +22,7 @@ public sealed class FlagDefaultTests
             PeerUrls = fromFlags.PeerUrls,
             ClientUrls = fromFlags.ClientUrls,
 
-            // The server derives the default quota from the size of the disk.
+            // The backend quota has no fixed default: the server derives it from the size of the disk.
             QuotaBackendBytes = fromFlags.QuotaBackendBytes,
         };
 
@@ -41,7 +41,7 @@ public sealed class FlagDefaultTests
     [InlineData("0", 100)]
     [InlineData("-1s", 100)]
     [InlineData("7ms", 7)]
-    public void A_batch_interval_that_is_not_positive_falls_back_to_100_ms(string value, int milliseconds)
+    public void A_backend_batch_interval_that_is_not_positive_falls_back_to_100_ms(string value, int milliseconds)
     {
         var options = new EtcdOptions(new Dictionary<string, string> { ["backend-batch-interval"] = value });
 

@@ -54,7 +54,9 @@ public sealed class FailedTransferTests
         Assert.StartsWith("the receiver is too slow", (string?)reason);
     }
 
-    /// <summary>A file system that reports negative free space, so that a transfer is aborted even without any writes.</summary>
+    /// <summary>
+    /// A file system that reports negative free space, so that a member aborts sending its database even if no client is writing.
+    /// </summary>
     public class OverdrawnDisk : DispatchProxy
     {
         protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) =>

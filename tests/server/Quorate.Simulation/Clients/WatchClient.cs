@@ -7,7 +7,7 @@ namespace Quorate.Simulation.Clients;
 
 /// <summary>
 /// Watches all keys on one member after another, and resumes each watch where the previous one ended. The events must match the
-/// history exactly, in order and without gaps or duplicates (spec 08 §20.4, N17).
+/// committed key changes exactly, in order and without gaps or duplicates (spec 08 §20.4, N17).
 /// </summary>
 internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
 {
@@ -56,7 +56,7 @@ internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
         {
             if (random.Next(5) == 0)
             {
-                // Request progress before reading the queued events. The notification must not overtake them.
+                // Request a progress notification while events may still be queued. It must not arrive before those events.
                 stream.RequestProgress();
             }
 

@@ -71,7 +71,9 @@ public sealed partial class Machine
     /// <summary>Whether the machine has been given its --initial-cluster setting.</summary>
     public bool IsKnown => _initialCluster.Count > 0;
 
-    /// <summary>Whether the machine still needs a current member list to join the cluster.</summary>
+    /// <summary>
+    /// Whether the machine must be given the current member list (by <c>Join</c>) before it can try to join the cluster.
+    /// </summary>
     public bool NeedsMemberList { get; private set; } = true;
 
     /// <summary>Whether the machine is down permanently, because its member was removed or its disk was lost.</summary>
@@ -155,7 +157,8 @@ public sealed partial class Machine
     }
 
     /// <summary>
-    /// Like <see cref="Do"/>, but after the current event. The action is dropped if the process ends before that.
+    /// Like <see cref="Do"/>, but runs the action after the current simulation event. The action is dropped if the member's
+    /// process ends first.
     /// </summary>
     internal void Post(Action action)
     {
@@ -198,7 +201,7 @@ public sealed partial class Machine
             {
                 _member = started;
 
-                // Keep the machine marked as damaged only if startup left database pages unchecked, where corruption may remain.
+                // After a successful start, the database can still be corrupt only in pages that the start did not verify.
                 _isDamaged &= started.Backend.HasUncheckedPages;
                 Wake();
             }
@@ -286,7 +289,10 @@ public sealed partial class Machine
         };
     }
 
-    /// <summary>Runs the queued actions and the member's due work, and then checks the invariants.</summary>
+    /// <summary>
+    /// Runs the actions queued for the member's process and any work of the member that is due. Then checks the simulation's
+    /// invariants.
+    /// </summary>
     private void Wake()
     {
         if (_isBusy || !IsUp || _member is null || IsPaused)
@@ -361,8 +367,8 @@ public sealed partial class Machine
             throw new SimulationFailure($"machine {Number} cannot continue: {failure.Message}", failure);
         }
 
-        // Even a single hash mismatch between members fails the run. If writes stopped at that revision, the mismatch would
-        // persist and a member would report that its data has diverged.
+        // Even a single mismatch between the members' key-value hashes fails the simulation. If writes had stopped at that
+        // revision, the mismatch would persist, and a member would report that its data has diverged.
         if (member.Divergence is not { Reason: null, Warnings: [] } || member.Options.Metrics.HashMismatches.Value > 0)
         {
             throw new SimulationFailure($"machine {Number} finds a difference where there is none: "
@@ -405,7 +411,8 @@ public sealed partial class Machine
             return;
         }
 
-        // While one of the member's simulated threads is blocked, its work stays overdue. Wait longer to avoid a busy loop.
+        // While one of the member's simulated threads is blocked, the member always has overdue work. Use a longer minimum delay
+        // then, to avoid a busy loop.
         TimeSpan least = HasHungDisk ? TimeSpan.FromMilliseconds(50) : IsHeldUp ? TimeSpan.FromMilliseconds(5)
             : TimeSpan.FromTicks(2);
         TimeSpan wait = Clock.ToVirtual(_member!.TimeUntilDue);

@@ -56,9 +56,9 @@ internal sealed partial class Nemesis
                 return true;
             case FaultKind.ChangesAtOnce when MayChange && cluster.Settings.StrictReconfiguration
                 && Newest!.Members.Values.Count(each => !each.IsLearner) is > 2 and < 7:
-                // This fault needs at least three voters. With one voter, adding a second is always accepted, as in etcd, and the
-                // quorum is lost if the new voter never starts. With two voters, a removal that timed out can still commit and
-                // leave a single voter.
+                // This fault adds voters that never start. The cluster needs at least three voters: with only one, adding a
+                // second is always accepted, as in etcd, and loses the quorum. With two, an earlier member removal that timed out
+                // can still commit and leave only one.
                 Change(cancellation => AddDeadVotersAsync(random, cancellation), TimeSpan.FromMinutes(10));
                 return true;
             case FaultKind.AddDeadLearner when MayChange && member.Cluster.Members.Count < 7:
@@ -169,8 +169,8 @@ internal sealed partial class Nemesis
     }
 
     /// <summary>
-    /// Waits until a member has applied its own removal, and then cuts the power of all members that have not applied it.
-    /// Leadership transfers are dropped in the meantime, because a removed leader would otherwise hand over first.
+    /// Waits until a member has applied its own removal, and then cuts the power of all members that have not applied it. Until
+    /// then, the network drops TimeoutNow messages, so that a leader that is being removed cannot transfer its leadership.
     /// </summary>
     private void CrashOthersAtRemoval(ulong removed, Random random)
     {
@@ -260,8 +260,8 @@ internal sealed partial class Nemesis
     }
 
     /// <summary>
-    /// After the fault phase, removes the members that were added but never started. Such a member may exist even if the request
-    /// to add it returned an error.
+    /// After fault injection has ended, removes the members that were added but never started. Such a member may exist even if
+    /// the request to add it returned an error.
     /// </summary>
     private async Task SweepAsync()
     {

@@ -133,7 +133,7 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
     }
 
     /// <summary>
-    /// Whether the cluster would keep its quorum if one machine failed, according to the member list of every member.
+    /// Whether the cluster would keep its quorum if one machine failed. This must hold for the member list that each member has.
     /// </summary>
     private bool CanSpareOne() => !IsChanging && cluster.Machines.Where(each => !each.IsGone && each.IsKnown).All(each =>
         each.IsServing && !each.Core!.IsChangingConfiguration
@@ -158,7 +158,8 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
     }
 
     /// <summary>
-    /// Makes at most one machine per run hang, and only if at least three are serving, so that the rest can continue.
+    /// Makes the machine hang. This happens at most once per simulation, and only if at least three machines are serving, so that
+    /// the others can continue.
     /// </summary>
     private bool Hang(Machine machine, Random random)
     {
@@ -210,8 +211,8 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         .ForEach(other => cluster.Network.Cut(other.Number, machine.Number));
 
     /// <summary>
-    /// Suspends a machine. Sometimes also isolates it for longer than the suspension, so that a deposed leader resumes without
-    /// learning of the new term.
+    /// Suspends a machine. Sometimes the machine also receives no messages until a while after it resumes, so that a deposed
+    /// leader keeps running without learning of the new term.
     /// </summary>
     private void Pause(Machine machine, Random random)
     {

@@ -1,6 +1,6 @@
 namespace Quorate.Simulation.Reporting;
 
-/// <summary>Records the events of a run for <see cref="TimelinePicture"/>.</summary>
+/// <summary>Records what happens during a simulation, so that <see cref="TimelinePicture"/> can draw it.</summary>
 public sealed class Timeline
 {
     private readonly Dictionary<int, string> _states = [];
@@ -22,7 +22,7 @@ public sealed class Timeline
         }
     }
 
-    /// <summary>An event on one machine, or in the whole cluster if the machine is -1.</summary>
+    /// <summary>Something that happened on one machine, or in the whole cluster if <c>Machine</c> is -1.</summary>
     public sealed record Mark(TimeSpan Time, int Machine, string Text, string Sign);
 
     /// <summary>A change of a machine's role or term.</summary>

@@ -61,7 +61,9 @@ internal static class Shrinker
         }
     }
 
-    /// <summary>Returns the first words of a failure message, without ids, indexes and revisions.</summary>
+    /// <summary>
+    /// Returns the first words of a failure message, leaving out words with digits, such as ids, indexes and revisions.
+    /// </summary>
     private static string KindOf(string failure) =>
         string.Join(' ', failure.Split(' ').Where(word => !word.Any(char.IsDigit)).Take(8));
 }

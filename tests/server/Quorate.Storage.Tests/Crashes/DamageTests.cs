@@ -48,7 +48,8 @@ public sealed class DamageTests
                     && contents.Entries.Select((entry, index) => entry.Index == (ulong)index + 1
                     && entry.Data.Length == (index + 1) * 30).All(same => same);
 
-                // Only the last batch of entries may be lost, because a flipped bit in it looks like a torn, unsynced write.
+                // Entries may be lost without an error only if the bit is in the last batch written. There, a flipped bit looks
+                // like a torn, unsynced write.
                 Assert.True(isWhole || (offset >= lastBatch && contents.Entries.Count == 11),
                     $"offset {offset}: {contents.Entries.Count} entries");
             }
@@ -63,7 +64,7 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public void A_flipped_bit_in_the_database_is_detected_or_the_content_equals_one_of_the_last_two_commits()
+    public void After_a_bit_flip_the_database_reports_an_error_or_has_the_content_of_one_of_its_last_two_commits()
     {
         using var directory = new TemporaryDirectory();
         string path = directory["db"];
@@ -155,8 +156,8 @@ public sealed class DamageTests
             File.WriteAllBytes(path, damaged);
             try
             {
-                // A flipped bit goes unnoticed only if it is unused: the 32-bit checksum is stored as a varint, which has spare
-                // bits.
+                // Loading succeeds only if the flipped bit is unused. Such bits exist because the 32-bit checksum is stored as a
+                // varint, which has room for more than 32 bits.
                 Assert.Equal((7UL, 2UL), (snapshots.Load(path).Metadata.Index, snapshots.Load(path).Metadata.Term));
                 unnoticed++;
             }

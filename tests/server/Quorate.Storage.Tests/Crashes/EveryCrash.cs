@@ -9,8 +9,8 @@ namespace Quorate.Storage.Tests.Crashes;
 internal sealed class EveryCrash : IDisposable
 {
     /// <summary>
-    /// The kinds of data loss to simulate before each disk operation. The first entry is combined with a failed sync, and stands
-    /// for a process that crashes after that failure. Kinds with a random outcome are listed several times.
+    /// The kinds of data loss to simulate before each disk operation. The first element simulates a process that crashes after a
+    /// failed sync. Kinds with a random outcome are listed several times, to try several outcomes.
     /// </summary>
     private static readonly CrashLoss[] s_losses =
         [CrashLoss.None, CrashLoss.All, CrashLoss.None, CrashLoss.Tail, CrashLoss.Tail, CrashLoss.AnySector, CrashLoss.AnySector,

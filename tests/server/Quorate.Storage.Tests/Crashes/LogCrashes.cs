@@ -68,7 +68,7 @@ public sealed class LogCrashes
         return crashes.Count;
     }
 
-    /// <summary>Every record that was written, and how many of them were synced and so must survive a crash.</summary>
+    /// <summary>Tracks every record written to the WAL, and how many of them were synced and so must survive a crash.</summary>
     private sealed class History
     {
         private readonly List<object> _records = [];
@@ -84,7 +84,8 @@ public sealed class LogCrashes
         {
             _term += (ulong)random.Next(6) / 5;
 
-            // Sometimes a new leader overwrites the tail of the log, but never entries that a snapshot covers.
+            // Sometimes overwrite the tail of the log, as a new leader does. Entries that a snapshot covers are never
+            // overwritten.
             ulong least = (_recorded?.Index ?? 0) + 1;
             ulong first = random.Next(5) == 0 ? Math.Max(least, _last - Math.Min(_last, (ulong)random.Next(4))) : _last + 1;
             var entries = new Entry[random.Next(1, 5)];

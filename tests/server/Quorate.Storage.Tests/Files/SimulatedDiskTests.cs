@@ -111,7 +111,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void A_scheduled_crash_happens_after_the_given_number_of_operations()
+    public void CrashAfter_crashes_the_simulated_disk_after_the_given_number_of_operations()
     {
         SimulatedDisk disk = Create(out IFile file);
         disk.CrashAfter(1);
