@@ -3,7 +3,9 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace Quorate.Repository.Tests;
 
-/// <summary>Limits the size of a type, summed over all its files, so that partial files cannot hide a large one.</summary>
+/// <summary>
+/// Limits the number of lines of a type, summed over all its files, so that partial classes cannot evade the limit.
+/// </summary>
 internal static class TypeSizes
 {
     public const int MaxLines = 500;

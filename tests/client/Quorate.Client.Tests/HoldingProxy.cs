@@ -56,7 +56,7 @@ internal sealed class HoldingProxy(EtcdClient member) : IAsyncDisposable
             }
             catch (RpcException error) when (error.StatusCode == StatusCode.NotFound)
             {
-                // The request has failed because its lease has ended.
+                // The delayed transaction refers to a lease that has since expired or been revoked.
             }
         }
 

@@ -111,7 +111,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_lost_session_is_reported_and_its_locks_are_released_even_if_callbacks_throw_or_block()
+    public async Task Disposing_a_session_releases_its_locks_even_if_callbacks_on_its_Lost_token_throw_or_block()
     {
         using var log = new RecordingLogs();
         await using var client = new EtcdClient(Etcd.Options with { LoggerFactory = log });
@@ -181,7 +181,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_user_with_only_write_permission_can_register_a_key_but_cannot_campaign()
+    public async Task A_user_with_only_write_permission_can_call_RegisterAsync_but_cannot_campaign_in_an_election()
     {
         await Etcd.AddUserAsync("root", "secret");
         await Etcd.AddRoleAsync("root");
@@ -202,7 +202,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_registration_puts_its_key_again_when_the_key_is_deleted()
+    public async Task An_EtcdRegistration_recreates_its_key_when_the_key_is_deleted()
     {
         await using EtcdRegistration registration = await Etcd.RegisterAsync("service/me", "one", s_ttl);
         await registration.UpdateAsync("two");
@@ -212,7 +212,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_registration_backs_off_if_its_key_is_deleted_repeatedly()
+    public async Task An_EtcdRegistration_delays_recreating_its_key_if_the_key_is_deleted_repeatedly()
     {
         var time = new FakeTimeProvider();
         using var log = new RecordingLogs();
@@ -222,8 +222,8 @@ public sealed class LockLossTests : MemberTests
         await Eventually.HoldsAsync(() => !log.Lines.IsEmpty);
         await Etcd.DeleteAsync("me");
 
-        // Let real time pass: delete another registered key five times, and wait each time until it is recreated. Without a
-        // back-off, that would be long enough for "me" to be recreated too.
+        // Give the client time to recreate the key "me", which it would do at once without a back-off. As a measure of that time,
+        // wait five times for another EtcdRegistration to recreate its deleted key.
         for (int round = 0; round < 5; round++)
         {
             await using EtcdRegistration other = await Etcd.RegisterAsync("other", "", s_ttl);
@@ -252,7 +252,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task If_a_key_is_registered_twice_the_first_registration_restores_its_value_only_after_the_second_ends()
+    public async Task If_two_EtcdRegistrations_have_the_same_key_the_first_rewrites_it_only_after_the_second_is_disposed()
     {
         await using EtcdRegistration first = await Etcd.RegisterAsync("service/me", "first", s_ttl);
         await (await Etcd.RegisterAsync("service/me", "second", s_ttl)).DisposeAsync();

@@ -20,7 +20,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task A_lost_lock_does_not_affect_earlier_and_later_locks_of_its_session()
+    public async Task Losing_a_lock_does_not_mark_earlier_or_later_locks_of_the_same_session_as_lost()
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         EtcdLock earlier = await session.LockAsync("build");
@@ -53,7 +53,8 @@ public sealed class LockTests : MemberTests
     [Theory]
     [InlineData("jobs/data", false)]
     [InlineData("jobs/cleanup/1", true)]
-    public async Task An_etcdctl_compatible_lock_waits_for_any_older_key_under_its_prefix(string key, bool hasLease)
+    public async Task Acquiring_a_lock_in_etcdctl_compatible_mode_is_blocked_by_any_older_key_under_the_lock_prefix(
+        string key, bool hasLease)
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         await Etcd.PutAsync(key, "", hasLease ? session.LeaseId : 0);
@@ -113,7 +114,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task A_lock_waits_for_its_holder_but_not_for_other_keys_or_locks_under_its_prefix()
+    public async Task Acquiring_a_lock_is_blocked_by_its_holder_but_not_by_unrelated_keys_or_locks_under_its_key_prefix()
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         await Etcd.PutAsync("jobs/17", "data");
@@ -203,7 +204,7 @@ public sealed class LockTests : MemberTests
     /// The lease has an hour left after the outage, so the lock becomes free only if the client revokes the lease.
     /// </summary>
     [Fact]
-    public async Task The_locks_of_a_lost_session_are_released_when_the_cluster_answers_again()
+    public async Task If_a_session_times_out_during_an_outage_its_locks_are_released_after_the_outage()
     {
         var time = new FakeTimeProvider();
         TimeSpan ttl = TimeSpan.FromHours(1);

@@ -17,7 +17,7 @@ public sealed class WatchHistoryTests : MemberTests
     }
 
     [Fact]
-    public async Task A_watch_survives_a_compaction_if_its_key_is_unchanged_even_without_an_initial_read_of_the_key()
+    public async Task A_watch_on_one_key_resumes_after_a_compaction_if_the_key_is_unchanged_even_if_the_client_never_read_it()
     {
         long now = await Etcd.PutAsync("k", "v");
         WatchHistory history = await ConfirmAsync("k", now + 1);

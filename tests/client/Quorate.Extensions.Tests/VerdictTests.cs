@@ -6,7 +6,7 @@ namespace Quorate.Extensions.Tests;
 public sealed class VerdictTests
 {
     [Fact]
-    public async Task A_stopped_member_is_reported_by_GetVerdictAsync_the_metrics_and_the_HTTP_verdict_endpoint()
+    public async Task GetVerdictAsync_and_the_HTTP_endpoints_for_metrics_and_cluster_health_all_report_a_stopped_member()
     {
         await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync(members: 3);
         using var http = new HttpClient { BaseAddress = new Uri(cluster.Endpoints[0]) };

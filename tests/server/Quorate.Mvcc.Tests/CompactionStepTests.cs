@@ -33,7 +33,7 @@ public sealed class CompactionStepTests
     }
 
     [Fact]
-    public void A_compaction_step_reads_only_a_few_large_rows_and_closes_its_read_transaction()
+    public void A_compaction_step_reads_only_a_few_revisions_if_values_are_large_and_closes_its_read_transaction()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int count = 0; count < 5; count++)

@@ -10,7 +10,7 @@ namespace Quorate.Mvcc.Tests;
 
 /// <summary>
 /// Tests how much memory a pending response uses, and whether it keeps a read transaction open. A response is pending while it
-/// waits for the scheduler or for its client.
+/// waits for its turn in the FairScheduler, or for the client to read it.
 /// </summary>
 public sealed class LazyResponseTests : IDisposable
 {
@@ -103,7 +103,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task A_response_that_waits_for_its_client_keeps_no_old_read_transaction_open()
+    public async Task A_response_that_the_client_has_not_read_yet_does_not_keep_an_old_read_transaction_open()
     {
         using LazyResponse response = await PlanAsync(_store.Keyspace.BeginRange(All));
         Overwrite();
@@ -150,7 +150,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task A_range_read_that_is_cancelled_before_it_runs_reads_no_rows()
+    public async Task A_range_request_that_is_cancelled_before_it_runs_reads_no_keys()
     {
         using LazyResponse response = _store.Keyspace.BeginRange(All);
         response.Account = _accounts.Of("a");

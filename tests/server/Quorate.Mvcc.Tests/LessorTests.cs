@@ -26,7 +26,7 @@ public sealed class LessorTests
     }
 
     [Fact]
-    public void A_renewed_lease_expires_later_and_is_listed_last()
+    public void Renewing_a_lease_postpones_its_expiry_and_moves_it_to_the_end_of_the_lease_list()
     {
         using Backend backend = Open();
         Lessor lessor = LessorWith(backend, 3);

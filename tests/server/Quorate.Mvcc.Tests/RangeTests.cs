@@ -45,7 +45,7 @@ public sealed class RangeTests
     }
 
     [Fact]
-    public void A_paginated_range_derives_its_key_count_from_the_previous_page()
+    public void The_key_count_for_the_next_page_of_a_range_is_computed_from_the_cached_count_of_the_previous_page()
     {
         const int Keys = 1000, Page = 70;
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");

@@ -73,7 +73,10 @@ public sealed class ResponseModelTests : IDisposable
         RequestPut = new() { Key = KeyOf(number), Value = TestStore.Bytes($"value-0{_random.Next(300)}"), PrevKv = true },
     };
 
-    /// <summary>Most operations are near the first keys, so that one transaction often touches a key several times.</summary>
+    /// <summary>
+    /// Generates a put, delete or range request. Most use the lowest few keys, so that one transaction often touches a key
+    /// several times.
+    /// </summary>
     private RequestOp RandomOperation()
     {
         int from = _random.Next(12);

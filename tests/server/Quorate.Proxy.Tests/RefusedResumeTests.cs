@@ -22,14 +22,16 @@ public sealed class RefusedResumeTests
             Assert.True(await next is { WatchId: WatchId, Created: false, Canceled: true }));
 
     [Fact]
-    public Task If_the_auth_token_is_no_longer_valid_the_stream_ends_so_that_the_client_authenticates_again() =>
+    public Task If_the_auth_token_is_no_longer_valid_the_proxy_ends_the_watch_stream_so_that_the_client_logs_in_again() =>
         WatchAsync("rpc error: code = Unauthenticated desc = etcdserver: invalid auth token", async (running, next) =>
         {
             Assert.Same(running, await Task.WhenAny(running, next));
             Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => running)).StatusCode);
         });
 
-    /// <param name="check">Receives the client's running call, and the first response after the watch was confirmed.</param>
+    /// <param name="check">
+    /// Receives the task in which the proxy serves the watch stream, and the first response after the Created response.
+    /// </param>
     private static async Task WatchAsync(string refusal, Func<Task, Task<WatchResponse>, Task> check)
     {
         await using FakeServer member = await FakeServer.StartAsync(new RefusingMember(refusal));

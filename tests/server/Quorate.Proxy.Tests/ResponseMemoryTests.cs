@@ -6,7 +6,7 @@ using Quorate.Proxy.Api;
 
 namespace Quorate.Proxy.Tests;
 
-/// <summary>The proxy receives a member's response only when the memory budget has room for it.</summary>
+/// <summary>The proxy reads a response from a member only when the proxy's memory budget has room for that response.</summary>
 public sealed class ResponseMemoryTests
 {
     private const int Budget = 32 << 20;
@@ -19,7 +19,8 @@ public sealed class ResponseMemoryTests
     [InlineData(1)]
     [InlineData(7)]
     [InlineData(1 << 20)]
-    public async Task GatedStream_passes_small_messages_through_and_replaces_a_large_one_with_a_placeholder(int size)
+    public async Task GatedStream_passes_small_gRPC_messages_through_but_stores_a_large_one_separately_and_yields_a_placeholder(
+        int size)
     {
         byte[] body = [.. Message(0), .. Message(20_000), .. Message(3), 0, 0];
         using var memory = new ResponseMemory(_accounts.Create(), Cancellation);
@@ -54,7 +55,7 @@ public sealed class ResponseMemoryTests
     }
 
     [Fact]
-    public async Task The_call_that_holds_the_most_memory_is_cancelled_when_a_smaller_call_needs_memory()
+    public async Task When_the_memory_budget_runs_low_the_call_with_the_largest_response_is_cancelled_for_a_smaller_one()
     {
         using ResponseMemory large = new(_accounts.Create(), Cancellation), small = new(_accounts.Create(), Cancellation);
         await ReadPrefixAsync(large, 20 << 20);

@@ -51,7 +51,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task When_the_only_watcher_of_a_shared_watch_falls_behind_the_proxy_replaces_the_watch_with_a_dedicated_one()
+    public async Task When_the_only_watcher_of_a_shared_watch_falls_behind_the_proxy_replaces_that_watch_with_an_unshared_one()
     {
         MemberStream shared = await JoinAsync(id: 1);
         await shared.Responses.WriteAsync(Change(3, LargeValue));
@@ -116,9 +116,9 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await ExpectProgressAsync(await JoinAsync(nextId));
     }
 
-    /// <summary>The proxy matches the behavior of an etcd server (spec 02 §7.4).</summary>
+    /// <summary>An etcd server also keeps the id of such a watch reserved (spec 02 §7.4).</summary>
     [Fact]
-    public async Task A_compacted_watch_keeps_its_id_until_the_client_cancels_it()
+    public async Task The_id_of_a_watch_that_was_ended_by_a_compaction_stays_reserved_until_the_client_cancels_the_watch()
     {
         await CancelAtMemberAsync(new WatchResponse { Header = new(), Canceled = true, CompactRevision = 9 });
         Assert.True(await NextAsync() is { WatchId: 1, Canceled: true, CompactRevision: 9 });
@@ -131,7 +131,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task After_a_malformed_response_on_a_shared_watch_the_proxy_moves_the_watcher_to_a_dedicated_watch()
+    public async Task After_a_malformed_response_on_a_shared_watch_the_proxy_moves_the_watcher_to_an_unshared_watch()
     {
         MemberStream shared = await JoinAsync(id: 1);
         await shared.Responses.WriteAsync(new WatchResponse { Header = null });
@@ -143,7 +143,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task After_a_malformed_response_on_a_dedicated_watch_the_proxy_cancels_the_watcher_with_a_reason()
+    public async Task After_a_malformed_response_on_an_unshared_watch_the_proxy_cancels_the_watcher_with_a_reason()
     {
         Create(id: 1, startRevision: 1);
         MemberStream own = await AcceptAsync(startRevision: 1);
@@ -207,8 +207,8 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Creates watcher 1 and makes the member cancel its shared watch. The proxy then opens a dedicated watch for the watcher,
-    /// which the member cancels too.
+    /// Creates watcher 1, and makes the member cancel the shared watch that serves this watcher. The proxy then opens an unshared
+    /// watch for the watcher, and the member cancels that watch too.
     /// </summary>
     private async Task CancelAtMemberAsync(WatchResponse end)
     {

@@ -52,7 +52,7 @@ internal sealed class DiskCopy(bool isItself = false)
         return (SimulatedContent)copy;
     }
 
-    /// <summary>Frees the memory of all copied files.</summary>
+    /// <summary>Frees the memory of all files that were copied for the cloned disk.</summary>
     public void Free()
     {
         foreach (SimulatedContent content in _copies.Values.OfType<SimulatedContent>())

@@ -35,8 +35,8 @@ internal sealed class Etcd
     public IReadOnlyList<History> Histories => _histories;
 
     /// <summary>
-    /// The number of restores that used a new cluster token. It is added to the cluster id in response headers, so that clients
-    /// see a new id after each such restore.
+    /// The number of snapshot restores that used a new --initial-cluster-token. This number is added to the cluster id in
+    /// response headers, so that clients see a new cluster id after each such restore.
     /// </summary>
     public ulong NewTokens { get; private set; }
 

@@ -7,7 +7,7 @@ namespace Quorate.Client.Simulation.Joining;
 /// <summary>The hosts of a simulation run, their command lines, and the run's randomly chosen parameters.</summary>
 internal sealed class Site
 {
-    /// <summary>A URL whose host name resolves to all hosts that are in use.</summary>
+    /// <summary>A client URL whose host name resolves to the addresses of all simulated hosts that are in use.</summary>
     public const string CommonUrl = "http://etcd:2379";
 
     private const int MaxHosts = 9;
@@ -56,13 +56,13 @@ internal sealed class Site
     /// </summary>
     public bool UsesCommonUrl { get; }
 
-    /// <summary>The hosts that have been added to the run and are not turned off permanently.</summary>
+    /// <summary>The hosts that have been added to the simulation and have not been shut down permanently.</summary>
     public IReadOnlyList<Machine> Hosts => [.. _names.Keys.Where(machine => !machine.IsGone)];
 
-    /// <summary>The hosts whose members the operator replaces or removes.</summary>
+    /// <summary>The hosts whose members the simulated operator is replacing or removing.</summary>
     public HashSet<Machine> Leaving { get; } = [];
 
-    /// <summary>The number of "cluster init" requests that may still take effect.</summary>
+    /// <summary>The number of "etcdctl cluster init" requests that have been sent and may still take effect.</summary>
     public int OpenFoundings { get; set; }
 
     /// <summary>

@@ -6,7 +6,7 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Client.Simulation.Network;
 
-/// <summary>Answers the requests about members and their state, as the gRPC services do.</summary>
+/// <summary>Answers status, membership and MoveLeader requests in the simulation, in place of the real gRPC services.</summary>
 internal static class MemberServices
 {
     /// <summary>Returns null if this class does not handle the type of the request.</summary>

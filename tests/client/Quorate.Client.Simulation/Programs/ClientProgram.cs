@@ -29,12 +29,12 @@ internal abstract class ClientProgram
     public abstract Task RunAsync(CancellationToken stop);
 
     /// <summary>
-    /// Returns a description of what is not working yet; null if everything works. The run fails unless this method returns null
-    /// within a time limit after the faults have ended.
+    /// Returns a description of a problem that this client program still has; null if it works normally. The simulation fails
+    /// unless this method returns null within a time limit after fault injection has ended.
     /// </summary>
     public abstract Finding? Check();
 
-    /// <summary>Repeats a step, with pauses. An error from the cluster ends only the current step.</summary>
+    /// <summary>Calls <paramref name="step"/> in a loop, with pauses. An EtcdException does not end the loop.</summary>
     protected async Task RepeatAsync(Func<Task> step, double longestPause, CancellationToken stop)
     {
         while (true)

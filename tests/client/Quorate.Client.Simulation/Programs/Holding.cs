@@ -1,8 +1,8 @@
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>A lock or a leadership that a program has acquired and not yet released.</summary>
-/// <param name="Revision">The creation revision of the key.</param>
-/// <param name="Lost">The token that tells the holder to stop.</param>
+/// <summary>A lock or an election leadership that a simulated client has acquired and not yet released.</summary>
+/// <param name="Revision">The creation revision of the holder's key.</param>
+/// <param name="Lost">Cancelled when the holder has lost the lock or the leadership.</param>
 /// <param name="Share">
 /// The fraction of the lock that the holder occupies: 1 for an exclusive lock, less for a semaphore or a read lock.
 /// </param>

@@ -2,7 +2,10 @@ using Quorate.Client.Simulation.Core;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>Registers a key, changes its value, and sometimes ends the registration and makes a new one.</summary>
+/// <summary>
+/// A simulated client that keeps a key alive with an EtcdRegistration and updates the key's value. Sometimes it disposes the
+/// registration and creates a new one.
+/// </summary>
 internal sealed class Registrant(Scene scene, string name) : ClientProgram(scene, name)
 {
     /// <summary>

@@ -41,7 +41,8 @@ public static class Page
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
-            // Expected for a code block that runs until the token "stop" is cancelled, such as a watch loop.
+            // Expected for a documentation sample, such as a watch loop, that runs until the CancellationToken "stop" is
+            // cancelled.
         }
 
         if (host.Services.Count > services)

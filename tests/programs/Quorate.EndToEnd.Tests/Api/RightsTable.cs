@@ -8,7 +8,7 @@ namespace Quorate.EndToEnd.Tests.Api;
 
 /// <summary>
 /// One request for every gRPC method, with the permission that the request needs. No request changes state that another request
-/// depends on: keys begin with k, and the lease and member IDs do not exist.
+/// depends on: all keys begin with "k", and the Lease and Cluster requests name IDs that do not exist.
 /// </summary>
 internal static class RightsTable
 {

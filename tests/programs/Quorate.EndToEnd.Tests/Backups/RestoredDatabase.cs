@@ -8,7 +8,9 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 
-/// <summary>Reads the state in a restored data directory, which is much faster than starting a member on it.</summary>
+/// <summary>
+/// Reads the database file of a restored data directory directly, which is much faster than starting a member on it.
+/// </summary>
 internal static class RestoredDatabase
 {
     private static readonly ConcurrentDictionary<string, string> s_passwords = [];

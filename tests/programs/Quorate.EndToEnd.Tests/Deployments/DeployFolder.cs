@@ -3,7 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Deployments;
 
-/// <summary>Reads the files in "deploy", so that tests run what operators are given.</summary>
+/// <summary>Reads the files in the repository's "deploy" folder, so that tests use the same files as operators.</summary>
 internal static class DeployFolder
 {
     public static string PathOf(string name) => Path.Combine(Programs.Root, "deploy", name);
@@ -17,7 +17,7 @@ internal static class DeployFolder
             .Select(variable => $"{variable}".Split('=', 2)).Where(pair => pair[0] != "PATH")
             .ToDictionary(pair => pair[0], pair => pair[1]);
 
-    /// <summary>Returns the README's block of code that contains the text.</summary>
+    /// <summary>Returns the code block of deploy/README.md that contains the given text.</summary>
     public static string Block(string text) => File.ReadAllText(PathOf("README.md")).Split("```")
         .Where((part, index) => index % 2 == 1 && part.Contains(text, StringComparison.Ordinal)).Single();
 

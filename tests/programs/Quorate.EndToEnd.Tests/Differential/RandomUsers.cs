@@ -18,7 +18,10 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys, P
 
     private readonly Dictionary<string, int> _grants = [];
 
-    /// <summary>Picks the user who sends a request, or null for none. Tokens are ignored while auth is disabled.</summary>
+    /// <summary>
+    /// Picks the user who sends a request; null for an anonymous request. While auth is disabled, the server ignores the user's
+    /// auth token.
+    /// </summary>
     public string? Anybody() => random.Next(8) switch
     {
         0 => null,
@@ -113,7 +116,10 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys, P
         }
     }
 
-    /// <summary>Gives a user a role with so many permissions that their order depends on the sorting algorithm.</summary>
+    /// <summary>
+    /// Grants a role to a user, and adds so many permissions to the role that the order in which the server lists them depends on
+    /// its sorting algorithm.
+    /// </summary>
     public IEnumerable<Step> ManyGrants()
     {
         string role = Pick(s_roles);

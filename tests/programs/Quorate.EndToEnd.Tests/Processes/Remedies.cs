@@ -30,7 +30,9 @@ public static partial class Remedies
             .Last(line => line.Contains("\"level\":\"fatal\"", StringComparison.Ordinal)));
     }
 
-    /// <summary>Runs the etcdctl commands of a remedy in order, and returns the output of the last one.</summary>
+    /// <summary>
+    /// Runs the etcdctl commands that the "remedy" field of a log line recommends. Returns the output of the last command.
+    /// </summary>
     public static async Task<string> FollowAsync(this Ctl ctl, string remedy)
     {
         string[][] commands =

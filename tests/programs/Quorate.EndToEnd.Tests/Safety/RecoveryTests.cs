@@ -51,7 +51,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recover_prints_a_working_start_command_for_host_names_and_paths_with_spaces()
+    public async Task Recover_prints_a_working_start_command_if_the_client_URL_has_a_host_name_and_the_data_path_has_a_space()
     {
         // The member will listen on all addresses, so the port must be free on all of them.
         var probe = System.Net.Sockets.TcpListener.Create(0);

@@ -3,7 +3,7 @@ using Quorate.Backup.Stores;
 
 namespace Quorate.Backup.Tests.Stores;
 
-/// <summary>A store in memory. Tests may change its files, and make its operations fail or wait.</summary>
+/// <summary>Keeps backup files in memory. Tests may change the files, and make operations fail or block.</summary>
 internal sealed class MemoryStore : IBackupStore
 {
     private int _claims;
@@ -59,7 +59,9 @@ internal sealed class MemoryStore : IBackupStore
         public void Dispose() => store._claims = 0;
     }
 
-    /// <summary>A stream that cannot seek and has no length, like the files of real stores.</summary>
+    /// <summary>
+    /// A stream that cannot seek and has no length, like the streams that real IBackupStore implementations return.
+    /// </summary>
     private sealed class Reader(byte[] content) : ReadOnlyStream
     {
         private readonly MemoryStream _content = new(content);

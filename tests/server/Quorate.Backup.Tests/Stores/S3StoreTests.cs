@@ -12,7 +12,7 @@ public sealed class S3StoreTests : S3Fixture
     [InlineData("s3://b")]
     [InlineData("s3://b/p/")]
     [InlineData("s3://b/a b/ü+%")]
-    public void An_S3_store_passes_the_checks_common_to_all_stores(string location)
+    public void S3Store_fulfils_the_contract_of_IBackupStore(string location)
     {
         using S3Store store = Open(location);
         StoreContract.Check(store, 3 * PartLength);
@@ -25,11 +25,11 @@ public sealed class S3StoreTests : S3Fixture
     [InlineData("s3://b//p")]
     [InlineData("s3://b/../p")]
     [InlineData("s3://host:9000/b")]
-    public void A_malformed_location_is_refused(string location) =>
+    public void A_malformed_s3_URL_is_rejected(string location) =>
         Assert.Contains("s3://BUCKET/PREFIX", Assert.Throws<BackupException>(() => Open(location)).Message);
 
     [Fact]
-    public void Files_are_not_overwritten_on_a_service_that_ignores_conditional_writes()
+    public void Files_are_not_overwritten_even_if_the_S3_service_ignores_the_condition_of_a_conditional_write()
     {
         Service.IgnoresConditions = true;
         using S3Store store = Open();
@@ -75,7 +75,8 @@ public sealed class S3StoreTests : S3Fixture
         int requests = 0;
         Service.Fault = (request, answer) =>
         {
-            // Fail every other request. Lock renewals never fail, because they are not retried.
+            // Fail every second request. Exempt the requests for the backup's lock file, because renewing that lock is not
+            // retried.
             if (request.RequestUri!.AbsolutePath.EndsWith("/lock", StringComparison.Ordinal) || requests++ % 2 == 1)
             {
                 return answer();
@@ -124,7 +125,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void Opening_a_store_for_writing_aborts_its_abandoned_multipart_uploads_and_no_others()
+    public void Opening_a_backup_location_for_writing_aborts_only_the_abandoned_multipart_uploads_of_that_backup()
     {
         foreach (string key in (string[])["p/history-1/a", "p/other", "p2/history-1/a", "p/inner/history-1/a"])
         {
@@ -210,7 +211,7 @@ public sealed class S3StoreTests : S3Fixture
     [InlineData("html", null)]
     [InlineData("ListBucketResult", "")]
     [InlineData("ListBucketResult", "always the same")]
-    public void An_incomplete_listing_is_an_error(string root, string? token)
+    public void Listing_files_throws_if_the_S3_service_does_not_return_the_complete_list(string root, string? token)
     {
         using S3Store store = Open();
         Service.Fault = (_, _) => FakeS3.Xml(root,

@@ -14,7 +14,8 @@ public sealed partial class ChangesTests
     [InlineData("--until-revision=4", "2 3")]
     [InlineData("--since=2001-01-01T00:00Z", "2 3 5")]
     [InlineData("--since-revision=7", "")]
-    public async Task Changes_to_keys_under_the_prefix_are_listed_for_the_chosen_revision_range(string flag, string expected)
+    public async Task Etcdutl_changes_lists_only_revisions_in_the_requested_range_that_changed_keys_under_the_given_prefix(
+        string flag, string expected)
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         await etcd.PutAsync("/p/a=1", "/p/a=2", "/q=3", "/p/b=4", "/q=5");
@@ -63,7 +64,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public void If_one_member_lags_the_time_of_a_revision_is_taken_from_the_other_members()
+    public void The_timestamp_of_a_revision_is_taken_from_the_other_members_if_one_member_applied_the_revision_late()
     {
         var times = new RevisionTimes([(100, 10), (900, 50)], [(110, 10), (200, 30), (800, 50)], [(700, 30), (801, 50)], []);
         var time = DateTimeOffset.FromUnixTimeSeconds(500);

@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace Quorate.Fuzzing.Engine;
 
 /// <summary>
-/// Runs a target with mutated inputs. An input with a new outcome joins the pool from which further inputs are derived. The
-/// fuzzer reports a finding if the parser throws an unexpected exception, allocates too much memory, or hangs.
+/// Feeds mutated inputs to one parser. An input that produces a new result or error message is kept for further mutation. The
+/// fuzzer reports a bug if the parser throws an unexpected exception, allocates too much memory, or hangs.
 /// </summary>
 internal sealed class Fuzzer : IDisposable
 {
@@ -38,7 +38,7 @@ internal sealed class Fuzzer : IDisposable
 
     public IReadOnlyDictionary<string, byte[]> Findings => _findings;
 
-    /// <summary>The generated inputs that led to an outcome not seen before.</summary>
+    /// <summary>The generated inputs for which the parser produced a result or error message not seen before.</summary>
     public List<byte[]> New { get; } = [];
 
     public void Run(long inputs, TimeSpan time)

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Quorate.Raft.Tests.Conversations;
 
-/// <summary>Formats messages, log entries and disk writes for a transcript.</summary>
+/// <summary>Formats Raft messages, log entries and disk writes for the text output of a scripted Raft scenario.</summary>
 internal static class Print
 {
     public static string Message(Message message)

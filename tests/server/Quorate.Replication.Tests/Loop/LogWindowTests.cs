@@ -38,7 +38,7 @@ public sealed class LogWindowTests
     }
 
     [Fact]
-    public void The_proposal_queue_shrinks_again_when_the_disk_recovers_under_load()
+    public void Write_latency_drops_again_under_load_when_a_slow_disk_becomes_fast()
     {
         LogWindow[] windows = Windows(3, idleLatency: 1);
         Flood(windows, fixedTime: 50, rounds: 300);
@@ -60,7 +60,7 @@ public sealed class LogWindowTests
     [Fact]
     public void A_few_slow_writes_in_a_row_are_not_mistaken_for_a_slow_disk()
     {
-        // These are the latencies of large values on an overloaded processor, in milliseconds.
+        // Write latencies in milliseconds, as they occur with large values on an overloaded processor.
         int[] latencies = [12, 21, 34, 27, 44, 23];
         LogWindow window = Windows(1, idleLatency: 2)[0];
         for (int round = 0; round < 60; round++)

@@ -19,7 +19,7 @@ public sealed class FailoverTests
     [InlineData(5, "0 1 2")]
     [InlineData(5, "3 2 1")]
     [InlineData(5, "1 30 2")]
-    public void When_followers_notice_a_stopped_leader_they_elect_a_new_one_in_one_term_before_the_election_timeout(
+    public void Followers_that_notice_a_stopped_leader_need_only_one_election_and_do_not_wait_for_the_election_timeout(
         int size, string order)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(size);
@@ -124,14 +124,14 @@ public sealed class FailoverTests
     }
 
     /// <summary>
-    /// A follower that sees the leader stop becomes an early candidate: it campaigns before its election timeout. Once that
-    /// timeout has passed, it must yield to any rival. By then the rival's own election timer has fired, so the rival will not
-    /// give up, and competing with it could split the vote.
+    /// A follower that notices that the leader has stopped campaigns early, before its election timeout. Once that timeout has
+    /// passed, the follower must grant pre-votes to other candidates. Their election timers have fired by then, so they keep
+    /// campaigning, and competing with them could split the vote.
     /// </summary>
     [Theory]
     [InlineData(3)]
     [InlineData(5)]
-    public void After_its_election_timeout_an_early_candidate_grants_a_pre_vote_to_a_rival_with_a_lower_id(
+    public void A_follower_that_campaigned_early_grants_a_pre_vote_to_a_lower_member_id_after_the_election_timeout(
         int size)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(size);

@@ -50,7 +50,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_peer_recognizes_a_wiped_member_even_before_applying_that_members_published_attributes()
+    public void A_wiped_member_fails_to_start_even_if_its_peer_has_not_yet_applied_the_entry_that_published_the_member()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[0].Start();
@@ -70,7 +70,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void An_initial_member_that_never_ran_may_start_late_and_restore_the_quorum()
+    public void A_member_of_the_initial_cluster_may_start_for_the_first_time_after_the_others_have_lost_quorum()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[0].Start();
@@ -103,7 +103,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_member_without_a_history_id_gets_it_from_the_leader()
+    public void A_follower_whose_history_id_file_was_deleted_gets_the_history_id_from_the_leader()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -117,7 +117,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_cluster_without_a_history_id_derives_one_from_its_cluster_id_once_all_members_are_running()
+    public void If_no_member_has_a_history_id_file_the_history_id_is_derived_from_the_cluster_id_once_all_members_run()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Crash(Simulation.Disks.CrashLoss.None));
@@ -135,7 +135,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_leader_without_a_history_id_adopts_the_history_id_of_a_follower()
+    public void A_leader_whose_history_id_file_was_deleted_gets_the_history_id_from_a_follower()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         History? kept = cluster[2].Running.History;

@@ -35,7 +35,7 @@ public sealed class MistakenChangeTests
     }
 
     [Fact]
-    public void A_member_ignores_a_report_of_its_removal_that_no_peer_confirms()
+    public void A_member_that_is_told_it_was_removed_keeps_running_if_no_peer_confirms_the_removal()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
 

@@ -4,9 +4,9 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// Old patch releases of etcd treat a learner as a voter once its peer URLs have been updated. They then reject its promotion,
-/// while the other members apply it, so the members would disagree on the quorum. A Quorate leader therefore does not propose
-/// such a promotion.
+/// Old patch releases of etcd treat a learner as a voter once the learner's peer URLs have been updated. Members on those
+/// releases then reject the learner's promotion while the other members apply it, so the members would disagree on the quorum. A
+/// Quorate leader therefore does not propose such a promotion.
 /// </summary>
 public sealed class PromotionTests
 {
@@ -39,7 +39,7 @@ public sealed class PromotionTests
     }
 
     [Fact]
-    public void Promotion_needs_all_members_to_respond_if_an_old_etcd_updated_the_peer_urls_of_the_learner()
+    public void Promoting_a_learner_requires_all_members_to_respond_if_an_old_etcd_release_updated_its_peer_urls()
     {
         // Propose a peer URL update for the learner as old etcd releases do: with isLearner set to false.
         byte[] update = new ClusterMember(_id, [_learner.PeerUrl], "", [], false).ToJson();

@@ -135,7 +135,7 @@ public sealed class ProposalRulesTests
     }
 
     [Fact]
-    public void A_nested_put_is_not_proposed_in_a_3_5_cluster_with_a_NOSPACE_alarm()
+    public void A_put_in_a_nested_transaction_is_rejected_before_it_is_proposed_if_a_3_5_cluster_has_a_NOSPACE_alarm()
     {
         VirtualCluster cluster = Start(new(3, 5));
         Server.Replication.Member member = cluster[0].Running;
@@ -211,7 +211,7 @@ public sealed class ProposalRulesTests
     private static string Propose(VirtualCluster cluster, InternalRaftRequest request) =>
         OutcomeOf(cluster, cluster[0].Running.ProposeAsync(request, CancellationToken.None));
 
-    /// <summary>Puts a request into the log without any check, as another member could.</summary>
+    /// <summary>Appends a request to the Raft log without validating it first, as another member might do.</summary>
     private static string Apply(VirtualCluster cluster, InternalRaftRequest request)
     {
         ulong id = request.Header.ID = cluster[0].Running.NextRequestId();

@@ -97,7 +97,7 @@ public sealed class SingleMemberTests
     }
 
     [Fact]
-    public void An_expired_lease_deletes_its_keys()
+    public void The_keys_of_a_lease_are_deleted_when_the_lease_expires()
     {
         VirtualCluster cluster = VirtualCluster.Started("alone");
         Server.Replication.Member member = cluster[0].Running;

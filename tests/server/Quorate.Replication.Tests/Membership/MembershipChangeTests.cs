@@ -186,7 +186,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void Removal_checks_the_quorum_before_it_checks_that_the_member_exists()
+    public void Member_removal_checks_the_quorum_before_it_checks_that_the_member_exists()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         Expect(EtcdErrors.MemberNotFound, () => cluster.Wait(cluster[0].Running.RemoveMemberAsync(99, CancellationToken.None)));

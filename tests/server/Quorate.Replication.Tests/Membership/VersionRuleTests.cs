@@ -17,8 +17,8 @@ public sealed class VersionRuleTests
     [InlineData(null, "3.7", "? 3.7", null)]
     [InlineData("3.0", "3.6", "? 3.7", null)]
     [InlineData(null, "3.7", "", false)]
-    public void V2_requests_are_used_only_if_the_cluster_may_have_a_3_4_member(string? cluster, string own, string others,
-        bool? expected) =>
+    public void Raft_proposals_use_the_v2_request_format_only_if_the_cluster_may_have_an_etcd_3_4_member(
+        string? cluster, string own, string others, bool? expected) =>
         Assert.Equal(expected, VersionRule.NeedsV2Requests(cluster is null ? null : Version.Parse(cluster), Version.Parse(own),
             [.. others.Split(' ', StringSplitOptions.RemoveEmptyEntries)
                 .Select(text => text == "?" ? null : Version.Parse(text))]));

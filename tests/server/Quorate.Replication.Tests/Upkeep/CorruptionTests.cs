@@ -24,7 +24,7 @@ public sealed class CorruptionTests
     }
 
     [Fact]
-    public void The_periodic_check_raises_an_alarm_for_the_follower_whose_data_differs()
+    public void The_periodic_corruption_check_raises_an_alarm_for_the_follower_whose_data_differs()
     {
         VirtualCluster cluster = StartWithKeys(differs: machine => !machine.Running.IsLeader);
         ulong different = cluster.Machines.First(machine => !machine.Running.IsLeader).Running.Id;
@@ -78,7 +78,7 @@ public sealed class CorruptionTests
     }
 
     [Fact]
-    public void The_initial_check_fails_on_a_member_whose_data_differs()
+    public void The_initial_corruption_check_fails_on_a_member_whose_data_differs_from_that_of_its_peers()
     {
         VirtualCluster cluster = StartWithKeys(differs: machine => !machine.Running.IsLeader);
         VirtualMember different = cluster.Machines.First(machine => !machine.Running.IsLeader);

@@ -66,7 +66,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void In_an_etcd_3_4_cluster_a_member_with_one_revision_too_many_detects_its_divergence_after_the_next_write()
+    public void In_an_etcd_3_4_cluster_a_member_that_is_one_revision_ahead_detects_its_divergence_after_the_next_write()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2", machine => machine.CompatVersion = new Version(3, 4));
         cluster.Plant(machine => machine.ImitatesGo ? null : "ours");
@@ -129,7 +129,7 @@ public sealed class DivergenceTests
     [InlineData("q go1", "No majority of the voters is known to agree")]
     [InlineData("q1 q2 go1 go2", "No majority of the voters is known to agree")]
     [InlineData("q1 q2 go1", "`etcdctl member replace go1`")]
-    public void A_member_only_warns_if_its_data_differs_from_that_of_a_minority(string names, string remedy)
+    public void A_member_logs_a_warning_but_keeps_serving_if_its_data_differs_from_that_of_a_minority(string names, string remedy)
     {
         VirtualCluster cluster = MixedClusters.Start(names);
         cluster.MoveLeader(cluster[0]);
@@ -147,7 +147,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void Peers_that_disagree_with_each_other_do_not_count_as_a_majority()
+    public void A_member_keeps_serving_if_its_data_differs_from_both_peers_but_the_peers_also_differ_from_each_other()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Plant(machine => machine.Name);

@@ -40,7 +40,7 @@ public sealed class WatchScaleTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_slow_watcher_overtaken_by_a_compaction_is_cancelled_with_the_compact_revision()
+    public async Task A_slow_watcher_is_cancelled_with_the_compact_revision_when_its_unsent_events_are_compacted()
     {
         const int Puts = 3000;
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> slow = await WatchAsync();

@@ -10,7 +10,7 @@ namespace Quorate.Server.Tests.Hosting;
 public sealed class DiscoveryTests
 {
     [Fact]
-    public async Task DNS_discovery_builds_the_initial_cluster_and_requires_a_record_for_this_member()
+    public async Task DNS_discovery_builds_the_initial_cluster_and_requires_an_SRV_record_for_the_local_member()
     {
         using var server = new NameServer(new()
         {
@@ -105,14 +105,16 @@ public sealed class DiscoveryTests
     [InlineData("30s", "1ms", 30, 1)]
     [InlineData("0s", "0s", -0.001, -0.001)]
     [InlineData("2500000h", "2500000h", -0.001, -0.001)]
-    public void Discovery_keepalive_flags_are_raised_to_a_minimum_or_disable_keepalive_if_they_are_zero_or_huge(
+    public void Short_discovery_keepalive_durations_are_raised_to_a_minimum_and_zero_or_huge_ones_disable_keepalive(
         string time, string timeout,
         double delay, double limit) =>
         Assert.Equal((TimeSpan.FromSeconds(delay), TimeSpan.FromSeconds(limit)),
             DiscoveryService.KeepAliveOf(
                 Options($"--discovery-keepalive-time={time}", $"--discovery-keepalive-timeout={timeout}").Discovery));
 
-    /// <summary>Registers the member with this number at the discovery service, and returns the initial cluster.</summary>
+    /// <summary>
+    /// Registers the member "m{number}" at the discovery service, and returns the resulting value of --initial-cluster.
+    /// </summary>
     private static async Task<string> RegisterAsync(int number, Place service, RecordedLog log, params string[] arguments)
     {
         EtcdOptions options = Options(

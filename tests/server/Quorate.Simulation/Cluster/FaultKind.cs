@@ -11,7 +11,7 @@ public enum FaultKind
     /// <summary>The machines are split into two groups that cannot reach each other.</summary>
     Partition,
 
-    /// <summary>One direction of some links is cut, and some connections are reset.</summary>
+    /// <summary>Some network links drop all traffic in one direction, and some connections are reset.</summary>
     OneWay,
 
     /// <summary>A machine loses power; unsynced writes are lost in whole or in part.</summary>
@@ -52,7 +52,7 @@ public enum FaultKind
     /// </summary>
     Hang,
 
-    /// <summary>Entries are applied late.</summary>
+    /// <summary>A member applies committed Raft entries with a delay.</summary>
     SlowApplier,
 
     /// <summary>
@@ -60,10 +60,10 @@ public enum FaultKind
     /// </summary>
     StuckLogSink,
 
-    /// <summary>The disk is full for a while.</summary>
+    /// <summary>A machine's disk is full for a while.</summary>
     FullDisk,
 
-    /// <summary>An operation on the disk fails.</summary>
+    /// <summary>An operation on a machine's disk fails with an I/O error.</summary>
     FailedWrite,
 
     /// <summary>
@@ -72,7 +72,9 @@ public enum FaultKind
     /// </summary>
     DamagedFile,
 
-    /// <summary>A machine lags behind, is sent the missing data, and is cut off again before it has applied that data.</summary>
+    /// <summary>
+    /// A member falls behind, receives the data to catch up, and is disconnected again before it has applied that data.
+    /// </summary>
     LagTwice,
 
     /// <summary>The wall clock of a machine is set to another time.</summary>
@@ -94,6 +96,6 @@ public enum FaultKind
 
     Defragment,
 
-    /// <summary>A copy of the database is read slowly while writing continues.</summary>
+    /// <summary>A client slowly downloads a snapshot of a member's database while writes continue.</summary>
     Snapshot,
 }

@@ -65,7 +65,8 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     internal void Attach(int machine, SimulatedTransport transport) => _endpoints[machine] = transport;
 
     /// <summary>
-    /// Closes a machine's connections when its process exits. Most peers are notified soon, unlike after a power loss.
+    /// Closes a machine's connections when its process exits. Most peers soon notice the closed connection, which they would not
+    /// after a power loss.
     /// </summary>
     internal void Detach(int machine)
     {
@@ -160,7 +161,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         }
         catch (FormatException)
         {
-            // Rejecting corrupt bytes is correct.
+            // The decoder is allowed to reject a corrupt message with this exception.
         }
 
         _brokenUntil[(from, to)] = scheduler.Now + TimeSpan.FromMilliseconds(random.Next(1, 200));

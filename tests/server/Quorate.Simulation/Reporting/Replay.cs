@@ -2,14 +2,16 @@ using Quorate.Simulation.Runs;
 
 namespace Quorate.Simulation.Reporting;
 
-/// <summary>Runs one seed again for debugging.</summary>
+/// <summary>Repeats the simulation run of one random seed, for debugging.</summary>
 internal static class Replay
 {
     private static readonly TimeSpan s_detail = TimeSpan.FromMilliseconds(1500);
 
-    /// <summary>Runs a seed, optionally with a trace and a picture. Returns the number of failures.</summary>
+    /// <summary>
+    /// Runs the simulation with one seed, optionally with an event trace and a timeline picture. Returns the number of failures.
+    /// </summary>
     /// <param name="picture">The path of an SVG file to write; null for none.</param>
-    /// <param name="isTwice">If true, the seed is run twice, and both traces must be equal.</param>
+    /// <param name="isTwice">If true, the simulation is run twice, and both event traces must be equal.</param>
     public static int Run(RunOptions options, string? picture, bool isTwice)
     {
         var timeline = picture is null ? null : new Timeline();

@@ -31,8 +31,8 @@ public sealed partial class SimulatedRun
     }
 
     /// <summary>
-    /// Makes every sync take longer than the election timeout. Checks that this causes no leader change, that writes succeed, and
-    /// that a new leader is still elected if the leader crashes.
+    /// Makes every fsync take longer than the election timeout. Checks that this causes no leader change, that writes succeed,
+    /// and that a new leader is still elected if the leader crashes.
     /// </summary>
     private void SlowAllDisks(Machine[] members, Machine leader)
     {

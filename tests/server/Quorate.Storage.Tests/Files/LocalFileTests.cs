@@ -71,7 +71,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
     }
 
     [Fact]
-    public void Each_open_mode_creates_keeps_or_rejects_a_file_as_documented()
+    public void ReadWrite_mode_requires_an_existing_file_while_CreateNew_rejects_one_and_Create_keeps_its_contents()
     {
         Assert.Throws<FileNotFoundException>(() => _files.Open(_directory["file"], OpenMode.ReadWrite));
         Assert.Throws<FileNotFoundException>(() => _files.Open(_directory["missing/file"], OpenMode.Create));

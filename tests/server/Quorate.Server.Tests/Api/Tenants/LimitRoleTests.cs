@@ -16,7 +16,8 @@ public sealed class LimitRoleTests
     [InlineData(Kind.Leases, "613A623D", 5, "quorate-limit:leases=5:a:b=")]
     [InlineData(Kind.Bytes, "2F00FF2022252F", long.MaxValue, "quorate-limit:bytes=9223372036854775807:/%00%FF%20%22%25/")]
     [InlineData(Kind.Keys, "EFB790C285", 1, "quorate-limit:keys=1:%EF%B7%90%C2%85")]
-    public void A_limit_round_trips_through_the_name_of_the_role_that_stores_it(Kind kind, string subject, long max, string name)
+    public void A_tenant_limit_is_encoded_as_a_role_name_and_parsed_back_unchanged(
+        Kind kind, string subject, long max, string name)
     {
         var limit = new LimitRole(kind, ByteString.CopyFrom(Convert.FromHexString(subject)), max);
         Assert.Equal(name, limit.Name);
@@ -31,5 +32,6 @@ public sealed class LimitRoleTests
     [InlineData("quorate-limit:keys=99999999999999999999:a")]
     [InlineData("quorate-limit:=1:a")]
     [InlineData("quorate-limit:reads=1:a")]
-    public void Role_names_that_do_not_encode_a_limit_are_ordinary_roles(string name) => Assert.Null(LimitRole.Parse(name));
+    public void A_role_name_that_does_not_encode_a_tenant_limit_is_parsed_as_null(string name) =>
+        Assert.Null(LimitRole.Parse(name));
 }
