@@ -6,7 +6,7 @@ public sealed class BackgroundLoopTests
     private readonly RecordingLogs _logs = new();
 
     [Fact]
-    public async Task Background_work_restarts_after_any_error_and_a_repeated_error_is_logged_once()
+    public async Task A_background_loop_restarts_after_any_exception_and_logs_a_repeated_exception_once()
     {
         var full = new EtcdException(Grpc.Core.StatusCode.ResourceExhausted, "full");
         await RunAsync([full, full, full, new TaskCanceledException("timeout"), new FormatException("typo")]);

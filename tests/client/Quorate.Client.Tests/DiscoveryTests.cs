@@ -9,7 +9,7 @@ namespace Quorate.Client.Tests;
 public sealed class DiscoveryTests
 {
     [Fact]
-    public async Task Discovery_queries_the_TLS_and_plain_SRV_services_and_sorts_by_priority()
+    public async Task Discovery_looks_up_the_SRV_records_for_https_and_http_and_sorts_the_endpoints_by_priority()
     {
         using var server = new NameServer(new()
         {

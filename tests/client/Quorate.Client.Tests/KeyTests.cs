@@ -33,7 +33,7 @@ public sealed class KeyTests : MemberTests
     }
 
     [Fact]
-    public async Task ReadAll_reads_all_pages_at_one_revision_despite_concurrent_writes()
+    public async Task Paginated_ReadAll_returns_all_keys_at_one_revision_despite_concurrent_writes()
     {
         for (int number = 0; number < 10; number++)
         {
@@ -52,7 +52,7 @@ public sealed class KeyTests : MemberTests
     }
 
     [Fact]
-    public async Task Ranges_are_sorted_and_limited()
+    public async Task A_range_request_honours_the_sort_limit_and_keys_only_options()
     {
         await Etcd.PutAsync("r/1", "c");
         await Etcd.PutAsync("r/2", "b");

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Collects the messages of all loggers with the level information or above.</summary>
+/// <summary>Collects all log messages of level Information or higher.</summary>
 internal sealed class RecordingLogs : ILoggerFactory, ILogger
 {
     public ConcurrentQueue<string> Lines { get; } = [];

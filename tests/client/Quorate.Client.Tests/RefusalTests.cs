@@ -17,7 +17,8 @@ public sealed class RefusalTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public async Task A_lock_key_stays_reusable_if_the_server_rejects_its_put(StatusCode code, string text)
+    public async Task A_session_may_use_a_lock_key_again_after_the_server_rejected_the_put_of_that_key(
+        StatusCode code, string text)
     {
         await using FakeServer server = await FakeServer.StartAsync(new Keys(new Status(code, text)), new FakeLeases());
         await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = [server.Endpoint], CallTimeout = null });
@@ -27,7 +28,7 @@ public sealed class RefusalTests
     }
 
     [Fact]
-    public async Task A_campaign_without_a_quorum_logs_a_warning()
+    public async Task RunAsLeader_logs_a_warning_while_the_cluster_has_no_Raft_leader()
     {
         var keys = new Keys(new Status(StatusCode.Unavailable, EtcdErrors.NoLeader.Message));
         await using FakeServer server = await FakeServer.StartAsync(keys, new FakeLeases());

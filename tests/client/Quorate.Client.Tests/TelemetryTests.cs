@@ -11,7 +11,7 @@ namespace Quorate.Client.Tests;
 public sealed class TelemetryTests
 {
     [Fact]
-    public async Task Calls_are_traced_and_measured_by_method_and_member()
+    public async Task Client_calls_produce_spans_and_duration_metrics_tagged_with_the_gRPC_method_and_status()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();

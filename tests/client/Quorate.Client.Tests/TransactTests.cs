@@ -1,6 +1,6 @@
 namespace Quorate.Client.Tests;
 
-/// <summary>TransactAsync, which runs its function again after a conflict (software transactional memory).</summary>
+/// <summary>Tests TransactAsync, which reruns the caller's function after a conflict (software transactional memory).</summary>
 public sealed class TransactTests : MemberTests
 {
     [Theory]

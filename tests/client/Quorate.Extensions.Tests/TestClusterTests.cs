@@ -21,7 +21,7 @@ public sealed class TestClusterTests
     }
 
     [Fact]
-    public async Task Advancing_the_time_expires_only_leases_that_are_not_renewed()
+    public async Task Advancing_the_clock_of_a_test_cluster_expires_only_leases_that_are_not_kept_alive()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         await using EtcdSession session = await etcd.Client.OpenSessionAsync(TimeSpan.FromSeconds(30));

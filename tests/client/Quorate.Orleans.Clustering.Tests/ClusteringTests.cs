@@ -34,7 +34,7 @@ public sealed class ClusteringTests
         await cluster.StopSiloAsync(third);
         await Eventually.HoldsAsync(async () => Count(await table.ReadAllAsync(), SiloStatus.Dead) == 1);
 
-        // A killed silo does not update the table, so the remaining silo must detect the failure.
+        // A killed silo does not update the membership table, so the remaining silo must detect the failure.
         await cluster.KillSiloAsync(cluster.SecondarySilos[0]);
         await Eventually.HoldsAsync(async () => Count(await table.ReadAllAsync(), SiloStatus.Dead) == 2);
         Assert.InRange(await counter.IncrementAsync(), 1, 2);
@@ -102,8 +102,8 @@ public sealed class ClusteringTests
     }
 
     /// <summary>
-    /// Orleans' default implementations of these methods only stop waiting when they are cancelled, and leave the request
-    /// running.
+    /// In Orleans' interfaces, methods with a cancellation token have default implementations. On cancellation, those stop
+    /// waiting but leave the request running.
     /// </summary>
     [Theory]
     [InlineData(typeof(EtcdMembershipTable), typeof(IMembershipTable))]

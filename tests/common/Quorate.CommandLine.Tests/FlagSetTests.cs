@@ -78,7 +78,7 @@ public sealed class FlagSetTests
         + "parse error on line 1, column 5: extraneous or missing \" in quoted-field")]
     [InlineData("--endpoints=a\"b",
         "invalid argument \"a\\\"b\" for \"--endpoints\" flag: parse error on line 1, column 2: bare \" in non-quoted field")]
-    public void Invalid_flags_cause_the_same_error_messages_as_in_Go(string argument, string text)
+    public void Invalid_flags_cause_the_same_error_messages_as_in_the_Go_etcdctl(string argument, string text)
     {
         CommandException error = Assert.Throws<CommandException>(() => New().Parse([argument], out _));
         Assert.Equal((ExitCodes.Error, text), (error.ExitCode, error.Message));

@@ -22,7 +22,7 @@ public sealed class MomentsTests
     [InlineData("@1798020000.5", "2026-12-23T10:00:00.500Z")]
     [InlineData("-10m", "2026-12-24T11:50:00Z")]
     [InlineData("-1d2h", "2026-12-23T10:00:00Z")]
-    public void Each_supported_time_format_is_parsed(string text, string expected) =>
+    public void Absolute_and_relative_times_are_parsed_to_UTC(string text, string expected) =>
         Assert.Equal(expected, Moments.Text(Moments.Parse("time", text, new CentralEurope())));
 
     [Theory]

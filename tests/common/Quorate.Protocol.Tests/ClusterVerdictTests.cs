@@ -36,7 +36,8 @@ public sealed class ClusterVerdictTests
     [InlineData("RRRr", true, "etcdctl member promote m4 --wait=1m")]
     [InlineData("RR", true, "etcd --name NAME --join http://m1:2379,http://m2:2379")]
     [InlineData("RDD", false, "etcdutl recover DIR...")]
-    public void The_first_reported_problem_includes_the_command_that_fixes_it(string members, bool hasLeader, string? command) =>
+    public void The_first_problem_in_a_cluster_diagnosis_includes_the_command_that_fixes_it(
+        string members, bool hasLeader, string? command) =>
         Assert.Equal(command, new ClusterVerdict([.. members.Select(Member)], hasLeader).Concerns[0].Command);
 
     [Theory]
@@ -44,7 +45,7 @@ public sealed class ClusterVerdictTests
     [InlineData("a1")]
     [InlineData("x; reboot")]
     [InlineData("--help")]
-    public void A_suggested_command_uses_the_member_id_if_the_name_is_ambiguous_or_unsafe_on_a_command_line(string name) =>
+    public void A_suggested_etcdctl_command_uses_the_member_id_if_the_name_is_ambiguous_or_unsafe_in_a_shell(string name) =>
         Assert.Equal("etcdctl member replace a3",
             new ClusterVerdict([Member('R', 0), Member('R', 1), Member('D', 2) with { Name = name }], true).Concerns[0].Command);
 
@@ -54,7 +55,8 @@ public sealed class ClusterVerdictTests
     [InlineData(-1L, -2L, false)]
     [InlineData(100L, 200L, true)]
     [InlineData(100L, -1L, true)]
-    public void Members_with_different_quotas_are_reported_and_unknown_quotas_are_ignored(long first, long? second, bool differ)
+    public void A_cluster_diagnosis_reports_different_backend_quotas_and_ignores_members_whose_quota_is_unknown(
+        long first, long? second, bool differ)
     {
         MemberObservation[] members =
             [Member('R', 0), Member('R', 1) with { Quota = first }, Member('R', 2) with { Quota = second }];

@@ -37,7 +37,7 @@ public sealed class WebProxiesTests
         Assert.Equal(isDirect, new WebProxies(Proxy, direct).For(host, 2379) is null);
 
     [Fact]
-    public void Proxy_use_is_reported_once_per_target_and_without_the_password()
+    public void The_callback_for_proxy_use_runs_once_per_target_host_and_gets_the_proxy_URL_without_its_password()
     {
         List<string> reports = [];
         var proxies = new WebProxies("proxy.example:3128", "", (proxy, target) => reports.Add($"{proxy} {target}"));

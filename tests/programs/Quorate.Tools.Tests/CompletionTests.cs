@@ -38,6 +38,7 @@ public sealed class CompletionTests
     [InlineData("accepts 1 arg(s), received 0")]
     [InlineData("accepts 1 arg(s), received 2", "bash", "zsh")]
     [InlineData("invalid argument \"ksh\" for \"etcdctl completion\"", "ksh")]
-    public void Completion_requires_exactly_one_supported_shell(string text, params string[] arguments) =>
+    public void The_completion_command_requires_the_name_of_one_supported_shell_as_its_only_argument(
+        string text, params string[] arguments) =>
         Assert.Equal(text, Assert.Throws<CommandException>(() => CompletionScript.For(CtlProgram.Table, arguments)).Message);
 }

@@ -79,7 +79,7 @@ public sealed class OutputTests : IAsyncLifetime
         """)]
     [InlineData("member remove bf775f40956a456f", "Member bf775f40956a456f removed from cluster  d3a56ef9b7a7a2c\n")]
     [InlineData("version", "etcdctl version: 3.7.1\nAPI version: 3.7\n")]
-    public async Task The_output_equals_that_of_the_Go_etcdctl(string line, string expected)
+    public async Task Etcdctl_commands_print_the_same_output_as_in_the_Go_etcdctl(string line, string expected)
     {
         (int code, string output, string error) = await RunAsync(line);
         Assert.Equal((0, expected, ""), (code, output, error));
@@ -215,7 +215,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Debug_prints_the_flags_as_environment_variables()
+    public async Task With_the_debug_flag_etcdctl_prints_its_global_flags_as_environment_variables()
     {
         (int code, string output, string error) = await RunAsync("get foo --debug --hex");
         Assert.Equal((0, "\\x66\\x6f\\x6f\n\\x62\\x61\\x72\n"), (code, output));
@@ -223,7 +223,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_user_is_authenticated_first_and_a_wrong_password_exits_with_code_2()
+    public async Task With_the_user_flag_etcdctl_logs_in_before_the_request_and_exits_with_code_2_if_the_password_is_wrong()
     {
         Assert.Equal((0, "foo\nbar\n", ""), await RunAsync("get foo --user=root:secret --dial-timeout=60s"));
         Assert.Equal(["token of root"], _etcd.Tokens);
@@ -232,7 +232,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_unknown_command_or_flag_fails_with_a_hint()
+    public async Task An_unknown_command_or_flag_fails_with_a_usage_hint_or_a_suggested_spelling()
     {
         (int code, string output, string error) = await RunAsync("bogus");
         Assert.Equal((1, "", "Error: unknown command \"bogus\" for \"etcdctl\"\nRun 'etcdctl --help' for usage.\n"),
@@ -300,7 +300,7 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("limit set prefix /a/ --bytes=x", 128, "--bytes needs a size such as 4096, 500kB, 1.5GB or 64MiB, not \"x\"")]
     [InlineData("limit delete user u watcher", 128, "a user has no limit \"watcher\", only writes-per-second, watchers, leases")]
     [InlineData("limit list", 1, "this server has no limits: use --endpoints with members that run a current version of Quorate")]
-    public async Task A_failed_limit_command_prints_the_reason(string line, int code, string error) =>
+    public async Task Etcdctl_prints_the_reason_when_a_command_for_tenant_limits_fails(string line, int code, string error) =>
         Assert.Equal((code, "", $"Error: {error}\n"), await RunAsync(line));
 
     private Task<(int Code, string Output, string Error)> RunAsync(string line, string input = "", bool asHex = false,

@@ -15,7 +15,7 @@ public sealed class JwtKeysTests
     [InlineData("RS256")]
     [InlineData("PS512")]
     [InlineData("ES256")]
-    public void A_certificate_is_accepted_as_the_public_key(string method)
+    public void A_certificate_is_accepted_as_the_public_key_for_verifying_JWTs(string method)
     {
         (byte[] privateKey, byte[] certificate) = Make(method);
         JwtKeys signing = JwtKeys.Load(method, null, privateKey), verifying = JwtKeys.Load(method, certificate, null);
@@ -31,12 +31,12 @@ public sealed class JwtKeysTests
     }
 
     [Fact]
-    public void A_certificate_with_the_wrong_key_type_is_rejected() => Assert.Equal(
+    public void A_certificate_whose_key_type_does_not_match_the_JWT_signing_method_is_rejected() => Assert.Equal(
         "auth: invalid key for RS256: the certificate has a key of another kind",
         Assert.Throws<AuthException>(() => { JwtKeys.Load("RS256", Make("ES256").Certificate, null); }).Message);
 
     [Fact]
-    public void A_key_on_the_wrong_curve_loads_but_fails_to_sign()
+    public void An_ECDSA_key_whose_curve_does_not_match_the_JWT_signing_method_loads_but_fails_to_sign()
     {
         JwtKeys keys = JwtKeys.Load("ES384", null, Make("ES256").PrivateKey);
         Assert.Equal("key is invalid", Assert.Throws<AuthException>(() => { keys.Sign!(s_data); }).Message);

@@ -9,7 +9,7 @@ public sealed class PermissionOrderTests
     private const string Labels = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
     /// <param name="keys">
-    /// One character per permission to grant: its key. To tell the permissions apart, the range end of the n-th permission
+    /// The one-character keys of the permissions to grant. To tell the permissions apart, the range end of the n-th permission
     /// contains the n-th character of <see cref="Labels"/>.
     /// </param>
     /// <param name="order">The labels in the order in which etcd 3.5.30 lists the permissions.</param>

@@ -34,7 +34,7 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
-    public void A_caller_whose_jobs_run_longer_per_turn_is_scheduled_less_often()
+    public void A_caller_whose_jobs_run_longer_before_yielding_is_scheduled_less_often()
     {
         _ = WorkAsync("long", 'l', steps: 100, turnsPerStep: 9);
         _ = WorkAsync("short", 's', steps: 1000);
@@ -73,7 +73,7 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
-    public void An_idle_caller_does_not_save_up_processor_time_for_later()
+    public void A_caller_gets_no_extra_processor_time_for_having_been_idle()
     {
         _ = WorkAsync("early", 'e', steps: 1000);
         _ = WorkAsync("early", 'e', steps: 1000);

@@ -11,7 +11,7 @@ namespace Quorate.Http.Tests;
 /// <summary>A small gRPC service for tests. The constants are the paths of its methods.</summary>
 internal sealed class Calls : CallObserver
 {
-    /// <summary>Returns the length of the request's value.</summary>
+    /// <summary>A method that returns the length of the request's Value field.</summary>
     public const string Put = "/t/Put";
 
     /// <summary>
@@ -19,22 +19,22 @@ internal sealed class Calls : CallObserver
     /// </summary>
     public const string Get = "/t/Get";
 
-    /// <summary>A method that responds like Get, but tells the server that the call has applied a write.</summary>
+    /// <summary>A method that responds like Get, but marks the call as one that has changed data, like an etcd put.</summary>
     public const string Write = "/t/Write";
 
-    /// <summary>Returns only after the test has called Release.</summary>
+    /// <summary>A method that returns only after the test has called Release.</summary>
     public const string Wait = "/t/Wait";
 
-    /// <summary>Returns only when the call is cancelled.</summary>
+    /// <summary>A method that returns only when the call is cancelled.</summary>
     public const string Hang = "/t/Hang";
 
     /// <summary>A streaming method that never reads its requests.</summary>
     public const string Deaf = "/t/Deaf";
 
-    /// <summary>A streaming method that answers each request with the length of its value.</summary>
+    /// <summary>A streaming method that answers each request with the length of that request's Value field.</summary>
     public const string Echo = "/t/Echo";
 
-    /// <summary>Throws an error with trailers.</summary>
+    /// <summary>A method that fails with a gRPC error that has trailers.</summary>
     public const string Fail = "/t/Fail";
 
     private static readonly byte[] s_contentType = [0x0f, 0x10, 16, .. "application/grpc"u8];

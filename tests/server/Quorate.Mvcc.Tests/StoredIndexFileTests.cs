@@ -70,7 +70,8 @@ public sealed class StoredIndexFileTests
     [Theory]
     [InlineData(2, false)]
     [InlineData(8, true)]
-    public void A_large_key_index_file_is_written_only_if_it_leaves_room_on_the_disk(long spareMebibytes, bool isStored)
+    public void A_large_key_index_file_is_written_only_if_enough_disk_space_remains_free_afterwards(
+        long spareMebibytes, bool isStored)
     {
         SimulatedDisk disk = NewDisk();
         using (var store = new TestStore(disk.Mount(), Database, Index))
@@ -145,7 +146,7 @@ public sealed class StoredIndexFileTests
 
         AssertStarts(written, isQuick: false);
 
-        // Case 3: the database is a copy made for a snapshot. Such a copy does not record the id of the key index file.
+        // Case 3: the database file is a copy made for a snapshot. Unlike the original, it lacks the id of the key index file.
         using (var store = new TestStore(copied.Mount(), Database, Index))
         {
             store.CopyTo("/data/copy");
@@ -293,7 +294,8 @@ public sealed class StoredIndexFileTests
 
     private static void AssertIndexMatchesRows(TestStore store, string name)
     {
-        // Only the first Keyspace of a backend loads the key index file, so this second one builds its index from all rows.
+        // Build the expected index from all database rows. A second Keyspace on the same backend does that, because only the
+        // first one loads the key index file.
         var leases = new Leasing.Lessor(store.Backend, TimeProvider.System, 1);
         string expected = IndexText.Of(new Keyspace(store.Backend, leases), leases);
         string found = IndexText.Of(store.Keyspace, store.Leases);

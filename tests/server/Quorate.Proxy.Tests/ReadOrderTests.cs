@@ -31,7 +31,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     [Theory]
     [InlineData(true, 10)]
     [InlineData(false, 5)]
-    public async Task With_serializable_ordering_a_read_is_retried_until_it_is_at_least_as_new_as_an_earlier_write(
+    public async Task With_serializable_ordering_a_read_is_retried_until_its_revision_is_at_least_that_of_an_earlier_write(
         bool isOrdered, long read)
     {
         KvProxy proxy = Start(isOrdered, 9, 5, 8, 10);
@@ -57,7 +57,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stale_read_only_transaction_is_retried_but_a_transaction_with_a_write_is_not()
+    public async Task The_proxy_retries_a_transaction_that_returns_a_stale_revision_only_if_the_transaction_is_read_only()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5, 9, 4);
         var reading = new TxnRequest { Success = { new RequestOp { RequestRange = Read("a") } } };
@@ -70,7 +70,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task With_serializable_ordering_a_read_fails_if_every_retry_returns_an_older_revision_than_already_seen()
+    public async Task With_serializable_ordering_a_read_fails_if_every_retry_returns_an_older_revision_than_an_earlier_read()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5);
         await proxy.Range(Read("a"), new PlainCall());

@@ -39,7 +39,8 @@ public sealed class ConfigurationTests
     [InlineData("1", "auto v2 v3", "voters=(1 2 3)&&(1) autoleave")]
     [InlineData("1", "auto v2 v3; joint", "config is already joint")]
     [InlineData("1", "auto v2 v3; leave", "voters=(1 2 3)")]
-    public void A_sequence_of_changes_gives_the_expected_configuration_or_error(string start, string steps, string expected)
+    public void A_sequence_of_membership_changes_gives_the_expected_voters_and_learners_or_the_expected_error(
+        string start, string steps, string expected)
     {
         string outcome;
         try
@@ -65,7 +66,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public void A_single_change_gives_the_same_configuration_with_and_without_joint_consensus()
+    public void A_single_membership_change_gives_the_same_configuration_with_and_without_joint_consensus()
     {
         var random = new Random(2);
         for (int i = 0; i < 2_000; i++)

@@ -11,7 +11,7 @@ public sealed class ElectionTimeoutTests
     private const int ElectionTick = 10;
 
     [Fact]
-    public void Election_timeouts_cover_exactly_one_to_two_times_the_election_tick_count()
+    public void Election_timeouts_take_every_value_from_ElectionTick_to_just_below_twice_ElectionTick()
     {
         var random = new Random(1);
         int[] seen = [.. Enumerable.Range(0, 500).Select(_ => TicksToCampaign(random)).Distinct().Order()];
@@ -45,7 +45,7 @@ public sealed class ElectionTimeoutTests
     }
 
     [Fact]
-    public void A_candidate_with_a_slow_disk_delays_its_next_campaign_if_a_rival_has_a_newer_log_or_a_higher_id()
+    public void A_candidate_with_a_slow_disk_delays_its_next_campaign_if_another_candidate_has_a_newer_log_or_a_higher_id()
     {
         int timeout = TicksToNextCampaign(syncTicks: 0, rivalIndex: 0);
 

@@ -1,9 +1,9 @@
 namespace Quorate.Simulation.Disks;
 
 /// <summary>
-/// A simulated disk that survives crashes of its machine. File contents are durable after a sync of the file, and file names
-/// after a sync of the directory; the seed decides which unsynced changes a crash loses. As on Linux, a process crash makes
-/// nothing durable, and data that a failed sync did not write is not written by a later sync. Not thread-safe.
+/// A simulated disk that survives crashes of its machine. Syncing a file makes its contents durable, and syncing a directory
+/// makes its file names durable. The seed decides which unsynced changes a crash loses. As on Linux, a process crash syncs
+/// nothing, and after a failed sync, later syncs do not write the affected data. Not thread-safe.
 /// </summary>
 public sealed class SimulatedDisk(int seed)
 {
@@ -50,7 +50,7 @@ public sealed class SimulatedDisk(int seed)
     /// <summary>The number of file system calls, including those that change nothing. A crash does not reset the count.</summary>
     public long Calls { get; private set; }
 
-    /// <summary>The call that failed because of <see cref="FailCall"/>; null if none did.</summary>
+    /// <summary>The file system call that failed because of <see cref="FailCall"/>; null if none did.</summary>
     public string? FailedCall { get; private set; }
 
     /// <summary>Returns a file system that is valid until the next crash.</summary>
@@ -78,7 +78,7 @@ public sealed class SimulatedDisk(int seed)
     /// <summary>Frees the memory of a copied disk. The disk and its memory-mapped files are unusable afterwards.</summary>
     public void Discard() => _origin?.Free();
 
-    /// <summary>Crashes the machine after the given number of further operations.</summary>
+    /// <summary>Lets the given number of disk operations succeed, and crashes the machine at the next one.</summary>
     public void CrashAfter(long operations) => _operationsLeft = operations;
 
     /// <summary>
@@ -173,7 +173,10 @@ public sealed class SimulatedDisk(int seed)
         }
     }
 
-    /// <summary>Counts a call, and fails it if <see cref="FailCall"/> selected it. Returns true for a short write.</summary>
+    /// <summary>
+    /// Counts a file system call, and makes it fail if its number was passed to <see cref="FailCall"/>. Returns true if the
+    /// caller must simulate a partial write.
+    /// </summary>
     internal bool Call(string operation, params ReadOnlySpan<CallFailure> possible)
     {
         if (++Calls != _failingCall || (_failure is not (CallFailure.InputOutput or CallFailure.Hang)

@@ -8,7 +8,7 @@ namespace Quorate.Simulation.Histories;
 public static class Linearizability
 {
     /// <param name="operations">The operations of all clients. Reads that were not requested as linearizable are ignored.</param>
-    /// <param name="changes">The store's changes, which show whether a write without a response took effect.</param>
+    /// <param name="changes">All puts and deletions that were applied. They show whether an unanswered write took effect.</param>
     /// <returns>One message for each key whose operations are not linearizable.</returns>
     public static IReadOnlyList<string> Check(IReadOnlyList<Operation> operations, IReadOnlyList<StoredChange> changes)
     {

@@ -13,7 +13,7 @@ namespace Quorate.Storage.Tests;
 /// </summary>
 public sealed class GoldenFileTests
 {
-    /// <summary>The start of the WAL of a single-member cluster, as etcd 3.5.30 wrote it (§2.10).</summary>
+    /// <summary>The start of the WAL of a single-member cluster, as etcd 3.5.30 wrote it (spec 05 §2.10).</summary>
     private static readonly byte[] FirstSegment =
     [
         .. Bytes("0400000000000084 08041000 00000000"),
@@ -128,7 +128,7 @@ public sealed class GoldenFileTests
         Assert.Empty(BoltCheck.Run(reader));
     }
 
-    /// <summary>Decodes frames and verifies checksums according to §2.1 and §2.3, without using Quorate's code.</summary>
+    /// <summary>Decodes WAL records and verifies their checksums (spec 05 §2.1, §2.3), without using Quorate's code.</summary>
     private static List<(ulong Type, byte[] Data)> Decode(byte[] file)
     {
         var records = new List<(ulong, byte[])>();

@@ -8,8 +8,8 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Client.Simulation.Joining;
 
 /// <summary>
-/// One run in which members started with --join create a cluster, join it, lose their disks and are replaced, while faults are
-/// injected and clients write. After the faults, every host must become a voter without further help, and have every acknowledged
+/// One simulation run of the --join flag. Members create a cluster, join it, lose their disks and are replaced, while clients
+/// write and faults are injected. After the faults, every host must become a voter on its own and must have every acknowledged
 /// write.
 /// </summary>
 internal sealed class JoiningRun : IRun
@@ -118,8 +118,8 @@ internal sealed class JoiningRun : IRun
             return new Finding("after the faults, a removed host is listed", listed.Name);
         }
 
-        // A removed member must stop once a voter confirms the removal. If none of its known peers is still a voter, it gets no
-        // confirmation and may keep running.
+        // A removed member must stop once a voter tells it that it was removed. Exception: if none of the peers that it knows is
+        // still a voter, nobody tells it, and it may keep running.
         return _site.Leaving.FirstOrDefault(host => host is { IsUp: true, Member: { } member }
             && member.Cluster.Sorted.Any(peer => !peer.IsLearner && _rules.Voters.Contains(peer.Id))) is { } running
             ? new Finding("after the faults, a removed member keeps running", $"{running}")
@@ -163,7 +163,8 @@ internal sealed class JoiningRun : IRun
     }
 
     /// <summary>
-    /// Runs the simulation until a check passes. If that takes too long, throws the failure that the check reports.
+    /// Runs the simulation until <paramref name="check"/> returns null. After a timeout, throws the last failure that it
+    /// returned.
     /// </summary>
     private async Task AwaitAsync(Func<Finding?> check)
     {

@@ -23,7 +23,7 @@ internal sealed class Link(World world, Plan plan, Etcd etcd, string program, in
     public TimeSpan RefusedUntil { get; set; }
 
     /// <summary>
-    /// Until this time, most messages are delayed or lost. Some bugs appear only after several such faults in a row.
+    /// Until this time, most messages are delayed or lost, because some bugs appear only after several network faults in a row.
     /// </summary>
     public TimeSpan BurstUntil { get; set; }
 

@@ -5,7 +5,10 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>Observes which <see cref="ElectedHost"/> is the leader, and finds all hosts by service discovery.</summary>
+/// <summary>
+/// A client program that observes the leader election among the <see cref="ElectedHost"/> programs, and looks up their endpoints
+/// by service discovery.
+/// </summary>
 internal sealed class HostObserver(Scene scene) : ClientProgram(scene, "observer")
 {
     private string? _leader;

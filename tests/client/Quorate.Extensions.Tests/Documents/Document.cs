@@ -10,7 +10,7 @@ using Quorate.Client.Tests;
 namespace Quorate.Extensions.Tests.Documents;
 
 /// <summary>
-/// Compiles and runs the C# code blocks of a Markdown page. Each block is a separate program, or declares types.
+/// Compiles and runs the C# code blocks of a Markdown page. Each block either runs as a separate program or only declares types.
 /// </summary>
 internal static partial class Document
 {
@@ -39,7 +39,7 @@ internal static partial class Document
 
     /// <param name="page">The path of the Markdown file in the repository.</param>
     /// <param name="configure">
-    /// Prepares the host to which the code adds its services; null if there is nothing to prepare.
+    /// Configures the .NET host builder that the code blocks use; null if they need no configuration.
     /// </param>
     public static async Task RunAsync(string page, Action<HostApplicationBuilder>? configure = null)
     {

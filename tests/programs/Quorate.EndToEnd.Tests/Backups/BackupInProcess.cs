@@ -27,7 +27,7 @@ internal sealed class BackupInProcess : RunReport, IAsyncDisposable
 
     public FaultyStore Store { get; }
 
-    /// <summary>The number of iterations of the backup's main loop. Each handles a change or a timer tick.</summary>
+    /// <summary>How many iterations the backup's main loop has run. Each handles a change in etcd or a timer tick.</summary>
     public long Rounds => Volatile.Read(ref _rounds);
 
     /// <summary>

@@ -16,7 +16,8 @@ internal sealed record ClusterState(long Revision, ImmutableSortedDictionary<str
     public static IReadOnlyList<string> Passwords { get; } = ["p0", "p1", "p2"];
 
     /// <summary>
-    /// The leases that have keys. A backup knows only these leases, because watches do not report lease grants.
+    /// The leases that have keys attached. A backup learns of leases only through watch events on keys, so it contains only
+    /// these.
     /// </summary>
     public IEnumerable<long> LeasesWithKeys => Keys.Values.Select(pair => pair.Lease).Where(lease => lease != 0).Distinct();
 

@@ -3,8 +3,8 @@ using Quorate.Backup.Stores;
 namespace Quorate.EndToEnd.Tests.Backups;
 
 /// <summary>
-/// Backup storage whose writes can be made to hang or fail. Failing writes simulate a killed backup process: they leave the same
-/// files behind.
+/// Backup storage whose writes can be made to hang or fail. Once all writes fail, the stored files look as if the backup process
+/// had been killed.
 /// </summary>
 internal sealed class FaultyStore(IBackupStore inner) : IBackupStore
 {

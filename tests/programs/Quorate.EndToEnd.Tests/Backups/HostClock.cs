@@ -3,7 +3,8 @@ using Microsoft.Extensions.Time.Testing;
 namespace Quorate.EndToEnd.Tests.Backups;
 
 /// <summary>
-/// The clocks of the host that runs the backup. Time passes only when the test advances it, and the wall clock can be changed.
+/// The fake clock of the host that runs the backup. Time passes only when the test advances it. The test can also set the
+/// wall-clock time forward or back.
 /// </summary>
 internal sealed class HostClock : TimeProvider
 {

@@ -19,19 +19,23 @@ internal sealed class Timeline(HostClock clock)
     /// <summary>Records a new cluster state. Also call this method after adjusting the host's clock.</summary>
     public void Add(ClusterState state) => Add(state, Last.Cluster);
 
-    /// <summary>Records that the backup has reported the current cluster state as saved in the given backup history.</summary>
+    /// <summary>Records that the backup has reported the current cluster state as saved.</summary>
+    /// <param name="history">The backup's folder for one gapless series of revisions, such as "history-0001".</param>
     public void AddPromise(string history)
     {
         Add(Last.State);
         _promises.Add(new Promise(_moments[^2], history));
     }
 
-    /// <summary>Returns the true time at which the given period ended, or the current time if it has not ended.</summary>
+    /// <summary>
+    /// Returns when a period with one cluster state ended, or the current time if it has not ended. The result is the true time,
+    /// without the error of the host's clock.
+    /// </summary>
     public long EndOf(Moment moment) => moment == Last ? clock.Now : _moments[moment.Index + 1].Start;
 
     /// <summary>
-    /// Returns the periods during which the host's clock showed the given time. Also returns periods that ended at most
-    /// <paramref name="tolerance"/> milliseconds earlier.
+    /// Returns the cluster states that were current when the backup host's clock showed the given time, or at most
+    /// <paramref name="tolerance"/> milliseconds before that.
     /// </summary>
     public IEnumerable<Moment> At(long shown, long tolerance) =>
         _moments.Where(moment => moment.Start <= shown - moment.Offset).SelectMany(moment =>
@@ -40,16 +44,16 @@ internal sealed class Timeline(HostClock clock)
                 : []).Distinct();
 
     /// <summary>
-    /// Returns the name of the backup history that must contain the given period, or null if there is none. A history must
-    /// contain every period between the first and the last state that it saved of the same cluster.
+    /// Returns the backup folder (such as "history-0001") from which the given cluster state must be restorable; null if there is
+    /// none. A folder must cover all states of a cluster between the first and the last one that were reported as saved in it.
     /// </summary>
     public string? HistoryOf(Moment moment) => _promises.Where(promise => promise.Moment.Cluster == moment.Cluster)
         .GroupBy(promise => promise.History)
         .FirstOrDefault(group => group.First().Moment.Index <= moment.Index && moment.Index <= group.Last().Moment.Index)?.Key;
 
     /// <summary>
-    /// Whether the given time is so close to an adjustment of the host's clock that it may be ambiguous. The backup knows only
-    /// that the clock was adjusted at some point between two of its writes.
+    /// Whether the given time is so close to an adjustment of the host's clock that a restore to that time is ambiguous. The
+    /// backup cannot tell exactly when the clock was adjusted, only between which two saves.
     /// </summary>
     public bool IsNearClockStep(long shown) => _moments.Zip(_moments.Skip(1)).Any(step => step.First.Offset != step.Second.Offset
         && shown >= (_promises.LastOrDefault(each => each.Moment.Index < step.Second.Index)?.Moment ?? _moments[0]).Start
@@ -72,7 +76,7 @@ internal sealed class Timeline(HostClock clock)
     }
 
     /// <summary>
-    /// A period whose cluster state the backup reported as saved, and the backup history from which that state was restorable.
+    /// A cluster state that the backup reported as saved, and the backup folder (such as "history-0001") that contains it.
     /// </summary>
     public sealed record Promise(Moment Moment, string History);
 }

@@ -7,7 +7,7 @@ public sealed class BareHostTests
 {
     private const string Nobody = "54321";
 
-    /// <summary>The programs run without the HOME variable and without an entry in /etc/passwd.</summary>
+    /// <summary>Runs etcd and etcdctl without $HOME, under a user ID that has no entry in /etc/passwd.</summary>
     [Fact]
     [System.Runtime.Versioning.UnsupportedOSPlatform("windows")]
     public async Task TLS_works_without_a_home_directory_or_a_user_account()
@@ -36,7 +36,7 @@ public sealed class BareHostTests
     [InlineData("etcd")]
     [InlineData("etcdctl")]
     [InlineData("etcdutl")]
-    public async Task A_program_exits_with_a_one_line_error_if_OpenSSL_is_missing(string name)
+    public async Task Etcd_etcdctl_and_etcdutl_exit_with_a_one_line_error_if_OpenSSL_is_missing(string name)
     {
         string program = name == "etcd" ? Programs.Etcd : name == "etcdctl" ? Programs.Etcdctl : Programs.Etcdutl;
         string[] libraries = [.. ((string[])["/usr/lib", "/lib", "/usr/lib64", "/lib64"]).Where(Directory.Exists)
@@ -45,7 +45,7 @@ public sealed class BareHostTests
             .Distinct()];
         Assert.NotEmpty(libraries);
 
-        // A private mount namespace hides the libraries from this process only.
+        // A private mount namespace hides the OpenSSL libraries from the child process only.
         string script =
             $"{string.Concat(libraries.Select(library => $"mount --bind /dev/null '{library}' && "))}exec \"$0\" version";
         Command run = await Command.RunAsync("unshare", ["--mount", "sh", "-c", script, program]);

@@ -14,7 +14,7 @@ public sealed partial class OperatorFilesTests
     ];
 
     [Fact]
-    public async Task The_sample_configuration_starts_a_member_that_exports_all_metrics_of_the_alerts_and_dashboard()
+    public async Task A_member_started_with_the_sample_configuration_exports_every_metric_that_the_alert_rules_and_dashboard_use()
     {
         Host host = Host.Loopback();
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
@@ -53,11 +53,11 @@ public sealed partial class OperatorFilesTests
             ["test", "rules", InRepository("deploy/prometheus/alerts.test.yml")]), StringComparison.Ordinal);
     }
 
-    /// <summary>To regenerate a page, run "etcdctl help --markdown > docs/etcdctl.md", or the same for etcdutl.</summary>
+    /// <summary>To update the docs, run "etcdctl help --markdown > docs/etcdctl.md", or the same for etcdutl.</summary>
     [Theory]
     [InlineData("etcdctl")]
     [InlineData("etcdutl")]
-    public async Task The_command_reference_matches_the_generated_help(string name) =>
+    public async Task The_docs_of_etcdctl_and_etcdutl_match_their_help_output_in_Markdown(string name) =>
         Assert.Equal(await File.ReadAllTextAsync(InRepository($"docs/{name}.md")),
             await Command.OutputAsync(name == "etcdctl" ? Programs.Etcdctl : Programs.Etcdutl, ["help", "--markdown"]));
 

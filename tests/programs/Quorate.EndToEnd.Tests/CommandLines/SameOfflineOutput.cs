@@ -108,7 +108,7 @@ public sealed partial class SameOfflineOutput
             ? "HELP\n" : Keys().Replace(Version().Replace(command.Output, ""), "$1N");
         string error = Usage().Replace(Place().Replace(Detail().Replace(command.Error, ""), "$1"), "HELP\n");
 
-        // Go's etcdutl leaves a partial directory behind when it rejects a file. Quorate's leaves nothing.
+        // When a restore rejects a snapshot, Go's etcdutl leaves a partial data directory behind. Quorate's leaves nothing.
         return $"{command.ExitCode}\n{output}"
             + $"{(command.ExitCode != 0 && etcdutl != Programs.Etcdutl ? Restored().Replace(error, "") : error)}";
     }
@@ -120,11 +120,14 @@ public sealed partial class SameOfflineOutput
     [GeneratedRegex("^\\./r(/.*)?\n", RegexOptions.Multiline)]
     private static partial Regex Restored();
 
-    /// <summary>Matches version numbers, and the snapshot's storage version, which only 3.7 prints.</summary>
+    /// <summary>Matches version numbers, and the snapshot's storage version, which etcdutl 3.7 prints but 3.5 does not.</summary>
     [GeneratedRegex("""3\.[0-9.]+|"Version" : \n|,"version":""|, (?=\n)""")]
     private static partial Regex Version();
 
-    /// <summary>Matches the key count, which differs because 3.5 counts the entries of all buckets.</summary>
+    /// <summary>
+    /// Matches the key count of "snapshot status". It differs because Go's etcdutl 3.5 counts the entries of all database
+    /// buckets.
+    /// </summary>
     [GeneratedRegex("""(^[0-9a-f]+, [0-9]+, |"totalKey":|"Keys" : )[0-9]+""")]
     private static partial Regex Keys();
 

@@ -10,19 +10,20 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 public sealed partial class SameOutput
 {
     /// <summary>
-    /// The command files, in the order in which they run against one server. The first files need an empty store.
+    /// The files with etcdctl commands, in the order in which they run against one server. The first files expect that the server
+    /// has no keys yet.
     /// </summary>
     private static readonly string[] s_files = ["cluster", "keys", "txn", "lease", "watch-lock-check", "flags", "auth"];
 
     [Fact]
     [Interop]
-    public async Task Etcdctl_prints_the_same_as_the_etcdctl_of_Go_etcd_against_either_server()
+    public async Task Quorates_etcdctl_prints_the_same_as_the_Go_etcdctl_against_both_Go_etcd_and_Quorate()
     {
         string goServer = Programs.Go("3.5", "etcd"), goCtl = Programs.Go("3.5", "etcdctl");
         TypedLine[] lines = [.. s_files.SelectMany(name =>
             TypedLine.ReadAll(Path.Combine(AppContext.BaseDirectory, "CommandLines", "Typed", name + ".txt")))];
 
-        // All runs use the same address, because member and cluster IDs derive from it and are compared.
+        // Every server gets the same address, because the compared output contains member and cluster IDs, which depend on it.
         Host host = Host.Loopback();
         List<Printed> expected = await TypeAsync(host, goServer, goCtl, lines);
         var differences = new List<string>();
@@ -93,7 +94,9 @@ public sealed partial class SameOutput
         return new Printed(command.Output, command.Error, command.ExitCode);
     }
 
-    /// <summary>Registers a placeholder for an ID in both hexadecimal and decimal, because commands print either.</summary>
+    /// <summary>
+    /// Registers a name that replaces an ID in etcdctl's output, whether the ID is printed in hexadecimal or in decimal.
+    /// </summary>
     private static void Keep(List<(string Text, string Name)> names, string name, string id)
     {
         names.Add((id, name));

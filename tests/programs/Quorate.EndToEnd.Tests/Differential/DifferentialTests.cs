@@ -78,8 +78,8 @@ public sealed class DifferentialTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Retries a hash comparison. The hash at the compacted revision changes once the compaction has deleted its rows,
-    /// which both servers do in the background (spec 03 §4.5).
+    /// Repeats a HashKV request until both servers return the same hash. Each server deletes compacted rows in the background,
+    /// and that changes its hash at the compacted revision (spec 03 §4.5).
     /// </summary>
     private static async Task<bool> BecomesEqualAsync(Step hash, Side our, Side their)
     {

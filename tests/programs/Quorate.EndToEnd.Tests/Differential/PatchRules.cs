@@ -29,19 +29,19 @@ internal sealed record PatchRules(Version Version, Version Go)
     /// </summary>
     public bool JudgesTransactions => IsFrom(44, 30, 11);
 
-    /// <summary>Lease requests and compactions are subject to permission checks.</summary>
+    /// <summary>Whether lease requests and compactions need permissions.</summary>
     public bool JudgesLeases => IsFrom(42, 28, 9);
 
-    /// <summary>Puts in nested transactions count against the space quota.</summary>
+    /// <summary>Whether puts in nested transactions count against the space quota.</summary>
     public bool CountsNestedPuts => IsFrom(Never, 33, 14, 1);
 
-    /// <summary>An open-ended watch needs permission for all keys from its start key on.</summary>
+    /// <summary>Whether a watch on all keys from a start key on (--from-key) needs permission for that whole range.</summary>
     public bool JudgesOpenWatches => IsFrom(Never, 33, 14, 1);
 
-    /// <summary>Any authenticated user may call Status.</summary>
+    /// <summary>Whether any authenticated user may call Status.</summary>
     public bool LetsUsersSeeStatus => IsFrom(Never, 32, 12);
 
-    /// <summary>Updating a learner's peer URLs keeps it a learner.</summary>
+    /// <summary>Whether a learner stays a learner when its peer URLs are updated.</summary>
     public bool KeepsLearners => IsFrom(Never, 31, 12);
 
     /// <summary>
@@ -49,7 +49,7 @@ internal sealed record PatchRules(Version Version, Version Go)
     /// </summary>
     public bool StoresMemberUpdates => IsFrom(0, 20, 0);
 
-    /// <summary>Granting a permission on an invalid key range is rejected.</summary>
+    /// <summary>Whether granting a permission on an invalid key range is rejected.</summary>
     public bool RefusesOddGrants => IsFrom(25, 8, 0);
 
     /// <summary>Whether a role with more than twelve permissions lists them in the same order as current etcd releases.</summary>

@@ -19,7 +19,7 @@ public sealed class RecordingTests(ITestOutputHelper output)
     private const string Flag = "--unsafe-no-fsync";
 
     [Fact]
-    public async Task Quorate_returns_the_recorded_responses_to_recorded_requests()
+    public async Task Responses_match_those_recorded_from_Go_etcd()
     {
         string? asked = Environment.GetEnvironmentVariable("QUORATE_REPLAY");
         string[] files = string.IsNullOrEmpty(asked)
@@ -31,7 +31,7 @@ public sealed class RecordingTests(ITestOutputHelper output)
 
     [Fact]
     [Interop]
-    public async Task The_recorder_writes_the_responses_of_Go_etcd_to_a_readable_file()
+    public async Task Calls_to_Go_etcd_are_recorded_in_a_parsable_file()
     {
         const int Few = 100;
         string? asked = Environment.GetEnvironmentVariable("QUORATE_RECORD");

@@ -5,7 +5,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>Migrates a Go etcd cluster with mutual TLS and users to Quorate, while a client writes.</summary>
+/// <summary>Migrates a cluster from Go etcd to Quorate while a client writes. Mutual TLS and auth are enabled.</summary>
 [Interop]
 public sealed class JoinMigrationTests
 {

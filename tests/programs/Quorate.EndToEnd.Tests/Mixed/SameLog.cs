@@ -22,9 +22,9 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private readonly Queue<string> _recent = [];
 
     /// <summary>
-    /// Whether the test waits for both members to apply an auth change before it sends the next request. Old etcd patch releases
-    /// check some permissions differently than Quorate when they apply entries. Quorate avoids a divergence by rejecting the
-    /// affected requests before proposing them, which works only if its auth state is up to date.
+    /// Whether the test must wait for both members to apply an auth change before it sends the next request. This is needed with
+    /// old etcd patch releases, whose permission checks at apply time differ from Quorate's. To keep the members from diverging,
+    /// Quorate checks permissions before it proposes a request. For that check, it must have applied all earlier auth changes.
     /// </summary>
     private bool NeedsWaits => !rules.JudgesTransactions;
 
@@ -98,8 +98,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         string answer = await asking;
         if (kind == "log")
         {
-            // Repeat a login on the other member. A token is valid on both members, but the test's client for each member stores
-            // its own tokens.
+            // Log in on the other member too, because the test has a separate client, with its own auth tokens, for each member.
             await step.RunAsync(sides[sides[0] == side ? 1 : 0]);
         }
 
@@ -114,9 +113,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         {
             if (kind is nameof(AuthEnableRequest) or nameof(AuthDisableRequest))
             {
-                // Discard all tokens, because etcd 3.4 rejects old tokens even after auth is disabled. A rejected token would
-                // keep the test from clearing alarms. Alarms must be cleared, because 3.4 skips permission checks while one is
-                // active.
+                // Discard all auth tokens. etcd 3.4 rejects old tokens even after auth is disabled, so the test could not clear
+                // alarms. It must clear them, because etcd 3.4 skips permission checks while an alarm is active.
                 Array.ForEach(sides, each => each.LogOut());
             }
 
@@ -128,7 +126,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         return answer;
     }
 
-    /// <summary>Returns a request that may be proposed before an auth change but applied after it.</summary>
+    /// <summary>Returns a random put or lease revocation, to be sent concurrently with an auth change.</summary>
     private static Step RacingRequest(Random random)
     {
         string? user = random.GetItems<string?>([null, "root", "u1", "u2"], 1)[0];
@@ -144,8 +142,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private static bool IsLogged(Step step) => !NotLogged().IsMatch(step.Request);
 
     /// <summary>
-    /// Whether a request must not be sent to the Go etcd member. Quorate rejects such a request before proposing it. Go etcd
-    /// would propose it, and applying it makes even Go etcd members diverge from each other (spec 04 §7.6).
+    /// Whether a request may be sent only to the Quorate member, which rejects it before proposing it. Go etcd would propose the
+    /// request, and the members would diverge when they apply it. That happens even in a pure Go etcd cluster (spec 04 §7.6).
     /// </summary>
     private bool IsForOurs(Step step) => step.IsForOurs
         || (!rules.KeepsLearners && Has(step, nameof(MemberUpdateRequest)))
@@ -230,7 +228,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
                 deadline: Connection.Within(30));
         }
 
-        // Wait for short leases to expire, so that none expires after the final write.
+        // Wait for leases with a short TTL to expire, so that none expires after the test's final write.
         await Eventually.HoldsAsync(async () =>
             {
                 foreach (LeaseStatus lease in (await connection.Leases.LeaseLeasesAsync(new LeaseLeasesRequest(),

@@ -10,7 +10,8 @@ namespace Quorate.EndToEnd.Tests.Processes;
 public static class SameState
 {
     /// <summary>
-    /// Creates a role, a user, a lease and a key, so that members have more than plain keys to compare. Auth stays disabled.
+    /// Creates a role, a user, a lease and a key, so that the comparison of the members covers more than keys. Auth stays
+    /// disabled.
     /// </summary>
     public static async Task MakeAsync(ClusterMember member)
     {

@@ -4,7 +4,7 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>Kills leaders with SIGKILL. QUORATE_LEADER_KILLS sets the number of kills in the test with write load.</summary>
+/// <summary>Kills leaders with SIGKILL. QUORATE_LEADER_KILLS sets how many leaders are killed while clients write.</summary>
 [Long]
 public sealed class FailoverTests
 {

@@ -14,7 +14,7 @@ public sealed partial class FoundingStory
 
     [Fact]
     [Interop]
-    public async Task A_fourth_member_is_added_and_removed_in_network_namespaces_and_the_IDs_are_as_expected()
+    public async Task Adding_and_removing_a_fourth_member_at_fixed_addresses_gives_the_expected_member_and_cluster_IDs()
     {
         Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();

@@ -5,8 +5,8 @@ namespace Quorate.Backup.Tests.Stores;
 /// <summary>Checks the behaviour that every backup store must have, wherever it keeps its files.</summary>
 internal static class StoreContract
 {
-    /// <param name="store">An empty store that is not yet opened for writing.</param>
-    /// <param name="largeLength">The length of the largest file.</param>
+    /// <param name="store">Empty backup storage that is not yet opened for writing.</param>
+    /// <param name="largeLength">The size in bytes of the largest file that the check writes.</param>
     public static void Check(IBackupStore store, int largeLength)
     {
         Assert.Empty(store.ListTop());

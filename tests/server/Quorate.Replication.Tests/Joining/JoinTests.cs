@@ -58,7 +58,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_that_is_waiting_to_join_succeeds_even_if_the_member_at_its_join_URL_is_removed_meanwhile()
+    public void A_pending_join_succeeds_even_if_the_member_given_in_the_join_flag_is_removed_meanwhile()
     {
         ClusterMember learner = Add(_cluster.AddMachine("absent"), isLearner: true);
         VirtualMember added = _cluster.AddMachine("d");
@@ -111,7 +111,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_that_was_added_as_a_voter_before_it_joins_replaces_its_member_list_entry_and_gets_a_new_id()
+    public void If_a_joining_member_was_already_added_as_a_voter_it_removes_that_voter_and_joins_with_a_new_id()
     {
         VirtualMember added = _cluster.AddMachine("d");
         ClusterMember listed = Add(added, isLearner: false);
@@ -150,7 +150,8 @@ public sealed class JoinTests
     [Theory]
     [InlineData(true, "another running member answers")]
     [InlineData(false, "no call for member c")]
-    public void A_cloned_member_on_another_host_does_not_replace_the_original(bool originalAnswers, string reason)
+    public void A_joining_member_with_the_name_and_peer_url_of_a_member_on_another_host_does_not_replace_that_member(
+        bool originalAnswers, string reason)
     {
         VirtualMember clone = _cluster.AddMachine("c");
         clone.Adjust = options => options with { PeerUrls = [_cluster[2].PeerUrl] };
@@ -176,7 +177,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void Start_fails_if_the_data_directory_belongs_to_another_cluster_than_the_join_urls()
+    public void Start_fails_if_the_data_directory_and_the_join_urls_belong_to_different_clusters()
     {
         VirtualMember added = _cluster.AddMachine("d");
         added.Adjust = options => options with { InitialCluster = [(added.Name, [added.PeerUrl])] };
@@ -197,7 +198,8 @@ public sealed class JoinTests
     [InlineData("http://127.0.0.1:2380", true, "cannot reach a loopback address")]
     [InlineData("http://localhost:2380", true, "cannot reach a loopback address")]
     [InlineData("http://wrong:2380", false, "does not reach itself")]
-    public void A_peer_url_that_other_members_cannot_reach_is_rejected(string url, bool reachesItself, string reason)
+    public void A_member_restarted_with_an_unreachable_peer_url_logs_the_problem_and_does_not_update_the_member_list(
+        string url, bool reachesItself, string reason)
     {
         _cluster[2].Crash();
         _cluster[2].PeerUrl = reachesItself ? url : _cluster[2].PeerUrl;
@@ -278,7 +280,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void Whether_a_failed_member_discards_its_Raft_log_does_not_depend_on_the_text_of_the_exception()
+    public void Whether_a_member_must_rejoin_with_a_new_id_after_an_exception_does_not_depend_on_the_exception_message()
     {
         MemberOptions options = _cluster[0].Running.Options;
         Exception shortLog = Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, []).CommitTo(1));
@@ -327,7 +329,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_that_has_lost_everything_but_its_WAL_still_emulates_the_etcd_version_of_its_cluster()
+    public void A_member_that_lost_its_data_directory_but_kept_its_WAL_still_emulates_the_etcd_version_of_its_cluster()
     {
         var old = new VirtualCluster("a");
         old[0].CompatVersion = new Version(3, 5);
@@ -345,7 +347,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_that_emulates_an_older_etcd_version_than_the_cluster_fails_without_adding_itself()
+    public void A_member_whose_compat_version_is_below_the_cluster_version_fails_to_join_and_leaves_the_membership_unchanged()
     {
         VirtualMember added = _cluster.AddMachine("d");
         added.CompatVersion = new Version(3, 5);

@@ -179,7 +179,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void Members_propose_v2_API_entries_in_a_cluster_with_an_etcd_3_4_member()
+    public void If_one_member_emulates_etcd_3_4_all_members_propose_their_startup_entries_as_v2_API_requests()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[1].CompatVersion = new Version(3, 4);

@@ -6,11 +6,11 @@ namespace Quorate.Replication.Tests.Members;
 /// <summary>Each of several concurrent membership changes is checked against the result of the earlier ones.</summary>
 public sealed class ConcurrentChangesTests
 {
-    /// <summary>Each of the three additions is allowed on its own, but all three together would break the quorum.</summary>
+    /// <summary>Adding any one of three members is allowed, but adding all three would break the quorum.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Concurrent_member_additions_are_rejected_before_they_break_the_quorum(bool throughAllMembers)
+    public void Of_several_concurrent_member_additions_the_one_that_would_break_the_quorum_is_rejected(bool throughAllMembers)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(10));
@@ -31,7 +31,7 @@ public sealed class ConcurrentChangesTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Concurrent_member_removals_are_rejected_before_they_break_the_quorum(bool throughAllMembers)
+    public void Of_several_concurrent_member_removals_those_that_would_break_the_quorum_are_rejected(bool throughAllMembers)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c", "d", "e");
         VirtualMember down = cluster.Machines.First(machine => machine != cluster.Leader);

@@ -4,8 +4,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// A removed member keeps running until the others no longer need its vote. In these tests the leader of two members is removed.
-/// The other member crashes after it has stored the removal, but before it learns that the removal is committed.
+/// A removed member keeps running until the others no longer need its vote. These tests remove the leader of a two-member
+/// cluster. The follower crashes after it has appended the removal to its log, but before it learns that the entry is committed.
 /// </summary>
 public sealed class RemovalTests
 {
@@ -34,7 +34,7 @@ public sealed class RemovalTests
     }
 
     [Fact]
-    public void A_removed_member_keeps_voting_until_the_remaining_member_knows_of_the_removal()
+    public void A_removed_member_keeps_voting_until_the_remaining_member_learns_that_the_removal_is_committed()
     {
         _cluster.RunFor(TimeSpan.FromMinutes(5));
         Assert.False(_removed.Running.Stopped.IsCompleted);
@@ -44,7 +44,7 @@ public sealed class RemovalTests
     }
 
     [Fact]
-    public void A_removed_member_keeps_voting_after_its_own_restart()
+    public void A_removed_member_whose_vote_is_still_needed_keeps_voting_after_it_restarts()
     {
         _removed.Crash();
         _removed.Start();

@@ -46,7 +46,7 @@ public sealed class WalWriterTests
                 MessagesAfter = [],
             });
 
-            // The first sync writes the snapshot record, so crash at the second.
+            // Crash at the second WAL sync. The first one only persists the snapshot record.
             int syncs = 0;
             disk.Operating = operation =>
             {

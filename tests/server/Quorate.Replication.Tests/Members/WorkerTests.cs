@@ -9,7 +9,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class WorkerTests
 {
     [Fact]
-    public void Short_work_runs_on_the_thread_that_wakes_a_sleeping_worker()
+    public void Short_work_for_a_sleeping_worker_runs_on_the_thread_that_queues_it()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -36,7 +36,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void Work_queued_while_the_worker_runs_inline_is_not_lost()
+    public void Work_queued_while_a_worker_runs_on_a_callers_thread_is_not_lost()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -51,7 +51,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void A_timer_set_while_the_worker_runs_inline_fires_without_another_wake_up()
+    public void A_timer_set_while_a_worker_runs_on_a_callers_thread_fires_even_if_no_more_work_is_queued()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -65,7 +65,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void An_exception_in_work_that_runs_inline_stops_the_worker()
+    public void An_exception_stops_a_worker_even_if_the_work_ran_on_a_callers_thread()
     {
         var loop = new Loop { CanBeShort = true };
         Exception? failure = null;
@@ -83,7 +83,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void Concurrent_wake_ups_never_run_the_worker_in_parallel_and_lose_no_work()
+    public void Work_queued_for_a_worker_by_several_threads_never_runs_in_parallel_and_is_never_lost()
     {
         const int Threads = 4, Each = 20_000;
         var loop = new Loop { CanBeShort = true };

@@ -8,7 +8,9 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>The HTTP endpoints for health and version, and the host and CORS checks in front of them (spec 03 §8).</summary>
+/// <summary>
+/// Tests the HTTP endpoints for health and version, and the checks of the Host and Origin headers (spec 03 §8).
+/// </summary>
 public sealed class HttpEndpointTests
 {
     [Fact]
@@ -105,7 +107,7 @@ public sealed class HttpEndpointTests
     }
 
     [Fact]
-    public async Task Requests_with_an_unlisted_host_or_origin_are_rejected()
+    public async Task Requests_are_rejected_if_their_Host_is_not_whitelisted_or_their_Origin_is_not_allowed_by_CORS()
     {
         var options = new ApiOptions { HostWhitelist = ["good"], CorsOrigins = ["http://a.example:80"] };
         await using TestServer server = await TestServer.StartAsync(api: options);

@@ -11,7 +11,7 @@ public sealed class MemberHistoryTests
     /// timestamps.
     /// </summary>
     [Fact]
-    public void A_query_for_revision_timestamps_includes_the_current_revision_but_stores_no_timestamp_for_it()
+    public void Querying_the_timestamps_of_revisions_returns_one_for_the_current_revision_without_storing_it()
     {
         var cluster = VirtualCluster.Started("a");
         var history = new MemberHistory(cluster[0].Running);

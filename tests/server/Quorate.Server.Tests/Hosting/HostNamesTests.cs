@@ -24,7 +24,7 @@ public sealed class HostNamesTests
             .ResolveAsync(url, CancellationToken.None));
 
     [Fact]
-    public async Task A_failed_lookup_is_retried_until_the_name_resolves()
+    public async Task A_failed_DNS_lookup_is_retried_until_the_host_name_resolves()
     {
         Task<string> resolving = Names(_ => ++_lookups < 5 ? throw HostNotFound() : [IPAddress.Loopback])
             .ResolveAsync("http://late:1", CancellationToken.None);

@@ -57,7 +57,7 @@ public sealed class TracingTests : IDisposable
     }
 
     [Fact]
-    public async Task The_debug_log_records_each_request_without_values_or_passwords()
+    public async Task The_debug_log_records_each_request_but_omits_passwords_and_the_values_of_keys()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         await using RunningServer server =

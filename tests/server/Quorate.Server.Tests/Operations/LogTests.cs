@@ -15,7 +15,7 @@ public sealed class LogTests : IDisposable
         + """["p","q"],"took":"1.5s"}""")]
     [InlineData(true, "TIME\twarn\tquorate/server\ta, b\t"
         + """{"text": "x:\"y\",\\", "list": ["p", "q"], "took": "1.5s"}""")]
-    public void A_log_line_lists_its_fields_in_order_in_both_formats(bool isConsole, string expected)
+    public void A_log_line_lists_its_fields_in_order_in_the_JSON_and_console_formats(bool isConsole, string expected)
     {
         string line = Written(isConsole, log => log.Warn("a, b", ("text", "x:\"y\",\\"), ("list", (string[])["p", "q"]),
             ("took", TimeSpan.FromSeconds(1.5))));
@@ -33,7 +33,7 @@ public sealed class LogTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void After_an_external_truncation_the_next_line_is_written_at_the_start_of_the_file(bool isRotated)
+    public void After_another_program_truncates_the_log_file_the_next_line_is_written_at_its_start(bool isRotated)
     {
         using ILogOutput output = isRotated ? new RotatingFileOutput(_path, LogRotation.Parse("{}"), TimeProvider.System)
             : new FileOutput(_path);

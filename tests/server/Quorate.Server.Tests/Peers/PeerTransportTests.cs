@@ -30,7 +30,7 @@ public sealed class PeerTransportTests
     /// because the transport opens no streams to remotes.
     /// </summary>
     [Fact]
-    public async Task A_member_that_connects_while_it_is_being_added_becomes_a_full_peer()
+    public async Task A_new_member_becomes_a_peer_even_if_its_first_request_races_with_its_addition_to_the_transport()
     {
         VirtualMember machine = VirtualCluster.Started("a")[0];
         var transport = new PeerTransport(new SocketsHttpHandler(), TimeProvider.System);

@@ -28,7 +28,7 @@ public sealed class WholeCopyTests : IDisposable
     }
 
     [Fact]
-    public async Task A_slow_receiver_gets_a_consistent_copy_during_writes_without_a_temporary_file()
+    public async Task A_slow_receiver_gets_a_consistent_database_during_writes_and_the_sender_needs_no_temporary_file()
     {
         using var expected = new MemoryStream();
         using (BoltReadTransaction whole = _database.BeginRead())
@@ -51,7 +51,7 @@ public sealed class WholeCopyTests : IDisposable
     }
 
     [Fact]
-    public async Task A_copy_is_aborted_if_the_source_file_grows_too_much_and_retrying_does_not_grow_the_file_further()
+    public async Task Sending_the_database_is_aborted_if_its_file_grows_too_much_and_retries_do_not_grow_the_file_further()
     {
         long size = _database.Size;
         for (int attempt = 0; attempt < 4; attempt++)
@@ -77,7 +77,7 @@ public sealed class WholeCopyTests : IDisposable
     }
 
     [Fact]
-    public async Task A_copy_is_aborted_when_the_receiver_reads_nothing_for_30_seconds()
+    public async Task Sending_the_database_is_aborted_when_the_receiver_reads_nothing_for_30_seconds()
     {
         using WholeCopy copy = BeginCopy();
         Task writing = Task.CompletedTask;

@@ -14,7 +14,10 @@ internal sealed class BugHunt(int seeds, int first)
 
     private readonly Dictionary<Bug, (int After, string By)> _found = [];
 
-    /// <summary>Prints a table in the form of planted-bugs.md. Returns false if a bug was not found.</summary>
+    /// <summary>
+    /// Runs the simulation with each named bug planted, and prints the results as a table for planted-bugs.md. Returns false if
+    /// the simulation missed a bug.
+    /// </summary>
     public async Task<bool> RunAsync(IReadOnlyList<string> names)
     {
         List<KnownBug> bugs = [.. KnownBug.All.Where(bug =>
@@ -31,8 +34,8 @@ internal sealed class BugHunt(int seeds, int first)
     }
 
     /// <summary>
-    /// Tests the given bugs in a child process, until that process exits or hangs. Each call records the result for at least one
-    /// bug.
+    /// Runs the simulation with one planted bug after another in a child process, until that process exits or hangs. Records for
+    /// at least one bug whether the simulation found it.
     /// </summary>
     private async Task HuntAsync(List<KnownBug> bugs)
     {

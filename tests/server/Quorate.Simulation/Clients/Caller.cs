@@ -54,8 +54,8 @@ internal sealed class Caller(ClusterOfMachines cluster, Random random)
     {
         if (!request.Serializable)
         {
-            // Reads must be linearizable (N14): after waiting for the read index, this member must have applied every entry that
-            // any member had applied before the read began.
+            // Reads must be linearizable (spec 08 §20.4, N14): after waiting for the read index, this member must have applied
+            // every entry that any member had applied before the read began.
             ulong applied = cluster.Invariants.HighestApplied;
             using var limit = new CancellationTokenSource(CallTimeout, cluster.Clock);
             await member.ReadBarrierAsync(limit.Token).AsTask().WaitAsync(CallTimeout, cluster.Clock);

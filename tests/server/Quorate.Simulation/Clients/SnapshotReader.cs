@@ -12,7 +12,7 @@ namespace Quorate.Simulation.Clients;
 
 /// <summary>
 /// Takes a snapshot of a member's database as a client does, and reads it slowly while writes continue. Checks that the snapshot
-/// is intact and matches the history at its revision.
+/// is intact and contains the keys and values that existed at its revision.
 /// </summary>
 internal static class SnapshotReader
 {
@@ -24,7 +24,7 @@ internal static class SnapshotReader
         await cluster.Clock.PauseAsync(slowly, cancellation);
         if (machine.Incarnation != incarnation)
         {
-            // The member has crashed in the meantime, which also ends the snapshot.
+            // The member has crashed in the meantime, so its snapshot can no longer be read.
             return;
         }
 

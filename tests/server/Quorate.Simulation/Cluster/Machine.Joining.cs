@@ -28,18 +28,19 @@ public sealed partial class Machine
 
     public bool UsesJoin => _newJoiner is not null;
 
-    /// <summary>Runs the --join procedure for the machine's most recently started process.</summary>
+    /// <summary>The object that implements --join in the machine's most recently started process.</summary>
     internal Joiner? Joiner { get; private set; }
 
     /// <summary>
-    /// The member ids under which peers have recently tried to reach this machine while it was still joining and had no id.
+    /// The member ids to which peers have recently addressed requests to this machine, while it was joining and knew no id of its
+    /// own.
     /// </summary>
     internal IReadOnlyCollection<ulong> CalledIds =>
         [.. _peerCalls.Where(call => Now - call.Value <= s_callLifetime).Select(call => call.Key)];
 
     /// <summary>
-    /// Stops the process and erases the disk. The machine may rejoin with a new member id, whereas <see cref="Wipe"/> restarts it
-    /// with its old flags.
+    /// Stops the process and erases the disk, so that the machine can rejoin with a new member id. Unlike <see cref="Wipe"/>,
+    /// this does not restart the process.
     /// </summary>
     public void LoseDisk()
     {
@@ -49,7 +50,10 @@ public sealed partial class Machine
         Forget();
     }
 
-    /// <param name="newJoiner">Called at each start, with the member's options and <see cref="Joiner.SpentId"/>.</param>
+    /// <param name="newJoiner">
+    /// Creates the Joiner each time the process starts. Receives the member's options and the former member id that must not be
+    /// reused (<see cref="Joiner.SpentId"/>).
+    /// </param>
     internal void StartWithJoin(Func<MemberOptions, ulong, Joiner> newJoiner)
     {
         _newJoiner = newJoiner;

@@ -7,8 +7,8 @@ using Quorate.Simulation.Time;
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// The reference history of the store. Each revision's changes are recorded from the first machine that applies it. All other
-/// machines, and every replay after a crash, must produce the same changes (spec 08 §20.4, N5 and N16).
+/// The reference history of the key-value store: the changes of each revision, as the first machine applied them. All other
+/// machines, and every WAL replay after a crash, must produce the same changes (spec 08 §20.4, N5 and N16).
 /// </summary>
 public sealed class Truth(Scheduler scheduler)
 {
@@ -25,7 +25,7 @@ public sealed class Truth(Scheduler scheduler)
     public IEnumerable<StoredChange> Changes => _revisions.SelectMany(pair =>
         pair.Value.Changes.Select(change => new StoredChange(pair.Key, change.Key, change.Value)));
 
-    /// <summary>Continues the history from the last revision of a restored snapshot.</summary>
+    /// <summary>Sets the latest revision after the cluster was restored from a snapshot.</summary>
     public void ContinueFrom(long revision) => Last = revision;
 
     /// <summary>

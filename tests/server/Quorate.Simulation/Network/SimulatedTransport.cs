@@ -13,7 +13,7 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Simulation.Network;
 
-/// <summary>Simulates the peer protocol for one incarnation of a machine, without sockets.</summary>
+/// <summary>Simulates the peer protocol without sockets. A machine gets a new instance each time its process starts.</summary>
 public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machine) : IPeerTransport
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(60);
@@ -36,8 +36,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// Connects to all peers once a second, as a real server does. Each peer takes note of callers that it does not know, and
-    /// rejects callers that were removed from the cluster.
+    /// Connects to all peers once a second, as a real server does. A peer that does not know this member learns its address. A
+    /// peer that knows that this member was removed rejects the connection.
     /// </summary>
     private void Connect()
     {
@@ -69,8 +69,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// Records when a peer was last reachable or unreachable, so that dead members can be detected. Also passes the peer's member
-    /// id to the target machine, which does not know its id while it is still joining.
+    /// Records when a peer was last reachable or unreachable, so that dead members can be detected. Also tells the peer's machine
+    /// its member id, which that machine does not know while it is still joining.
     /// </summary>
     private void TrackContact(ulong id, int to)
     {
@@ -138,7 +138,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             machine.Post(() => IfStarted(_handler, handler => handler.ReportSnapshot(message.To, failed: !taken)));
         });
 
-        // A snapshot whose response was lost is sent again, and may arrive after the member has advanced.
+        // A snapshot whose response was lost is sent again, and may arrive after the receiver has applied later entries.
         _network.DeliverAgain(machine.Number, to, target => target?.ReceiveSnapshot(encoded, content.ToArray(), history));
     }
 
@@ -171,7 +171,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         _lastContact.TryGetValue(id, out long last) ? machine.Clock.GetElapsedTime(last) : null;
 
     /// <summary>
-    /// Returns false for every fourth machine, which imitates Go etcd: proposals forwarded to it must not carry a Raft term.
+    /// Returns false for every fourth machine. Those machines imitate Go etcd, so proposals forwarded to them must not carry a
+    /// Raft term.
     /// </summary>
     bool IPeerTransport.HonoursProposalTerms(ulong id) => _peers.TryGetValue(id, out int to) && to % 4 != 2;
 
@@ -265,7 +266,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
     public async Task<Mvcc.KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation)
     {
-        // The request and its response take varying times, during which both members may write, compact or restart.
+        // Delay the hash request and its response by varying amounts. Meanwhile both members may write, compact or restart.
         await machine.Clock.PauseAsync(TimeSpan.FromMilliseconds(1 << (_hashRequests++ % 7)), cancellation);
         try
         {

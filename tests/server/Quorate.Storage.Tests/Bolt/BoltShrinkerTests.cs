@@ -15,7 +15,7 @@ public sealed class BoltShrinkerTests
 
     [Fact]
     [NotOnWindows]
-    public void Free_space_at_the_end_of_the_file_is_truncated_in_small_steps()
+    public void Free_space_at_the_end_of_the_database_file_is_truncated_in_small_steps()
     {
         using var directory = new TemporaryDirectory();
         const int GrowthStep = 4 << 20;
@@ -56,7 +56,7 @@ public sealed class BoltShrinkerTests
     [InlineData(256, 256)]
     [InlineData(10, 3_000)]
     [InlineData(5_000, 20_000)]
-    public void Shrinking_reduces_the_file_to_about_the_size_of_its_content(int least, int most)
+    public void Shrinking_reduces_the_database_file_to_about_the_size_of_its_keys_and_values(int least, int most)
     {
         using var directory = new TemporaryDirectory();
         string path = directory["db"];
@@ -115,7 +115,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void Shrinking_keeps_the_pages_of_an_open_read_transaction()
+    public void Shrinking_the_database_file_keeps_the_pages_that_an_open_read_transaction_uses()
     {
         using var directory = new TemporaryDirectory();
         using BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options);
@@ -142,7 +142,7 @@ public sealed class BoltShrinkerTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void After_a_restart_DataSize_excludes_free_pages_even_before_the_search_for_them_has_finished(bool isCounted)
+    public void After_a_restart_DataSize_excludes_free_pages_even_before_the_background_search_has_found_them(bool isCounted)
     {
         using var directory = new TemporaryDirectory();
         long size;
@@ -193,7 +193,7 @@ public sealed class BoltShrinkerTests
             s_options with { HasStoredIndex = _ => true });
         for (int step = 1; opened.IsSearching; step++)
         {
-            // Each round adds more pages than one step of the free page search visits, yet the search must finish.
+            // Each iteration adds more pages than one SearchStep visits, yet the search for free pages must finish.
             Assert.InRange(step, 1, 20);
             Append(opened, step * 10_000, 2000);
             opened.SearchStep(200);
@@ -252,7 +252,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void A_read_transaction_begun_during_the_search_for_free_pages_can_still_read_pages_without_checksums()
+    public void Pages_without_checksums_stay_readable_in_a_read_transaction_that_outlasts_the_search_for_free_pages()
     {
         using var directory = new TemporaryDirectory();
         using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))
@@ -260,7 +260,8 @@ public sealed class BoltShrinkerTests
             Append(database, 0, 100);
         }
 
-        // Make the file look as if etcd had written it: clear Quorate's mark in the meta pages and the page checksums.
+        // Make the file look as if Go etcd had written it: clear the page checksums, and the field that Quorate adds to the meta
+        // pages.
         byte[] file = File.ReadAllBytes(directory["db"]);
         for (int page = 0; page < file.Length / 4096; page++)
         {

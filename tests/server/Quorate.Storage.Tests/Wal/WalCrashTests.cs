@@ -82,7 +82,7 @@ public sealed class WalCrashTests
         }
     }
 
-    /// <summary>All records in the order in which they were written, and how many of them must survive a crash.</summary>
+    /// <summary>The expected WAL: all records in the order written, and how many of them must survive a crash.</summary>
     private sealed class Model
     {
         private readonly List<object> _records = [];

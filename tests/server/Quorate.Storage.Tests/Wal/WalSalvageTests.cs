@@ -23,7 +23,8 @@ public sealed class WalSalvageTests
     [InlineData(5, -40, 200, Last)]
     [InlineData(25, 0, 1, 24)]
     [InlineData(21, 0, 1, Applied)]
-    public void WAL_salvage_keeps_unapplied_entries_up_to_the_first_damage(ulong damaged, int offset, int length, ulong last)
+    public void Salvaging_a_WAL_keeps_the_unapplied_entries_before_the_first_damaged_one(
+        ulong damaged, int offset, int length, ulong last)
     {
         Write(Entries(2, 1, Last));
         Erase($"<2 {damaged}>", offset, length);
@@ -33,7 +34,7 @@ public sealed class WalSalvageTests
     }
 
     [Fact]
-    public void Salvaging_a_WAL_drops_a_new_leaders_entries_if_the_first_of_them_is_damaged()
+    public void Salvaging_a_WAL_drops_all_entries_of_a_new_term_if_the_first_entry_of_that_term_is_damaged()
     {
         Write([.. Entries(2, 1, 25), .. Entries(3, 25, Last)]);
         Erase("<3 25>", 0, 1);
@@ -41,7 +42,7 @@ public sealed class WalSalvageTests
     }
 
     [Fact]
-    public void WAL_salvage_keeps_entries_of_later_terms_despite_damage_in_already_applied_entries()
+    public void Salvaging_a_WAL_keeps_the_entries_of_a_new_term_if_only_an_already_applied_entry_is_damaged()
     {
         Write([.. Entries(2, 1, 25), .. Entries(3, 24, Last)]);
         Erase("<2 3>", 0, 1);
@@ -59,7 +60,7 @@ public sealed class WalSalvageTests
         [.. entries.Select(entry => Encoding.ASCII.GetString(entry.Data.Span))];
 
     /// <summary>
-    /// Creates a WAL with all entries in one batch, so that there are no checksum records between entries, as in etcd's WAL.
+    /// Creates a WAL with all entries in one batch. Like a WAL of Go etcd, it then has no checksum records between entries.
     /// </summary>
     private void Write(Entry[] entries)
     {

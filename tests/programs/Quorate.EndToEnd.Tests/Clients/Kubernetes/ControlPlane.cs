@@ -86,8 +86,8 @@ internal sealed class ControlPlane : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops everything but the API server, as recommended before a restore. Controllers with caches from before the
-    /// restore would create and delete pods.
+    /// Stops all Kubernetes components except the API server, as recommended before restoring etcd. Otherwise, controllers would
+    /// create and delete pods based on their stale caches.
     /// </summary>
     public Task StopControllersAsync() => Task.WhenAll(_programs.Skip(1).Select(program => program.KillAsync()));
 

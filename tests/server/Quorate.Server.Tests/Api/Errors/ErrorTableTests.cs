@@ -12,7 +12,7 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api.Errors;
 
-/// <summary>Produces the errors in <see cref="ErrorRows"/> that a single member can return.</summary>
+/// <summary>Provokes each error listed in <see cref="ErrorRows"/> that can occur in a single-member cluster.</summary>
 public sealed class ErrorTableTests
 {
     private readonly HashSet<string> _produced = [];
@@ -161,7 +161,7 @@ public sealed class ErrorTableTests
 
     [Fact]
     [NotUnderWine]
-    public async Task A_JWT_from_before_a_role_change_and_a_login_without_a_signing_key_get_etcds_errors()
+    public async Task A_JWT_issued_before_a_role_change_and_a_login_on_a_server_that_cannot_sign_JWTs_get_etcds_errors()
     {
         DirectoryInfo directory = Directory.CreateTempSubdirectory("quorate-tokens-");
         using var pair = RSA.Create(2048);
@@ -196,7 +196,7 @@ public sealed class ErrorTableTests
     }
 
     [Fact]
-    public async Task Downgrade_requests_in_the_wrong_state_return_etcds_errors()
+    public async Task Cancelling_without_a_running_downgrade_and_validating_during_a_downgrade_return_etcds_errors()
     {
         await using TestServer old = await TestServer.StartAsync(options => options with { CompatVersion = new Version(3, 5) });
         Check((9, "etcdserver: no inflight downgrade job", () =>
@@ -228,7 +228,9 @@ public sealed class ErrorTableTests
         ErrorRows.Check([Text]);
     }
 
-    /// <summary>The client has already cancelled the call, so "watch canceled" is visible only in metrics and logs.</summary>
+    /// <summary>
+    /// The client never receives the "watch canceled" error, because it has cancelled the call. Only metrics and logs show it.
+    /// </summary>
     [Fact]
     public async Task A_watch_that_the_client_cancels_ends_with_watch_canceled()
     {

@@ -31,7 +31,7 @@ public sealed class TenantLimitsTests
     private long Used => _limits.All.Single().Used;
 
     [Fact]
-    public void Overwritten_and_deleted_values_count_towards_the_limit_until_a_compaction()
+    public void Overwritten_and_deleted_values_count_towards_a_tenants_byte_limit_until_a_compaction()
     {
         Assert.True(Passes(Put("/a/k")));
         Set("bytes=3000:/a/");
@@ -52,7 +52,7 @@ public sealed class TenantLimitsTests
     [InlineData("bytes=3000:/a/")]
     [InlineData("keys=3:/a/")]
     [InlineData("writes-per-second=3:u")]
-    public void Writes_that_are_not_yet_applied_count_towards_the_limit(string limit)
+    public void Writes_that_are_not_yet_applied_count_towards_a_tenants_limits(string limit)
     {
         Set(limit);
         Task<object>[] puts = [.. Enumerable.Range(0, 10).Select(number => Begin(Put($"/a/{number}")))];
@@ -62,7 +62,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_cancelled_write_counts_towards_the_limit_while_it_may_still_be_applied()
+    public void A_cancelled_write_counts_towards_a_tenants_key_limit_as_long_as_it_may_still_be_applied()
     {
         Set("keys=1:/a/");
         using var cancellation = new CancellationTokenSource();
@@ -79,7 +79,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_write_that_times_out_counts_towards_the_limit_while_it_may_still_be_applied()
+    public void A_write_that_timed_out_counts_towards_a_tenants_key_limit_as_long_as_it_may_still_be_applied()
     {
         Set("keys=1:/a/");
         _cluster.Loses = message => message.Type == Raft.MessageType.Prop;
@@ -92,7 +92,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_deleted_key_still_counts_towards_the_key_limit_while_a_put_of_that_key_is_pending()
+    public void A_deleted_key_still_counts_towards_a_tenants_key_limit_while_a_put_of_that_key_is_pending()
     {
         Set("keys=2:/a/");
         Assert.True(Passes(Put("/a/1")));
@@ -108,7 +108,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_put_with_ignore_value_is_charged_for_the_previous_value_even_if_that_value_is_not_yet_applied()
+    public void A_put_with_ignore_value_counts_the_previous_value_towards_a_tenants_byte_limit_even_before_it_is_applied()
     {
         Set("bytes=2500:/a/");
         InternalRaftRequest Again() => new() { Put = new PutRequest { Key = Bytes("/a/k"), IgnoreValue = true } };
@@ -119,7 +119,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_transaction_is_charged_only_for_the_puts_in_its_larger_branch_including_nested_puts()
+    public void Only_the_transaction_branch_with_more_puts_counts_towards_a_tenants_limits_including_its_nested_puts()
     {
         static RequestOp Op(string key) => new() { RequestPut = Put(key).Put };
         InternalRaftRequest Txn() => new()
@@ -140,7 +140,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_key_counts_towards_the_limit_of_every_matching_prefix_and_can_be_overwritten_when_a_limit_is_reached()
+    public void A_new_key_must_fit_the_key_limit_of_every_matching_prefix_but_an_existing_key_can_always_be_overwritten()
     {
         Set("keys=3:/a", "keys=1:/a/b/", "keys=0:/a/b/c", "keys=0:/0");
         string[] keys = ["/a/b/c1", "/a/b/d", "/a/b/e", "/a/c", "/a", "/a/d", "/a/b/d", "/b", "/"];
@@ -163,7 +163,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void Leases_granted_by_any_member_count_towards_the_limit_until_they_are_revoked_or_expire()
+    public void Leases_granted_by_any_member_count_towards_a_tenants_lease_limit_until_they_are_revoked_or_expire()
     {
         _cluster.Wait(_cluster.Leader.Running.ProposeAsync(Grant(1, ttl: 5), CancellationToken.None).AsTask());
         Set("leases=2:u");
@@ -175,7 +175,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void The_limit_and_the_measured_usage_of_a_prefix_survive_a_crash()
+    public void The_byte_limit_of_a_key_prefix_is_still_enforced_after_a_crash()
     {
         Set("bytes=2000:/a/");
         Assert.Equal([true, true], [Passes(Put("/a/k")), Passes(Put("/a/k"))]);
@@ -189,7 +189,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void Installing_a_snapshot_updates_the_limits_and_their_usage()
+    public void Installing_a_Raft_snapshot_updates_the_limits_and_the_usage_of_tenants()
     {
         Set("bytes=99000:/a/", "leases=5:u");
         Assert.Equal([true, true], [Passes(Grant(1)), Passes(Grant(2))]);
