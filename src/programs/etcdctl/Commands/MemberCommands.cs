@@ -183,6 +183,8 @@ internal static class MemberCommands
         {
             "l" => true,
             "s" => false,
+
+            // etcd's message quotes the default instead of the given value (spec 07).
             _ => throw new CommandException(ExitCodes.BadFeature, "unknown consistency flag \"l\""),
         };
         MemberListResponse response = await context.CallAsync(

@@ -31,7 +31,7 @@ internal sealed class FrameSender
     private const int BytesInARow = 128 * 1024;
 
     private readonly Lock _gate;
-    private readonly FrameWriter _writer;
+    private readonly FrameBuffer _writer;
     private readonly ResponseScheduler _scheduler;
     private readonly IByteChannel _channel;
     private readonly ConnectionContext _context;
@@ -44,7 +44,7 @@ internal sealed class FrameSender
     private volatile bool _isBroken;
     private TaskCompletionSource? _sent;
 
-    public FrameSender(Lock gate, FrameWriter writer, ResponseScheduler scheduler, IByteChannel channel,
+    public FrameSender(Lock gate, FrameBuffer writer, ResponseScheduler scheduler, IByteChannel channel,
         ConnectionContext context, Account account)
     {
         _gate = gate;

@@ -15,7 +15,7 @@ namespace Quorate.Http.Http2;
 /// </summary>
 /// <remarks>
 /// A connection has one lock. This class, <see cref="RequestReceiver"/>, <see cref="ResponseWriter"/> and
-/// <see cref="FrameSender"/> take it. It guards <see cref="FrameWriter"/>, <see cref="StreamTable"/>,
+/// <see cref="FrameSender"/> take it. It guards <see cref="FrameBuffer"/>, <see cref="StreamTable"/>,
 /// <see cref="ReceiveWindows"/> and <see cref="ResponseScheduler"/>, which never lock by themselves.
 /// </remarks>
 internal sealed class Http2Connection
@@ -23,7 +23,7 @@ internal sealed class Http2Connection
     private static readonly TimeSpan s_lingerTime = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
-    private readonly FrameWriter _writer = new();
+    private readonly FrameBuffer _writer = new();
     private readonly KeepAliveTimer _keepAlive;
     private readonly FrameReader _reader;
     private readonly StreamTable _streams;

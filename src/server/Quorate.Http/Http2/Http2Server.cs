@@ -41,7 +41,7 @@ internal sealed class Http2Server(
     /// <summary>Handles a connection until it ends.</summary>
     public async Task RunAsync(ConnectionContext context)
     {
-        IByteChannel channel = context is SocketConnection plain ? new SocketChannel(plain.Socket)
+        IByteChannel channel = context is SocketConnectionContext plain ? new SocketChannel(plain.Socket)
             : new PipeChannel(context.Transport);
         var connection = new Http2Connection(context, channel, this);
         _connections.TryAdd(connection, true);

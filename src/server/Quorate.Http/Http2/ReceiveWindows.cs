@@ -5,7 +5,7 @@ namespace Quorate.Http.Http2;
 /// the connection reopens as soon as data arrives, so streams that nobody reads block no others; the memory budget limits what
 /// they hold. The caller must hold the connection's lock.
 /// </summary>
-internal sealed class ReceiveWindows(FrameWriter writer)
+internal sealed class ReceiveWindows(FrameBuffer writer)
 {
     /// <summary>The size of the window of each stream in bytes.</summary>
     public const int StreamWindow = 1 << 20;

@@ -5,7 +5,7 @@ namespace Quorate.Http.Http2;
 /// turn. So no response blocks another, and a response whose client reads slowly uses no buffer. The caller must hold the
 /// connection's lock.
 /// </summary>
-internal sealed class ResponseScheduler(FrameWriter writer, StreamTable streams)
+internal sealed class ResponseScheduler(FrameBuffer writer, StreamTable streams)
 {
     /// <summary>The size of every window in bytes until it is changed (RFC 9113 §6.9.2).</summary>
     public const int DefaultWindow = 65_535;

@@ -7,7 +7,7 @@ namespace Quorate.Http.Http2;
 /// starts sending them after it has released the lock.
 /// </summary>
 internal sealed class ResponseWriter(
-    Lock gate, FrameWriter writer, StreamTable streams, ResponseScheduler scheduler, FrameSender sender)
+    Lock gate, FrameBuffer writer, StreamTable streams, ResponseScheduler scheduler, FrameSender sender)
 {
     /// <inheritdoc cref="GrpcStreamBase.TryRespond"/>
     public bool TryRespond(Http2Stream stream, ReadOnlySpan<byte> message)

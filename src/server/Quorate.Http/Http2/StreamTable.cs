@@ -4,7 +4,7 @@ namespace Quorate.Http.Http2;
 /// The open streams of a connection, and the ways in which a stream closes (RFC 9113 §5.1). The caller must hold the connection's
 /// lock.
 /// </summary>
-internal sealed class StreamTable(Http2Server server, FrameWriter writer)
+internal sealed class StreamTable(Http2Server server, FrameBuffer writer)
 {
     private readonly Dictionary<uint, Http2Stream> _open = [];
 

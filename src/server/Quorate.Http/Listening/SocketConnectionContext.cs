@@ -9,11 +9,11 @@ namespace Quorate.Http.Listening;
 /// <summary>
 /// A connection without TLS whose socket is read and written directly. Kestrel only counts it among its open connections.
 /// </summary>
-internal sealed class SocketConnection : ConnectionContext
+internal sealed class SocketConnectionContext : ConnectionContext
 {
     private readonly CancellationTokenSource _closed = new();
 
-    public SocketConnection(Socket socket)
+    public SocketConnectionContext(Socket socket)
     {
         Socket = socket;
         LocalEndPoint = socket.LocalEndPoint;

@@ -5,9 +5,10 @@ using System.Text;
 namespace Quorate.Http.Http2;
 
 /// <summary>
-/// Encodes frames into the output buffer of a connection (RFC 9113 §6). The caller must hold the connection's lock.
+/// Encodes the frames of a connection (RFC 9113 §6) and holds them until they are sent. The caller must hold
+/// the connection's lock.
 /// </summary>
-internal sealed class FrameWriter
+internal sealed class FrameBuffer
 {
     private readonly OutputBuffer _output = new();
     private readonly HpackEncoder _encoder = new();

@@ -1,0 +1,144 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Threading.Channels;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+
+namespace Quorate.Http.Listening;
+
+/// <summary>Accepts connections and passes each one to the server of its protocol.</summary>
+internal sealed class ConnectionAcceptor
+{
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(60);
+
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly ConnectionLimit _limit;
+    private readonly Socket _listener;
+    private readonly SocketConnectionContextFactory _connections;
+    private readonly Dictionary<SplitSide, Channel<ConnectionContext>> _sides;
+    private readonly EndPoint _address;
+    private readonly bool _givesSockets;
+
+    public ConnectionAcceptor(Socket listener, SocketConnectionContextFactory connections, ConnectionLimit limit,
+        bool givesSockets, IReadOnlyList<SplitSide> sides)
+    {
+        _listener = listener;
+        _connections = connections;
+        _limit = limit;
+        _givesSockets = givesSockets;
+        _address = listener.LocalEndPoint!;
+        _sides = sides.ToDictionary(side => side, _ => Channel.CreateUnbounded<ConnectionContext>());
+        _ = AcceptAsync();
+    }
+
+    public required bool OwnsListener { get; init; }
+
+    public IConnectionListener Side(SplitEndPoint endpoint) => new SideListener(this, endpoint);
+
+    private async Task AcceptAsync()
+    {
+        bool mayEnter = false;
+        while (true)
+        {
+            try
+            {
+                if (!mayEnter)
+                {
+                    await _limit.EnterAsync(_stopping.Token).ConfigureAwait(false);
+                    mayEnter = true;
+                }
+
+                Socket socket = await _listener.AcceptAsync(_stopping.Token).ConfigureAwait(false);
+                mayEnter = false;
+                _ = RouteAsync(socket);
+            }
+            catch (Exception error) when (error is ObjectDisposedException or OperationCanceledException
+                or SocketException { SocketErrorCode: SocketError.OperationAborted })
+            {
+                // The server is shutting down.
+                break;
+            }
+            catch (Exception error) when (error is SocketException or OutOfMemoryException)
+            {
+                // The client has already disconnected, or the system has no room for another socket.
+                await Task.Delay(RetryingListenerFactory.Pause).ConfigureAwait(false);
+            }
+        }
+
+        if (mayEnter)
+        {
+            _limit.Leave();
+        }
+
+        foreach (Channel<ConnectionContext> side in _sides.Values)
+        {
+            side.Writer.TryComplete();
+        }
+    }
+
+    private async Task RouteAsync(Socket socket)
+    {
+        try
+        {
+            SplitSide? side = _sides.Count == 1 ? _sides.Keys.Single() : await SideOfAsync(socket).ConfigureAwait(false);
+            if (side is null || !_sides.TryGetValue(side.Value, out Channel<ConnectionContext>? channel))
+            {
+                socket.Dispose();
+                _limit.Leave();
+                return;
+            }
+
+            if (socket.ProtocolType == ProtocolType.Tcp)
+            {
+                socket.NoDelay = true;
+            }
+
+            ConnectionContext connection = _givesSockets && side == SplitSide.Http2
+                ? new SocketConnectionContext(socket)
+                : _connections.Create(socket);
+            connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance);
+            connection.ConnectionClosed.UnsafeRegister(limit => ((ConnectionLimit)limit!).Leave(), _limit);
+            if (!channel.Writer.TryWrite(connection))
+            {
+                await connection.DisposeAsync().ConfigureAwait(false);
+            }
+        }
+        catch (Exception error) when (error is OperationCanceledException or IOException or SocketException
+            or OutOfMemoryException)
+        {
+            socket.Dispose();
+            _limit.Leave();
+        }
+    }
+
+    private static async Task<SplitSide?> SideOfAsync(Socket socket)
+    {
+        using var patience = new CancellationTokenSource(s_timeout);
+        return await FirstBytes.SideOfAsync(socket, patience.Token).ConfigureAwait(false);
+    }
+
+    private sealed class SideListener(ConnectionAcceptor acceptor, SplitEndPoint endpoint) : IConnectionListener
+    {
+        private readonly Channel<ConnectionContext> _connections = acceptor._sides[endpoint.Side];
+
+        public EndPoint EndPoint => acceptor._address;
+
+        public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default) =>
+            await _connections.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false)
+                && _connections.Reader.TryRead(out ConnectionContext? connection) ? connection : null;
+
+        public ValueTask UnbindAsync(CancellationToken cancellationToken = default)
+        {
+            acceptor._stopping.Cancel();
+            if (acceptor.OwnsListener)
+            {
+                acceptor._listener.Dispose();
+            }
+
+            return default;
+        }
+
+        public ValueTask DisposeAsync() => UnbindAsync();
+    }
+}
