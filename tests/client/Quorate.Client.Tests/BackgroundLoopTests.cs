@@ -5,8 +5,9 @@ public sealed class BackgroundLoopTests
     private readonly SkippingTime _time = new();
     private readonly RecordingLogs _logs = new();
 
+    /// <summary>An exception that repeats is logged only once.</summary>
     [Fact]
-    public async Task A_background_loop_restarts_after_any_exception_and_logs_a_repeated_exception_once()
+    public async Task A_background_loop_restarts_after_any_exception()
     {
         var full = new EtcdException(Grpc.Core.StatusCode.ResourceExhausted, "full");
         await RunAsync([full, full, full, new TaskCanceledException("timeout"), new FormatException("typo")]);
@@ -14,8 +15,9 @@ public sealed class BackgroundLoopTests
         Assert.Equal([$"Warning: {Failed}: full", $"Error: {Failed}: timeout", $"Error: {Failed}: typo"], _logs.Lines);
     }
 
+    /// <summary>Also checks that a persistent error is logged only occasionally.</summary>
     [Fact]
-    public async Task The_retry_delay_grows_up_to_a_limit_and_a_persistent_error_is_logged_only_occasionally()
+    public async Task The_retry_delay_grows_up_to_a_limit()
     {
         await RunAsync(Enumerable.Repeat(new FormatException("typo"), 40));
         Assert.InRange(_time.Pauses[0].TotalSeconds, 0.1, 0.25);

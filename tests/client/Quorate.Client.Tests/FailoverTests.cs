@@ -67,7 +67,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public async Task A_put_that_loses_its_connection_is_not_retried_and_sets_MayHaveHappened()
+    public async Task A_put_is_not_retried_after_it_loses_its_connection()
     {
         var losing = new Keys(losesConnection: true);
         var other = new Keys(losesConnection: false);
@@ -81,8 +81,9 @@ public sealed class FailoverTests
         Assert.Equal((1, 0), (losing.Puts, other.Puts));
     }
 
+    /// <summary>Later calls skip the hung member.</summary>
     [Fact]
-    public async Task A_read_fails_over_from_a_hung_member_and_later_calls_skip_that_member()
+    public async Task A_read_fails_over_when_a_member_hangs()
     {
         var hung = new Hung();
         var keys = new Keys(losesConnection: false);
@@ -174,7 +175,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public async Task An_etcd_error_keeps_its_status_code_and_message()
+    public async Task The_client_reports_an_etcd_error_with_its_original_status_code_and_message()
     {
         var keys = new Keys(losesConnection: false) { Failure = EtcdErrors.NoSpace };
         await using FakeServer server = await FakeServer.StartAsync(keys);

@@ -5,8 +5,9 @@ namespace Quorate.Client.Tests;
 /// <summary>Locks and elections, in particular among tasks that share a session.</summary>
 public sealed class LockTests : MemberTests
 {
+    /// <summary>Releasing the lock does not cancel the token.</summary>
     [Fact]
-    public async Task With_an_explicit_session_the_Lost_token_of_a_lock_is_cancelled_when_the_session_ends_and_not_on_release()
+    public async Task The_Lost_token_of_a_lock_in_an_explicit_session_is_cancelled_only_when_the_session_ends()
     {
         EtcdSession session = await Etcd.OpenSessionAsync();
         EtcdLock held = await session.LockAsync("build");
@@ -37,7 +38,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task Resigning_inside_the_RunAsLeader_callback_cancels_the_Lost_token_only_after_the_callback_returns()
+    public async Task Resigning_inside_a_RunAsLeader_callback_cancels_the_Lost_token_only_after_the_callback_ends()
     {
         CancellationToken lost = default;
         await Etcd.RunAsLeaderAsync("primary", "me", async (leadership, term) =>
@@ -53,7 +54,7 @@ public sealed class LockTests : MemberTests
     [Theory]
     [InlineData("jobs/data", false)]
     [InlineData("jobs/cleanup/1", true)]
-    public async Task Acquiring_a_lock_in_etcdctl_compatible_mode_is_blocked_by_any_older_key_under_the_lock_prefix(
+    public async Task Any_older_key_under_the_prefix_of_a_lock_blocks_the_lock_in_etcdctl_compatible_mode(
         string key, bool hasLease)
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
@@ -83,7 +84,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task Another_task_of_the_session_cannot_acquire_a_lock_until_it_is_released()
+    public async Task A_task_cannot_acquire_a_lock_while_another_task_of_the_same_session_holds_it()
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         EtcdLock held = await session.LockAsync("shared");
@@ -114,7 +115,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task Acquiring_a_lock_is_blocked_by_its_holder_but_not_by_unrelated_keys_or_locks_under_its_key_prefix()
+    public async Task Unrelated_keys_under_the_prefix_of_a_lock_do_not_affect_who_can_acquire_the_lock()
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync();
         await Etcd.PutAsync("jobs/17", "data");
@@ -170,7 +171,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task A_lock_without_an_explicit_session_gets_its_own_lease_which_is_revoked_on_release()
+    public async Task Releasing_a_lock_revokes_its_lease_if_the_lock_has_no_explicit_session()
     {
         EtcdLock held = await Etcd.LockAsync("build", TimeSpan.FromSeconds(30));
         Assert.Null(await Etcd.TryLockAsync("build"));
@@ -204,7 +205,7 @@ public sealed class LockTests : MemberTests
     /// The lease has an hour left after the outage, so the lock becomes free only if the client revokes the lease.
     /// </summary>
     [Fact]
-    public async Task If_a_session_times_out_during_an_outage_its_locks_are_released_after_the_outage()
+    public async Task The_client_releases_the_locks_of_a_timed_out_session_after_an_outage_ends()
     {
         var time = new FakeTimeProvider();
         TimeSpan ttl = TimeSpan.FromHours(1);

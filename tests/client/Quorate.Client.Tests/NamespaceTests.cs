@@ -3,7 +3,7 @@ namespace Quorate.Client.Tests;
 public sealed class NamespaceTests : MemberTests
 {
     [Fact]
-    public async Task A_namespace_adds_its_prefix_to_requests_and_strips_it_from_responses()
+    public async Task A_namespace_transparently_adds_its_prefix_to_keys()
     {
         EtcdClient inner = Etcd.InNamespace("app/");
         await Etcd.PutAsync("app0", "outside");
@@ -36,7 +36,7 @@ public sealed class NamespaceTests : MemberTests
     }
 
     [Fact]
-    public async Task A_namespace_applies_to_watches_lease_keys_and_locks()
+    public async Task A_namespace_applies_to_watches_and_locks_and_to_the_keys_of_a_lease()
     {
         EtcdClient inner = Etcd.InNamespace("app/");
         long revision = await Etcd.PutAsync("other", "0");

@@ -8,16 +8,18 @@ namespace Quorate.Client.Tests;
 /// </summary>
 public sealed class WatchHistoryTests : MemberTests
 {
+    /// <summary>The response is one revision behind the response that confirmed the creation of the watch.</summary>
     [Fact]
-    public async Task A_response_one_revision_behind_the_watch_create_response_is_not_mistaken_for_a_cluster_restore()
+    public async Task A_watch_does_not_assume_a_cluster_restore_if_a_response_is_one_revision_behind()
     {
         long now = await Etcd.PutAsync("k", "v");
         WatchHistory history = await ConfirmAsync(KeyRange.Prefix("k"), now + 1);
         Assert.False(await history.IsReplacedAsync(new ResponseHeader { Revision = now }, default));
     }
 
+    /// <summary>The watch resumes even though the client has never read the key.</summary>
     [Fact]
-    public async Task A_watch_on_one_key_resumes_after_a_compaction_if_the_key_is_unchanged_even_if_the_client_never_read_it()
+    public async Task A_watch_on_one_key_resumes_after_a_compaction_if_the_key_is_unchanged()
     {
         long now = await Etcd.PutAsync("k", "v");
         WatchHistory history = await ConfirmAsync("k", now + 1);

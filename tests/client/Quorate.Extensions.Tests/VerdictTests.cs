@@ -5,8 +5,9 @@ namespace Quorate.Extensions.Tests;
 /// </summary>
 public sealed class VerdictTests
 {
+    /// <summary>The HTTP endpoints /metrics and /quorate/verdict must report the stopped member too.</summary>
     [Fact]
-    public async Task GetVerdictAsync_and_the_HTTP_endpoints_for_metrics_and_cluster_health_all_report_a_stopped_member()
+    public async Task GetVerdictAsync_reports_a_stopped_member()
     {
         await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync(members: 3);
         using var http = new HttpClient { BaseAddress = new Uri(cluster.Endpoints[0]) };

@@ -28,7 +28,7 @@ public sealed class EndpointListTests
     [InlineData("unix:///run/etcd.sock", "unix:///run/etcd.sock")]
     [InlineData("", "")]
     [NotUnderWine]
-    public void Parsing_splits_an_endpoint_list_strips_its_quotes_and_normalizes_each_address(string typed, string expected) =>
+    public void An_endpoint_list_is_parsed_into_normalized_addresses(string typed, string expected) =>
         Assert.Equal(expected, string.Join(' ', EndpointList.Parse(typed)));
 
     [Theory]

@@ -47,8 +47,9 @@ public sealed class FlagSetTests
         Assert.Equal(expected, flags.Integer("limit"));
     }
 
+    /// <summary>Also checks that a comma inside quotes does not split a value.</summary>
     [Fact]
-    public void A_repeated_list_flag_appends_values_and_quoted_commas_do_not_split()
+    public void A_repeated_list_flag_appends_its_values()
     {
         FlagSet flags = New();
         Assert.Equal(["127.0.0.1:2379"], flags.List("endpoints"));

@@ -15,6 +15,7 @@ public sealed class CertificateTrustTests : IDisposable
 
     public void Dispose() => _key.Dispose();
 
+    /// <summary>The certificate in the trust list is itself accepted in every case.</summary>
     [Theory]
     [InlineData(true, X509KeyUsageFlags.None, true)]
     [InlineData(true, X509KeyUsageFlags.KeyCertSign, true)]
@@ -23,7 +24,7 @@ public sealed class CertificateTrustTests : IDisposable
     [InlineData(false, X509KeyUsageFlags.KeyCertSign, false)]
     [InlineData(null, X509KeyUsageFlags.None, false)]
     [InlineData(null, X509KeyUsageFlags.KeyCertSign, false)]
-    public void A_certificate_in_the_trust_list_is_accepted_but_can_issue_other_certificates_only_if_it_is_a_CA(bool? isAuthority,
+    public void A_certificate_in_the_trust_list_can_issue_other_certificates_only_if_it_is_a_CA(bool? isAuthority,
         X509KeyUsageFlags usage, bool mayIssue)
     {
         var request = new CertificateRequest(s_trusted, _key, HashAlgorithmName.SHA256);

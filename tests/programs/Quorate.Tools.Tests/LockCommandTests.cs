@@ -20,7 +20,7 @@ public sealed class LockCommandTests
     /// lock key that the retry created.
     /// </summary>
     [Fact]
-    public async Task Etcdctl_lock_retries_the_transaction_that_creates_its_lock_key_and_never_calls_the_Lock_service()
+    public async Task Etcdctl_lock_retries_its_own_transaction_instead_of_calling_the_Lock_service()
     {
         (Keys keys, Locks locks) = (new(), new());
         await using FakeServer server = await FakeServer.StartAsync(keys, locks, new Leases());
@@ -33,8 +33,9 @@ public sealed class LockCommandTests
         Assert.Equal(["door/ff", "door/ff"], keys.Transactions.Select(put => Assert.Single(put.Compare).Key.ToStringUtf8()));
     }
 
+    /// <summary>Also checks that --ttl=0 requests a TTL of one minute.</summary>
     [Fact]
-    public async Task Etcdctl_lock_retries_a_timed_out_lease_grant_and_treats_a_TTL_of_zero_as_one_minute()
+    public async Task Etcdctl_lock_retries_a_lease_grant_that_timed_out()
     {
         var leases = new Leases { FailsOnce = true };
         await using FakeServer server = await FakeServer.StartAsync(new Keys(), leases);

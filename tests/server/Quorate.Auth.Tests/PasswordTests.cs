@@ -57,7 +57,7 @@ public sealed class PasswordTests
     }
 
     [Fact]
-    public void In_a_cluster_with_etcd_3_4_a_malformed_password_hash_is_ignored()
+    public void A_malformed_password_hash_is_ignored_in_a_cluster_with_etcd_3_4()
     {
         AuthStore store = TestStore.Create();
 

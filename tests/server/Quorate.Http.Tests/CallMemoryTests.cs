@@ -38,8 +38,9 @@ public sealed class CallMemoryTests : CallTestBase
         Assert.Equal(0, Budget.Used);
     }
 
+    /// <summary>If no other caller holds more memory, a request that exceeds the budget is refused.</summary>
     [Fact]
-    public async Task A_request_over_the_memory_budget_is_refused_unless_a_caller_holding_more_memory_can_be_made_to_free_some()
+    public async Task A_caller_can_take_memory_from_a_caller_that_holds_more_when_the_memory_budget_is_full()
     {
         await BeginAsync();
         for (uint stream = 1; stream <= 5; stream += 2)
@@ -70,8 +71,9 @@ public sealed class CallMemoryTests : CallTestBase
         Assert.Equal((1, 1), (method.Refusals, method.Starts));
     }
 
+    /// <summary>A cancelled call holds its memory until its handler ends.</summary>
     [Fact]
-    public async Task Cancelled_calls_hold_memory_until_their_handlers_end_but_cannot_exhaust_the_memory_budget()
+    public async Task Cancelled_calls_cannot_exhaust_the_memory_budget()
     {
         const uint End = 4000;
         await BeginAsync();
@@ -93,7 +95,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_connection_whose_idle_streams_fill_the_memory_budget_is_closed_to_make_room_for_another_caller()
+    public async Task The_server_closes_a_connection_with_idle_streams_when_another_caller_needs_their_memory()
     {
         var time = new FakeTimeProvider();
         Accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(Limit, time));
@@ -135,7 +137,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task An_unsent_response_is_charged_to_the_memory_budget_and_is_refused_if_it_does_not_fit()
+    public async Task A_response_is_refused_if_unsent_responses_leave_no_room_for_it_in_the_memory_budget()
     {
         await BeginAsync(window: 10);
         await CallAsync(1, Get, new RangeRequest { Limit = 1_500_000 });
@@ -239,7 +241,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task If_the_response_to_a_write_is_dropped_for_lack_of_memory_the_error_says_that_the_write_was_applied()
+    public async Task The_error_says_that_a_write_was_applied_if_its_response_is_dropped_for_lack_of_memory()
     {
         const string Applied = $"grpc-status=8 grpc-message={MemoryBudget.LostResponseText}";
         await BeginAsync(window: 0);

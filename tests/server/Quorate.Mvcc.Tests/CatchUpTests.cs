@@ -15,8 +15,9 @@ public sealed class CatchUpTests : IDisposable
 
     public void Dispose() => _store.Dispose();
 
+    /// <summary>The events of one revision are never split between responses.</summary>
     [Fact]
-    public void A_watch_response_with_past_events_is_limited_to_about_a_megabyte_and_never_splits_a_revision()
+    public void A_watch_response_with_past_events_is_limited_to_about_a_megabyte()
     {
         for (int number = 0; number < 50; number++)
         {
@@ -55,8 +56,9 @@ public sealed class CatchUpTests : IDisposable
         Assert.Equal(Enumerable.Range(1_002, 11_000).Select(revision => (long)revision), Revisions(Read(far)));
     }
 
+    /// <summary>All events are still delivered when the stream is read later.</summary>
     [Fact]
-    public void A_watch_stream_that_is_not_read_buffers_few_events_and_loses_none()
+    public void A_watch_stream_buffers_only_a_few_events_while_nobody_reads_it()
     {
         using WatchStream stream = _store.Watches.Open();
         Watch(stream, "", 0);
@@ -73,7 +75,7 @@ public sealed class CatchUpTests : IDisposable
     }
 
     [Fact]
-    public void The_prev_kvs_of_watch_events_are_loaded_in_size_limited_batches_that_never_split_a_revision()
+    public void The_prev_kvs_of_watch_events_are_loaded_in_size_limited_batches_of_whole_revisions()
     {
         foreach (string value in (string[])["one", "two", "three"])
         {

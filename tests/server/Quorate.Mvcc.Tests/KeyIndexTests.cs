@@ -111,7 +111,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public void Searching_the_key_index_works_when_the_first_keys_of_all_its_blocks_add_up_to_more_than_2_GiB()
+    public void Searching_the_key_index_works_when_the_first_keys_of_its_blocks_total_more_than_2_GiB()
     {
         static PackedRun RunOf(byte letter)
         {
@@ -128,7 +128,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public async Task Readers_of_the_key_index_see_the_correct_keys_for_their_revision_during_concurrent_writes_and_compactions()
+    public async Task The_key_index_gives_readers_the_correct_keys_during_concurrent_writes_and_compactions()
     {
         const int Keys = 300, Changes = 20_000;
         var history = new History();

@@ -44,8 +44,9 @@ public sealed class RangeTests
             result.ToResponse().Kvs.Select(pair => pair.Key == pair.Value ? pair.Key.ToStringUtf8() : "wrong"));
     }
 
+    /// <summary>The count of the previous page is cached for this purpose.</summary>
     [Fact]
-    public void The_key_count_for_the_next_page_of_a_range_is_computed_from_the_cached_count_of_the_previous_page()
+    public void The_key_count_for_the_next_page_of_a_range_is_derived_from_the_previous_page()
     {
         const int Keys = 1000, Page = 70;
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");

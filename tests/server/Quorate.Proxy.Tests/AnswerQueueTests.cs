@@ -17,7 +17,7 @@ public sealed class AnswerQueueTests
     [InlineData(100, 15, 20)]
     [InlineData(4_000, 2, 2)]
     [InlineData(50_000, 1, 1)]
-    public void The_response_queue_has_a_byte_limit_but_accepts_a_response_of_any_size_when_empty(int size, int least, int most)
+    public void The_response_queue_enforces_its_byte_limit_unless_it_is_empty(int size, int least, int most)
     {
         using var queue = new AnswerQueue(Capacity, _accounts.Create(), () => { });
         int count = 0;
@@ -59,8 +59,9 @@ public sealed class AnswerQueueTests
         Assert.Equal([(9_000, false), (8_000, true)], sent);
     }
 
+    /// <summary>Also checks that disposing the queues frees their memory.</summary>
     [Fact]
-    public void The_queues_of_unsent_watch_responses_together_stay_within_the_memory_budget_and_free_their_memory_when_disposed()
+    public void All_queues_of_unsent_watch_responses_together_stay_within_the_memory_budget()
     {
         Account account = _accounts.Create();
         AnswerQueue[] queues = [.. Enumerable.Range(0, 100).Select(_ => new AnswerQueue(1_000_000, account, () => { }))];

@@ -38,8 +38,9 @@ public sealed class GoldenFileTests
         Assert.Equal(EntryType.ConfChange, contents.Entries[0].Type);
     }
 
+    /// <summary>The original segment is kept in a ".broken" file.</summary>
     [Fact]
-    public void A_WAL_with_a_truncated_last_record_is_repaired_and_the_original_segment_is_kept_as_a_backup()
+    public void Opening_a_WAL_repairs_a_truncated_last_record()
     {
         using var directory = new TemporaryDirectory();
         WriteSegment(directory, FirstSegment[..^12]);
@@ -50,8 +51,9 @@ public sealed class GoldenFileTests
         Assert.Equal(FirstSegment[..^12], File.ReadAllBytes(directory["0000000000000000-0000000000000000.wal.broken"]));
     }
 
+    /// <summary>The damaged segment file must stay unchanged.</summary>
     [Fact]
-    public void Opening_a_WAL_with_a_flipped_bit_fails_with_an_error_that_names_the_segment_and_leaves_the_file_unchanged()
+    public void Opening_a_WAL_with_a_flipped_bit_fails_with_an_error_that_names_the_segment()
     {
         byte[] damaged = [.. FirstSegment];
         damaged[0x70] ^= 1;

@@ -14,13 +14,15 @@ public sealed class RandomBackupTests : IDisposable
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
+    /// <summary>A restore that is not possible must fail with the reason.</summary>
     [Fact]
-    public Task Each_restore_from_a_backup_folder_yields_the_cluster_state_of_the_requested_time_or_revision_or_says_why_not() =>
+    public Task A_restore_from_a_backup_folder_yields_the_cluster_state_at_the_requested_time_or_revision() =>
         RunAsync(first: 1, count: 2, steps: 150, seed => new StoreOptions($"{_folder}/backup-{seed}"));
 
+    /// <summary>A restore that is not possible must fail with the reason.</summary>
     [Fact]
     [Interop]
-    public async Task Each_restore_from_S3_yields_the_cluster_state_of_the_requested_time_or_revision_or_says_why_not()
+    public async Task A_restore_from_S3_yields_the_cluster_state_at_the_requested_time_or_revision()
     {
         await using S3Server server = await S3Server.StartAsync("rclone", $"{_folder}/s3");
         await RunAsync(first: 3, count: 1, steps: 40,

@@ -34,8 +34,9 @@ public sealed class SystemAuthoritiesTests : IAsyncLifetime
         Directory.Delete(_directory, recursive: true);
     }
 
+    /// <summary>Child processes of etcdctl must still inherit SSL_CERT_FILE.</summary>
     [Fact]
-    public async Task Etcdctl_with_cacert_does_not_open_the_system_CA_file_but_still_passes_SSL_CERT_FILE_to_child_processes()
+    public async Task Etcdctl_does_not_open_the_system_CA_file_if_cacert_is_given()
     {
         // The system CA file is a named pipe without a writer, so a program that opens it hangs.
         string pipe = $"{_directory}/pipe";

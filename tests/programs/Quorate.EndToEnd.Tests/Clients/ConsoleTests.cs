@@ -28,9 +28,10 @@ public sealed class ConsoleTests
             $"replace m2 m4 {Host.Loopback().PeerUrl} up {NoOtherSite}");
     }
 
+    /// <summary>Covers keys, watches, leases and server load, and checks that stored data is never rendered as HTML.</summary>
     [Fact]
     [Interop]
-    public async Task The_web_console_shows_keys_watches_leases_and_server_load_without_rendering_stored_data_as_HTML()
+    public async Task The_main_views_of_the_web_console_work_in_a_browser()
     {
         await NeedBrowserAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--max-request-bytes=12000000");

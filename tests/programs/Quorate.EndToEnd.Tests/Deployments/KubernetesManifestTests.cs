@@ -43,8 +43,9 @@ public sealed class KubernetesManifestTests : IDisposable
             + "{.items[3].spec.maxUnavailable} {.items[3].spec.selector.matchLabels}"));
     }
 
+    /// <summary>One pod returns with a new address, and another pod returns without its volume.</summary>
     [Fact]
-    public async Task The_cluster_starts_survives_new_pod_addresses_and_a_lost_volume_and_scales_up_and_down()
+    public async Task The_cluster_survives_pod_replacement_and_scaling()
     {
         StatefulSet set = await StatefulSet.ReadAsync(_folder);
         await Command.OutputAsync("bash", ["-e"],

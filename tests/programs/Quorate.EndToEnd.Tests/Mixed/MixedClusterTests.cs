@@ -22,12 +22,13 @@ public sealed class MixedClusterTests
         return data;
     }
 
+    /// <summary>The new member also becomes the leader, and is removed at the end.</summary>
     /// <param name="oursJoins">True if Quorate joins a Go etcd cluster, false for the reverse.</param>
     /// <param name="learner">Whether the new member joins as a learner and is then promoted.</param>
     /// <param name="bySnapshot">Whether the new member catches up from a snapshot instead of the log.</param>
     [Theory]
     [MemberData(nameof(Joins))]
-    public async Task A_new_member_joins_becomes_leader_and_leaves_in_a_mixed_cluster_of_Quorate_and_Go_etcd(
+    public async Task A_mixed_cluster_of_Quorate_and_Go_etcd_stays_consistent_when_a_member_joins(
         string version, bool oursJoins, bool learner,
         bool bySnapshot)
     {

@@ -6,10 +6,11 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 [Interop]
 public sealed class MixedLimitTests
 {
+    /// <summary>Keys that are put through Go etcd members count towards the limit too.</summary>
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task Only_Quorate_members_enforce_a_limit_on_the_number_of_keys_but_puts_through_Go_members_count_too(
+    public async Task Only_Quorate_members_enforce_a_limit_on_the_number_of_keys(
         string version)
     {
         await using TestCluster cluster = await MixedClusters.StartAsync(version, Host.Loopbacks(2),

@@ -11,8 +11,9 @@ public sealed class HistoryTests
 {
     private static readonly TimeSpan s_week = TimeSpan.FromDays(7);
 
+    /// <summary>The operator accepts the wipe with the "backup accept" command.</summary>
     [Fact]
-    public async Task Backup_data_from_before_a_cluster_wipe_is_kept_until_the_operator_runs_backup_accept()
+    public async Task Backup_data_from_before_a_cluster_wipe_is_kept_until_the_operator_accepts_the_wipe()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync(s_week);
@@ -42,8 +43,9 @@ public sealed class HistoryTests
         Assert.Equal((0, ""), (member.Report.IsUnexpected.Value, member.KeysAt(new())));
     }
 
+    /// <summary>The warning appears whether the restored data is from before or after the wipe.</summary>
     [Fact]
-    public async Task Restoring_data_from_before_or_after_an_unconfirmed_cluster_wipe_prints_a_warning()
+    public async Task A_restore_prints_a_warning_if_the_backup_spans_an_unconfirmed_cluster_wipe()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.PutAsync("precious", "1");
@@ -85,8 +87,9 @@ public sealed class HistoryTests
         Assert.Equal("a=second b=same", member.KeysAt(new() { Revision = 3, History = "history-0002" }));
     }
 
+    /// <summary>The latest writes of the two clusters are identical, so only a hash reveals the difference.</summary>
     [Fact]
-    public async Task Verification_detects_a_backup_that_mixes_two_clusters_even_if_their_latest_writes_were_identical()
+    public async Task Verification_detects_a_backup_that_mixes_data_from_two_clusters()
     {
         await using var member = await BackedUpMember.StartAsync();
         await WriteAsync("first");
@@ -111,7 +114,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task Compacting_the_cluster_leaves_a_gap_in_the_backup_only_if_it_removes_revisions_that_were_not_yet_saved()
+    public async Task A_compaction_leaves_a_gap_in_the_backup_only_if_it_removes_revisions_not_yet_backed_up()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -140,8 +143,9 @@ public sealed class HistoryTests
         Assert.Contains("has all changes only until", member.Refusal(new() { Time = lost }), StringComparison.Ordinal);
     }
 
+    /// <summary>The token still works after the restored cluster has been backed up.</summary>
     [Fact]
-    public async Task The_token_printed_by_a_restore_reproduces_that_restore_even_after_the_restored_cluster_was_backed_up()
+    public async Task The_token_printed_by_a_restore_reproduces_that_restore()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();

@@ -36,8 +36,9 @@ public sealed class EncryptionTests
         Assert.Equal("value"u8, Store.Read("h/a"));
     }
 
+    /// <summary>Also checks that the encrypted file does not contain the plaintext.</summary>
     [Fact]
-    public void The_encrypted_file_hides_its_content_and_differs_each_time_it_is_written()
+    public void Encrypting_the_same_content_twice_gives_different_files()
     {
         Store.Write("a", "a secret value"u8);
         byte[] first = _files.Files["a.enc"];
@@ -47,8 +48,9 @@ public sealed class EncryptionTests
         Assert.NotEqual(first[FileCipher.HeaderLength..], _files.Files["a.enc"][FileCipher.HeaderLength..]);
     }
 
+    /// <summary>The kinds of damage are flipped bits, truncations and appended bytes.</summary>
     [Fact]
-    public void Flipped_bits_truncations_and_appended_bytes_are_reported_as_damage_and_not_as_a_wrong_key()
+    public void Damage_to_an_encrypted_file_is_not_mistaken_for_a_wrong_encryption_key()
     {
         Store.Write("a", "value"u8);
         Assert.All(Damage.AllKinds(_files.Files["a.enc"]), AssertDamaged);
@@ -96,7 +98,7 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void A_wrong_encryption_key_is_detected_even_if_the_store_was_empty_when_it_was_first_listed()
+    public void A_wrong_encryption_key_is_detected_even_if_the_backup_store_was_empty_at_first()
     {
         var reader = new EncryptedStore(_files, s_otherKey);
         Assert.Empty(reader.List(""));

@@ -42,7 +42,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_that_joined_with_the_learner_option_stays_a_learner_until_it_restarts_without_the_option()
+    public void A_member_stays_a_learner_until_it_restarts_without_the_learner_option()
     {
         VirtualMember added = _cluster.AddMachine("d");
         _joining.Join(added, new JoinSettings([_cluster[0].ClientUrl]) { StaysLearner = true });
@@ -97,8 +97,9 @@ public sealed class JoinTests
         Assert.Equal([former], _cluster[0].Running.Cluster.Removed);
     }
 
+    /// <summary>The waiting member logs advice on how to recover the cluster.</summary>
     [Fact]
-    public void A_member_that_lost_its_data_logs_recovery_advice_and_waits_if_the_cluster_has_no_quorum()
+    public void A_member_that_lost_its_data_waits_to_rejoin_while_the_cluster_has_no_quorum()
     {
         _cluster[1].Crash();
         _cluster[2].Wipe();
@@ -110,8 +111,9 @@ public sealed class JoinTests
         AssertVoters("a", "b", "c");
     }
 
+    /// <summary>The joining member removes the voter that was added for it.</summary>
     [Fact]
-    public void If_a_joining_member_was_already_added_as_a_voter_it_removes_that_voter_and_joins_with_a_new_id()
+    public void A_member_joins_with_a_new_id_if_it_was_already_added_as_a_voter()
     {
         VirtualMember added = _cluster.AddMachine("d");
         ClusterMember listed = Add(added, isLearner: false);
@@ -122,8 +124,9 @@ public sealed class JoinTests
         Assert.NotEqual(listed.Id, added.Running.Id);
     }
 
+    /// <summary>The join completes after the operator adds the joining member as a learner.</summary>
     [Fact]
-    public void A_joining_member_whose_name_is_in_use_at_another_url_waits_until_an_operator_adds_it_as_a_learner()
+    public void A_joining_member_waits_for_an_operator_if_a_member_at_another_url_has_the_same_name()
     {
         VirtualMember namesake = _cluster.AddMachine("c");
         _cluster[2].Crash();
@@ -147,10 +150,11 @@ public sealed class JoinTests
         AssertWaits(_cluster[2], $"etcdctl member remove {id:x}");
     }
 
+    /// <summary>The clone tries to join with the name and the peer URL of the original member.</summary>
     [Theory]
     [InlineData(true, "another running member answers")]
     [InlineData(false, "no call for member c")]
-    public void A_joining_member_with_the_name_and_peer_url_of_a_member_on_another_host_does_not_replace_that_member(
+    public void A_clone_of_a_member_does_not_replace_the_original_when_it_joins_from_another_host(
         bool originalAnswers, string reason)
     {
         VirtualMember clone = _cluster.AddMachine("c");
@@ -194,11 +198,12 @@ public sealed class JoinTests
         Assert.Equal(own, added.Running.ClusterId);
     }
 
+    /// <summary>The member logs why the URL is unreachable.</summary>
     [Theory]
     [InlineData("http://127.0.0.1:2380", true, "cannot reach a loopback address")]
     [InlineData("http://localhost:2380", true, "cannot reach a loopback address")]
     [InlineData("http://wrong:2380", false, "does not reach itself")]
-    public void A_member_restarted_with_an_unreachable_peer_url_logs_the_problem_and_does_not_update_the_member_list(
+    public void A_restarted_member_does_not_publish_a_new_peer_url_that_is_unreachable(
         string url, bool reachesItself, string reason)
     {
         _cluster[2].Crash();
@@ -259,7 +264,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_learner_that_lost_its_disk_before_it_published_its_client_urls_rejoins_with_a_new_id()
+    public void A_learner_rejoins_with_a_new_id_if_it_lost_its_disk_before_publishing_its_client_urls()
     {
         VirtualMember added = _cluster.AddMachine("d");
         _cluster.Loses = message => message.Type == MessageType.Prop;
@@ -280,7 +285,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void Whether_a_member_must_rejoin_with_a_new_id_after_an_exception_does_not_depend_on_the_exception_message()
+    public void The_decision_to_rejoin_with_a_new_id_does_not_depend_on_the_message_of_an_exception()
     {
         MemberOptions options = _cluster[0].Running.Options;
         Exception shortLog = Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, []).CommitTo(1));
@@ -304,11 +309,12 @@ public sealed class JoinTests
         Assert.Empty(_joining.Requests);
     }
 
+    /// <summary>The member keeps that version after a restart.</summary>
     [Theory]
     [InlineData(4, false)]
     [InlineData(5, false)]
     [InlineData(5, true)]
-    public void A_joining_member_adopts_the_version_of_its_cluster_and_keeps_it_after_a_restart(
+    public void A_joining_member_adopts_the_etcd_version_of_its_cluster(
         int minor, bool crashesBeforeFirstEntry)
     {
         var old = new VirtualCluster("a");
@@ -329,7 +335,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_that_lost_its_data_directory_but_kept_its_WAL_still_emulates_the_etcd_version_of_its_cluster()
+    public void A_member_keeps_the_etcd_version_of_its_cluster_after_losing_all_data_except_its_WAL()
     {
         var old = new VirtualCluster("a");
         old[0].CompatVersion = new Version(3, 5);
@@ -347,7 +353,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_whose_compat_version_is_below_the_cluster_version_fails_to_join_and_leaves_the_membership_unchanged()
+    public void A_member_fails_to_join_if_its_compat_version_is_below_the_cluster_version()
     {
         VirtualMember added = _cluster.AddMachine("d");
         added.CompatVersion = new Version(3, 5);

@@ -84,8 +84,9 @@ public sealed class ForeignEntriesTests
         cluster.Put(cluster[0], "a", "b");
     }
 
+    /// <summary>The old entries are those from before the restart.</summary>
     [Fact]
-    public void A_restarted_leader_sends_a_new_member_a_snapshot_instead_of_the_entries_from_before_the_restart()
+    public void A_restarted_leader_sends_a_snapshot_instead_of_old_log_entries_to_a_new_member()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster.Put(cluster[0], "key", "value");

@@ -34,8 +34,9 @@ public sealed class ReceivedSnapshotTests
         };
     }
 
+    /// <summary>Receiving the second snapshot must not delete the database file of the first snapshot.</summary>
     [Fact]
-    public void Receiving_a_second_snapshot_does_not_delete_the_database_file_of_a_first_snapshot_that_is_not_installed_yet()
+    public void A_received_snapshot_can_still_be_installed_after_a_second_snapshot_arrives()
     {
         _lagging.MayRun = loop => loop != "applier";
         for (int time = 0; time < 2; time++)

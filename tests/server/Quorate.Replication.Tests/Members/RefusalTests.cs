@@ -33,7 +33,7 @@ public sealed class RefusalTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_whose_peers_have_another_cluster_id_logs_the_mismatch_and_waits(bool isRestart)
+    public void A_member_waits_instead_of_stopping_if_its_peers_have_another_cluster_id(bool isRestart)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         ulong old = cluster[0].Running.ClusterId;

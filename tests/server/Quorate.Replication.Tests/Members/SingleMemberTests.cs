@@ -66,7 +66,7 @@ public sealed class SingleMemberTests
     }
 
     [Fact]
-    public void Snapshots_are_taken_periodically_and_a_restart_resumes_from_the_last_one()
+    public void A_member_recovers_its_data_after_a_crash_that_follows_several_periodic_snapshots()
     {
         var cluster = new VirtualCluster("alone");
         cluster[0].Adjust = options => options with { SnapshotCount = 10, SnapshotCatchUpEntries = 5 };
@@ -117,8 +117,9 @@ public sealed class SingleMemberTests
         Assert.Equal(-1, cluster.Wait(member.LeaseTimeToLiveAsync(7, true, CancellationToken.None)).TTL);
     }
 
+    /// <summary>The alarm blocks puts but not deletes.</summary>
     [Fact]
-    public void Exceeding_the_quota_raises_NOSPACE_which_rejects_puts_but_allows_deletes()
+    public void Exceeding_the_quota_raises_a_NOSPACE_alarm()
     {
         var cluster = new VirtualCluster("alone");
         cluster[0].Adjust = options => options with { QuotaBackendBytes = 60_000 };

@@ -36,7 +36,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void Work_queued_while_a_worker_runs_on_a_callers_thread_is_not_lost()
+    public void A_worker_does_not_lose_work_that_is_queued_while_the_worker_runs_on_a_callers_thread()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -51,7 +51,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void A_timer_set_while_a_worker_runs_on_a_callers_thread_fires_even_if_no_more_work_is_queued()
+    public void A_worker_fires_a_timer_that_was_set_while_the_worker_ran_on_a_callers_thread()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -83,7 +83,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void Work_queued_for_a_worker_by_several_threads_never_runs_in_parallel_and_is_never_lost()
+    public void A_worker_runs_all_work_sequentially_when_several_threads_queue_it()
     {
         const int Threads = 4, Each = 20_000;
         var loop = new Loop { CanBeShort = true };

@@ -61,7 +61,7 @@ public sealed class LostSnapshotFileTests
     [InlineData(null, false)]
     [InlineData(ConfChangeType.UpdateNode, false)]
     [InlineData(ConfChangeType.AddNode, true)]
-    public void Without_the_snap_file_a_learner_promotion_in_the_database_is_trusted_only_if_the_WAL_confirms_it(
+    public void A_learner_promotion_in_the_database_needs_confirmation_by_the_WAL_if_the_snap_file_is_lost(
         ConfChangeType? later, bool isTrusted)
     {
         Dictionary<ulong, ClusterMember> members =
@@ -84,7 +84,7 @@ public sealed class LostSnapshotFileTests
     [InlineData("1 9", "1", "AddLearnerNode 9", true)]
     [InlineData("1 9", "1 9", "", false)]
     [InlineData("1 9", "1", "AddNode 9", false)]
-    public void Without_the_snap_file_the_member_list_in_the_database_is_trusted_only_if_the_WAL_confirms_it(
+    public void The_member_list_in_the_database_needs_confirmation_by_the_WAL_if_the_snap_file_is_lost(
         string stored, string? recorded, string change,
         bool isTrusted)
     {

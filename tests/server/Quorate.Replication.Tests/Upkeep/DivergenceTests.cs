@@ -11,6 +11,7 @@ public sealed class DivergenceTests
 {
     private static readonly TimeSpan s_minute = TimeSpan.FromMinutes(1);
 
+    /// <summary>The reason that the member reports names the first diverged revision.</summary>
     [Theory]
     [InlineData("ours", "theirs", 0)]
     [InlineData("ours", "theirs", 9)]
@@ -18,7 +19,7 @@ public sealed class DivergenceTests
     [InlineData("ours", null, 9)]
     [InlineData(null, "theirs", 0)]
     [InlineData(null, "theirs", 9)]
-    public void A_member_whose_data_differs_from_the_majority_stops_serving_within_a_minute_and_names_the_first_bad_revision(
+    public void A_member_stops_serving_within_a_minute_if_its_data_differs_from_the_majority(
         string? ours, string? theirs,
         int laterWrites)
     {
@@ -44,11 +45,12 @@ public sealed class DivergenceTests
         Assert.Contains("began at revision 22.", ReasonOf(cluster[0]), StringComparison.Ordinal);
     }
 
+    /// <summary>Writes continue while the members compare their data.</summary>
     [Theory]
     [InlineData(true, true)]
     [InlineData(false, true)]
     [InlineData(true, false)]
-    public void Diverged_data_is_detected_under_continuous_writes_even_if_some_members_have_rejected_a_compaction(bool goIsAhead,
+    public void Diverged_data_is_detected_even_if_some_members_have_rejected_a_compaction(bool goIsAhead,
         bool goAgrees)
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
@@ -65,8 +67,9 @@ public sealed class DivergenceTests
         Assert.Equal((goAgrees, goAgrees ? 0 : 2), (ReasonOf(cluster[0]) is not null, cluster[0].Running.Warnings.Count));
     }
 
+    /// <summary>The member can detect this divergence after the next write.</summary>
     [Fact]
-    public void In_an_etcd_3_4_cluster_a_member_that_is_one_revision_ahead_detects_its_divergence_after_the_next_write()
+    public void A_member_detects_that_it_has_an_extra_revision_in_an_etcd_3_4_cluster()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2", machine => machine.CompatVersion = new Version(3, 4));
         cluster.Plant(machine => machine.ImitatesGo ? null : "ours");
@@ -76,7 +79,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void If_the_first_diverged_revision_was_compacted_the_report_gives_an_upper_bound_for_it()
+    public void A_divergence_report_gives_an_upper_bound_if_the_first_diverged_revision_was_compacted()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.PlantOtherValue();
@@ -87,7 +90,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_large_database_is_not_hashed_but_a_revision_mismatch_between_members_is_detected_within_a_minute()
+    public void A_revision_mismatch_is_detected_even_if_the_database_is_too_large_to_hash()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2",
             machine => machine.Adjust = options => options with { DivergenceHashBytes = 1 });
@@ -125,11 +128,12 @@ public sealed class DivergenceTests
         Assert.Contains("began at or before revision 31.", ReasonOf(cluster[0]), StringComparison.Ordinal);
     }
 
+    /// <summary>The member logs a warning for each peer whose data differs.</summary>
     [Theory]
     [InlineData("q go1", "No majority of the voters is known to agree")]
     [InlineData("q1 q2 go1 go2", "No majority of the voters is known to agree")]
     [InlineData("q1 q2 go1", "`etcdctl member replace go1`")]
-    public void A_member_logs_a_warning_but_keeps_serving_if_its_data_differs_from_that_of_a_minority(string names, string remedy)
+    public void A_member_keeps_serving_if_the_peers_that_differ_from_it_are_not_a_majority(string names, string remedy)
     {
         VirtualCluster cluster = MixedClusters.Start(names);
         cluster.MoveLeader(cluster[0]);
@@ -147,7 +151,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_member_keeps_serving_if_its_data_differs_from_both_peers_but_the_peers_also_differ_from_each_other()
+    public void A_member_keeps_serving_if_all_three_members_have_different_data()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Plant(machine => machine.Name);
@@ -170,10 +174,11 @@ public sealed class DivergenceTests
         Assert.NotNull(ReasonOf(cluster[0]));
     }
 
+    /// <summary>A learner still stops serving if its own data differs from the majority of the voters.</summary>
     [Theory]
     [InlineData("q go1", "go2", false)]
     [InlineData("go1", "q", true)]
-    public void A_learner_does_not_count_towards_the_majority_but_stops_serving_if_its_own_data_differs_from_the_majority(
+    public void A_learner_does_not_count_towards_the_majority_in_the_divergence_check(
         string voters, string learner, bool stops)
     {
         VirtualCluster cluster = MixedClusters.Start(voters);

@@ -62,8 +62,9 @@ public sealed class ServiceTests : IAsyncLifetime
         Assert.Empty(_server.Keys.Range(new RangeRequest { Key = Bytes("p1"), RangeEnd = Bytes("p3") }).Kvs);
     }
 
+    /// <summary>Also checks that the header of a MemberList response has revision 0.</summary>
     [Fact]
-    public void The_MemberList_header_has_revision_0_and_invalid_membership_changes_are_rejected()
+    public void Invalid_membership_changes_are_rejected()
     {
         MemberListResponse list = _cluster.MemberList(new MemberListRequest { Linearizable = true });
         Quorate.Protocol.Member member = Assert.Single(list.Members);
@@ -82,8 +83,9 @@ public sealed class ServiceTests : IAsyncLifetime
             Failure(() => _cluster.MemberAdd(new MemberAddRequest { PeerURLs = { " HTTP://127.0.0.1:1" }, IsLearner = true })));
     }
 
+    /// <summary>Also checks that the status response lists the active alarms.</summary>
     [Fact]
-    public void Active_alarms_appear_in_the_status_and_block_writes()
+    public void Active_alarms_block_writes()
     {
         StatusResponse status = _maintenance.Status(new StatusRequest());
         Assert.Equal("3.7.0", status.StorageVersion);
@@ -233,8 +235,9 @@ public sealed class ServiceTests : IAsyncLifetime
             (await _responses.Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(60))).Status;
     }
 
+    /// <summary>Also checks that a lock key is named after its lease.</summary>
     [Fact]
-    public async Task A_lock_key_is_named_after_its_lease_and_a_second_caller_waits_for_the_unlock()
+    public async Task A_second_Lock_call_waits_until_the_holder_unlocks()
     {
         var locks = new Protocol.Locks.Lock.LockClient(_server.Channel);
         _leases.LeaseGrant(new LeaseGrantRequest { TTL = 1000, ID = 255 });

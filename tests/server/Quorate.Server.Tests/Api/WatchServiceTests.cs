@@ -54,8 +54,9 @@ public sealed class WatchServiceTests : IAsyncLifetime
         Assert.Equal("2", gone.PrevKv.Value.ToStringUtf8());
     }
 
+    /// <summary>A filter applies only to its own watch, not to the other watches on the stream.</summary>
     [Fact]
-    public async Task Events_of_a_transaction_arrive_in_one_response_and_filters_apply_per_watch()
+    public async Task A_watch_receives_the_events_of_a_transaction_in_one_response()
     {
         await CreateAsync(new WatchCreateRequest { Key = Bytes("a"), RangeEnd = Bytes("z") });
         await ReadAsync();

@@ -11,7 +11,7 @@ public sealed class MemberHistoryTests
     /// timestamps.
     /// </summary>
     [Fact]
-    public void Querying_the_timestamps_of_revisions_returns_one_for_the_current_revision_without_storing_it()
+    public void A_timestamp_query_does_not_store_the_timestamp_that_it_returns_for_the_current_revision()
     {
         var cluster = VirtualCluster.Started("a");
         var history = new MemberHistory(cluster[0].Running);

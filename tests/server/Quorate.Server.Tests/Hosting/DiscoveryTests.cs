@@ -9,8 +9,9 @@ namespace Quorate.Server.Tests.Hosting;
 /// <summary>Members of a new cluster find each other through DNS or a discovery service (spec 04 §8.10, §8.11).</summary>
 public sealed class DiscoveryTests
 {
+    /// <summary>Discovery fails if the local member has no SRV record.</summary>
     [Fact]
-    public async Task DNS_discovery_builds_the_initial_cluster_and_requires_an_SRV_record_for_the_local_member()
+    public async Task DNS_discovery_builds_the_initial_cluster_from_SRV_records()
     {
         using var server = new NameServer(new()
         {
@@ -100,12 +101,13 @@ public sealed class DiscoveryTests
         Assert.DoesNotContain("failed to", log.Text);
     }
 
+    /// <summary>A zero or huge duration disables keepalive instead.</summary>
     [Theory]
     [InlineData("2s", "6s", 10, 6)]
     [InlineData("30s", "1ms", 30, 1)]
     [InlineData("0s", "0s", -0.001, -0.001)]
     [InlineData("2500000h", "2500000h", -0.001, -0.001)]
-    public void Short_discovery_keepalive_durations_are_raised_to_a_minimum_and_zero_or_huge_ones_disable_keepalive(
+    public void Short_discovery_keepalive_durations_are_raised_to_a_minimum(
         string time, string timeout,
         double delay, double limit) =>
         Assert.Equal((TimeSpan.FromSeconds(delay), TimeSpan.FromSeconds(limit)),

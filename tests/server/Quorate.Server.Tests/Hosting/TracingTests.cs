@@ -57,7 +57,7 @@ public sealed class TracingTests : IDisposable
     }
 
     [Fact]
-    public async Task The_debug_log_records_each_request_but_omits_passwords_and_the_values_of_keys()
+    public async Task The_debug_log_records_each_request_without_passwords_or_stored_values()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         await using RunningServer server =

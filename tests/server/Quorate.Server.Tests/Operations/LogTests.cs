@@ -33,7 +33,7 @@ public sealed class LogTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void After_another_program_truncates_the_log_file_the_next_line_is_written_at_its_start(bool isRotated)
+    public void Logging_continues_at_the_start_of_the_log_file_after_another_program_truncates_the_file(bool isRotated)
     {
         using ILogOutput output = isRotated ? new RotatingFileOutput(_path, LogRotation.Parse("{}"), TimeProvider.System)
             : new FileOutput(_path);

@@ -7,8 +7,9 @@ namespace Quorate.Server.Tests.Peers;
 
 public sealed class BoundProposalsTests
 {
+    /// <summary>The peer endpoint converts the Quorate-specific message type to one that Raft accepts.</summary>
     [Fact]
-    public async Task Raft_ignores_a_proposal_with_a_Quorate_specific_message_type_unless_the_peer_endpoint_has_converted_it()
+    public async Task Raft_ignores_a_Quorate_specific_proposal_message_that_bypasses_the_peer_endpoint()
     {
         var cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

@@ -49,14 +49,14 @@ public sealed class LinuxFileTests : IDisposable
     }
 
     [Fact]
-    public void With_a_limit_on_virtual_memory_the_database_reserves_only_a_small_part_of_it_for_its_memory_map()
+    public void The_memory_map_of_the_database_takes_only_a_small_part_of_a_limited_address_space()
     {
         using var database = BoltDatabase.Open(s_files, _directory["db"], new BoltOptions { AddressSpaceLeft = () => 11L << 30 });
         Assert.InRange(database.MapSize, 1L << 30, 3L << 30);
     }
 
     [Fact]
-    public void When_the_database_grows_its_old_memory_map_is_released_after_the_last_read_transaction_on_it_ends()
+    public void A_growing_database_releases_an_old_memory_map_once_no_read_transaction_uses_the_map()
     {
         string path = _directory["db"];
         using var database = BoltDatabase.Open(s_files, path, new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });

@@ -9,8 +9,9 @@ public sealed class WalCrashTests
 {
     private const string Directory = "/data/member/wal";
 
+    /// <summary>The recovered records must also be a prefix of the written records.</summary>
     [Fact]
-    public void After_a_crash_the_WAL_is_a_prefix_of_the_written_records_that_includes_all_synced_ones()
+    public void The_WAL_keeps_all_synced_records_after_a_crash()
     {
         for (int seed = 1; seed <= 60; seed++)
         {

@@ -70,8 +70,9 @@ public sealed class LimitServiceTests : IAsyncLifetime
         Assert.DoesNotContain("quorate_limit_", _server.Metrics.ToString());
     }
 
+    /// <summary>Values that were written before the limit was set count too.</summary>
     [Fact]
-    public void A_prefix_size_limit_counts_earlier_writes_at_once_and_stops_counting_old_values_once_they_are_compacted()
+    public void A_prefix_size_limit_counts_overwritten_values_until_they_are_compacted()
     {
         var put = new PutRequest { Key = Bytes("/a/k"), Value = Bytes(new string('v', 932)) };
         _server.Keys.Put(put);
@@ -83,8 +84,9 @@ public sealed class LimitServiceTests : IAsyncLifetime
         _server.Keys.Put(put);
     }
 
+    /// <summary>Also checks that auth tokens stay valid when the same limits are set again.</summary>
     [Fact]
-    public void LimitSet_replaces_duplicate_entries_for_a_limit_and_setting_the_same_limits_again_keeps_auth_tokens_valid()
+    public void LimitSet_replaces_duplicate_entries_for_a_limit()
     {
         // A tenant limit is stored in the name of a role. Create two roles for the same limit, as if a change of that limit had
         // been interrupted.
@@ -101,8 +103,9 @@ public sealed class LimitServiceTests : IAsyncLifetime
             _auth.RoleList(new AuthRoleListRequest(), root).Roles);
     }
 
+    /// <summary>Also checks that other users can list only the limits that apply to them.</summary>
     [Fact]
-    public void Only_root_can_change_limits_and_a_user_can_see_only_its_own_limits()
+    public void Only_root_can_change_limits()
     {
         _limits.LimitSet(Request((Kind.Keys, "/a/", 1), (Kind.Keys, "/", 2), (Kind.Leases, "a", 3), (Kind.Leases, "root", 4)));
         Enable();
@@ -131,8 +134,9 @@ public sealed class LimitServiceTests : IAsyncLifetime
             Failure(() => new Lease.LeaseClient(_server.Channel).LeaseGrant(new LeaseGrantRequest { TTL = 60 }, LogIn("a"))));
     }
 
+    /// <summary>Streams that were opened before the limit was set count too.</summary>
     [Fact]
-    public async Task The_watcher_limit_counts_watchers_on_all_streams_including_those_opened_before_the_limit_was_set()
+    public async Task The_watcher_limit_of_a_user_counts_the_watchers_on_all_streams_of_that_user()
     {
         const string Text = "etcdserver: limit exceeded: user \"a\" is limited to 2 watchers";
         var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("/a/k") } };
