@@ -32,9 +32,10 @@ public sealed class DistributedLockContractTests : MemberTests
         ], call => Assert.Throws<ArgumentOutOfRangeException>("timeout", call));
     }
 
+    /// <summary>Also checks that a free lock is acquired even with a very short timeout.</summary>
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task A_free_lock_is_acquired_with_any_timeout_and_releasing_it_does_not_cancel_HandleLostToken(string kind)
+    public async Task Releasing_a_lock_does_not_cancel_HandleLostToken(string kind)
     {
         IDistributedSynchronizationHandle? held = await TryAcquireAsync(Etcd, kind, s_shortest);
         Assert.NotNull(held);
@@ -55,7 +56,7 @@ public sealed class DistributedLockContractTests : MemberTests
     }
 
     [Fact]
-    public async Task TryAcquire_throws_on_timeout_instead_of_returning_null_if_the_cluster_did_not_answer()
+    public async Task TryAcquire_throws_instead_of_returning_null_if_the_cluster_does_not_answer_in_time()
     {
         await using IDistributedSynchronizationHandle? held = await TryAcquireAsync(Etcd, "lock", TimeSpan.Zero);
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);

@@ -52,7 +52,7 @@ public sealed class KeyTests : MemberTests
     }
 
     [Fact]
-    public async Task A_range_request_honours_the_sort_limit_and_keys_only_options()
+    public async Task A_range_request_honours_the_options_SortBy_Descending_Limit_and_KeysOnly()
     {
         await Etcd.PutAsync("r/1", "c");
         await Etcd.PutAsync("r/2", "b");

@@ -86,8 +86,9 @@ public sealed class LeaseKeeperTests
         Assert.True(session.IsLost);
     }
 
+    /// <summary>The resumed session still holds its lock.</summary>
     [Fact]
-    public async Task After_Abandon_another_client_can_resume_the_session_by_its_lease_id_and_keeps_its_lock()
+    public async Task Another_client_can_resume_an_abandoned_session_by_its_lease_id()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient one = member.Connect(), other = member.Connect();

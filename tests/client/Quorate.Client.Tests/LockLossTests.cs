@@ -111,7 +111,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task Disposing_a_session_releases_its_locks_even_if_callbacks_on_its_Lost_token_throw_or_block()
+    public async Task Disposing_a_session_releases_its_locks_even_if_callbacks_on_the_Lost_token_throw_or_block()
     {
         using var log = new RecordingLogs();
         await using var client = new EtcdClient(Etcd.Options with { LoggerFactory = log });
@@ -128,10 +128,11 @@ public sealed class LockLossTests : MemberTests
         await Eventually.HoldsAsync(() => log.Lines.Any(line => line.StartsWith("Error: A callback", StringComparison.Ordinal)));
     }
 
+    /// <summary>Covers both the leader and a waiting candidate.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Both_the_leader_and_a_waiting_candidate_rejoin_the_election_when_their_keys_are_removed(bool revokes)
+    public async Task Election_candidates_campaign_again_when_their_keys_are_removed(bool revokes)
     {
         Channel<CancellationToken> terms = Channel.CreateUnbounded<CancellationToken>();
         using var stop = new CancellationTokenSource();
@@ -180,8 +181,9 @@ public sealed class LockLossTests : MemberTests
             new Protocol.Maintenance.MaintenanceClient(calls).AlarmAsync(request, options), isRead: false);
     }
 
+    /// <summary>Also checks that a user without any permission on the keys of an election cannot campaign.</summary>
     [Fact]
-    public async Task A_user_with_only_write_permission_can_call_RegisterAsync_but_cannot_campaign_in_an_election()
+    public async Task RegisterAsync_needs_only_write_permission()
     {
         await Etcd.AddUserAsync("root", "secret");
         await Etcd.AddRoleAsync("root");
@@ -251,8 +253,9 @@ public sealed class LockLossTests : MemberTests
         await Eventually.HoldsAsync(async () => (await Etcd.GetAsync("me"))?.ValueText == "mine");
     }
 
+    /// <summary>The older registration writes the key again after the newer one is disposed.</summary>
     [Fact]
-    public async Task If_two_EtcdRegistrations_have_the_same_key_the_first_rewrites_it_only_after_the_second_is_disposed()
+    public async Task An_EtcdRegistration_does_not_overwrite_a_newer_registration_of_the_same_key()
     {
         await using EtcdRegistration first = await Etcd.RegisterAsync("service/me", "first", s_ttl);
         await (await Etcd.RegisterAsync("service/me", "second", s_ttl)).DisposeAsync();

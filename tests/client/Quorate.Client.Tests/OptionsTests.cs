@@ -7,7 +7,7 @@ namespace Quorate.Client.Tests;
 public sealed class OptionsTests
 {
     [Fact]
-    public async Task Options_bound_from_configuration_do_not_get_the_default_endpoint_added()
+    public async Task Endpoints_from_configuration_replace_the_default_endpoint()
     {
         IConfigurationRoot configuration = new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
         {
@@ -26,8 +26,9 @@ public sealed class OptionsTests
         Assert.Equal(["http://127.0.0.1:2379"], usual.Options.Endpoints);
     }
 
+    /// <summary>An empty list of endpoints is rejected.</summary>
     [Fact]
-    public async Task Unset_endpoints_use_the_default_and_an_empty_list_is_rejected()
+    public async Task A_client_uses_the_default_endpoint_if_the_Endpoints_option_is_not_set()
     {
         await using var client = new EtcdClient(new EtcdClientOptions());
         Assert.Equal(["http://127.0.0.1:2379"], client.Options.Endpoints);
@@ -59,8 +60,9 @@ public sealed class OptionsTests
     public void An_invalid_connection_string_is_rejected_with_the_reason(string text, string reason) =>
         Assert.Contains(reason, Assert.Throws<ArgumentException>(() => EtcdClientOptions.Parse(text)).Message);
 
+    /// <summary>Also checks that a connect timeout of zero is rejected.</summary>
     [Fact]
-    public async Task Infinite_timeouts_are_accepted_and_a_zero_connect_timeout_is_rejected()
+    public async Task A_client_accepts_infinite_timeouts()
     {
         await using TestMember member = await TestMember.StartAsync();
         foreach (TimeSpan time in (TimeSpan[])[Timeout.InfiniteTimeSpan, TimeSpan.MaxValue])
@@ -87,7 +89,7 @@ public sealed class OptionsTests
         (await new EndpointResolver(new EtcdClientOptions()).ResolveAsync([endpoint], default))[0].Uri.ToString());
 
     [Fact]
-    public async Task Credentials_in_an_endpoint_URL_are_used_and_removed_from_the_URL()
+    public async Task A_client_moves_credentials_from_an_endpoint_URL_to_its_User_and_Password_options()
     {
         await using var client = new EtcdClient("http://app:p%40ss@127.0.0.1:1", "http://127.0.0.1:2");
         Assert.Equal(("app", "p@ss"), (client.Options.User, client.Options.Password));

@@ -11,7 +11,7 @@ public sealed class OutageTests
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
     [Fact]
-    public async Task A_service_registration_and_an_election_leader_recover_after_their_leases_expire()
+    public async Task Service_registrations_and_elections_recover_after_their_leases_expire()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);

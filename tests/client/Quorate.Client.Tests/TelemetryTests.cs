@@ -82,7 +82,7 @@ public sealed class TelemetryTests
 
     [Fact]
     [NotUnderWine]
-    public async Task A_client_from_dependency_injection_uses_the_registered_logger_and_supports_health_checks()
+    public async Task A_client_from_dependency_injection_supports_logging_and_health_checks()
     {
         await using TestMember member = await TestMember.StartAsync();
         var log = new Log();

@@ -159,7 +159,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task With_the_WaitsForMember_option_a_watch_keeps_connecting_beyond_the_call_timeout()
+    public async Task A_watch_keeps_connecting_beyond_the_call_timeout_if_WaitsForMember_is_set()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);

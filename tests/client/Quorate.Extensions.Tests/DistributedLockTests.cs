@@ -19,8 +19,9 @@ public sealed class DistributedLockTests : IAsyncLifetime
 
     public ValueTask DisposeAsync() => _etcd.DisposeAsync();
 
+    /// <summary>Also checks that HandleLostToken is cancelled when the holder's lease is revoked.</summary>
     [Fact]
-    public async Task A_lock_is_exclusive_and_losing_its_lease_cancels_HandleLostToken()
+    public async Task A_lock_has_only_one_holder_at_a_time()
     {
         IDistributedLock first = ((IDistributedLockProvider)_provider).CreateLock("a"), same = _provider.CreateLock("a");
         Assert.Equal("a", first.Name);
@@ -57,7 +58,7 @@ public sealed class DistributedLockTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Readers_share_a_lock_and_writers_do_not()
+    public async Task A_reader_writer_lock_admits_either_many_readers_or_one_writer()
     {
         EtcdDistributedReaderWriterLock shared = _provider.CreateReaderWriterLock("book");
         EtcdDistributedSynchronizationHandle one = await shared.AcquireReadLockAsync(), two = await shared.AcquireReadLockAsync();

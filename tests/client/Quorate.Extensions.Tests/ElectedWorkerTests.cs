@@ -19,7 +19,7 @@ public sealed class ElectedWorkerTests
     private readonly RecordingLogs _logs = new();
 
     [Fact]
-    public async Task A_timeout_in_the_elected_worker_is_logged_and_another_host_becomes_the_leader()
+    public async Task Another_host_becomes_the_leader_when_the_elected_worker_throws_TaskCanceledException()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         using Candidate first = await StartAsync(etcd);
@@ -56,8 +56,9 @@ public sealed class ElectedWorkerTests
         Assert.Equal(worker.Leadership.Revision, (await etcd.Client.GetLeaderAsync("jobs"))?.CreateRevision);
     }
 
+    /// <summary>The host campaigns again even though its old worker ignores the request to stop.</summary>
     [Fact]
-    public async Task If_a_worker_keeps_running_after_losing_leadership_its_writes_are_rejected_and_its_host_campaigns_again()
+    public async Task The_writes_of_a_worker_are_rejected_after_it_loses_leadership()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         using Candidate host = await StartAsync(etcd);
@@ -99,7 +100,7 @@ public sealed class ElectedWorkerTests
     }
 
     [Fact]
-    public async Task A_host_whose_campaign_is_denied_by_auth_logs_a_warning_and_retries_until_it_succeeds()
+    public async Task A_host_retries_its_election_campaign_after_an_auth_error()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         await etcd.Client.AddUserAsync("root", "secret");

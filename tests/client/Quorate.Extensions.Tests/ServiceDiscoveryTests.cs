@@ -40,7 +40,7 @@ public sealed class ServiceDiscoveryTests
     [InlineData(null)]
     [InlineData("https")]
     [InlineData("http")]
-    public async Task Service_names_and_URL_schemes_resolve_the_same_from_etcd_as_from_dotnet_configuration(string? onlyScheme)
+    public async Task Service_discovery_resolves_the_same_endpoints_from_etcd_as_from_IConfiguration(string? onlyScheme)
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         IConfiguration configuration = new ConfigurationBuilder().AddInMemoryCollection().Build();
@@ -90,7 +90,7 @@ public sealed class ServiceDiscoveryTests
     }
 
     [Fact]
-    public async Task YARP_reads_its_routes_from_etcd_and_finds_destinations_by_service_discovery()
+    public async Task YARP_forwards_requests_using_routes_and_service_addresses_stored_in_etcd()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         WebApplicationBuilder behind = WebApplication.CreateSlimBuilder();

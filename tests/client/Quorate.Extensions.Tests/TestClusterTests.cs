@@ -50,7 +50,7 @@ public sealed class TestClusterTests
     }
 
     [Fact]
-    public async Task The_clock_of_a_test_cluster_can_be_advanced_with_auth_enabled_and_during_an_outage()
+    public async Task The_clock_of_a_test_cluster_can_be_advanced_even_if_the_cluster_requires_auth_or_is_down()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         await etcd.Client.AddUserAsync("root", "secret");

@@ -7,8 +7,9 @@ namespace Quorate.Orleans.Clustering.Tests;
 /// <summary>Tests selecting etcd as the Orleans provider through the ProviderType configuration setting.</summary>
 public sealed class ProviderTypeTests
 {
+    /// <summary>Covers the providers for silo clustering, client clustering and reminders.</summary>
     [Fact]
-    public async Task Silo_clustering_reminders_and_the_Orleans_client_each_read_their_own_etcd_configuration_section()
+    public async Task Each_Orleans_provider_reads_its_own_etcd_configuration_section()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         HostApplicationBuilder server = Builder($"ConnectionStrings:main={etcd.Endpoints[0]}",

@@ -40,23 +40,24 @@ public sealed class ClusterVerdictTests
         string members, bool hasLeader, string? command) =>
         Assert.Equal(command, new ClusterVerdict([.. members.Select(Member)], hasLeader).Concerns[0].Command);
 
+    /// <summary>A name is unsafe if it is ambiguous or has a special meaning on a command line.</summary>
     [Theory]
     [InlineData("m1")]
     [InlineData("a1")]
     [InlineData("x; reboot")]
     [InlineData("--help")]
-    public void A_suggested_etcdctl_command_uses_the_member_id_if_the_name_is_ambiguous_or_unsafe_in_a_shell(string name) =>
+    public void A_suggested_etcdctl_command_uses_the_member_id_if_the_member_name_is_unsafe(string name) =>
         Assert.Equal("etcdctl member replace a3",
             new ClusterVerdict([Member('R', 0), Member('R', 1), Member('D', 2) with { Name = name }], true).Concerns[0].Command);
 
+    /// <summary>Members whose quota is unknown are ignored.</summary>
     [Theory]
     [InlineData(100L, 100L, false)]
     [InlineData(100L, null, false)]
     [InlineData(-1L, -2L, false)]
     [InlineData(100L, 200L, true)]
     [InlineData(100L, -1L, true)]
-    public void A_cluster_diagnosis_reports_different_backend_quotas_and_ignores_members_whose_quota_is_unknown(
-        long first, long? second, bool differ)
+    public void A_cluster_diagnosis_warns_if_members_have_different_backend_quotas(long first, long? second, bool differ)
     {
         MemberObservation[] members =
             [Member('R', 0), Member('R', 1) with { Quota = first }, Member('R', 2) with { Quota = second }];

@@ -161,7 +161,7 @@ public sealed class GoldenBytesTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void A_message_is_encoded_to_and_decoded_from_the_same_bytes_as_in_etcd(string name, string bytes)
+    public void A_message_has_the_same_wire_encoding_as_in_etcd(string name, string bytes)
     {
         IMessage message = s_cases[name].Message;
         Assert.Equal(bytes, Convert.ToHexStringLower(message.ToByteArray()));

@@ -6,7 +6,7 @@ namespace Quorate.Protocol.Tests;
 public sealed class VarintTests
 {
     [Fact]
-    public void Varints_of_every_length_are_encoded_like_the_protobuf_library_and_decoded_again()
+    public void Varints_of_every_length_have_the_same_encoding_as_in_the_protobuf_library()
     {
         foreach (ulong value in Enumerable.Range(0, 64).SelectMany(bit => new[] { 1UL << bit, (1UL << bit) - 1 }))
         {

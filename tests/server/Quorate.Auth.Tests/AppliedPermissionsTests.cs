@@ -47,7 +47,7 @@ public sealed class AppliedPermissionsTests
     }
 
     [Fact]
-    public void Revoking_a_lease_that_has_keys_requires_authentication_unless_anonymous_revocation_is_enabled()
+    public void Revoking_a_lease_that_has_keys_requires_authentication_by_default()
     {
         var revoke = new InternalRaftRequest
         {

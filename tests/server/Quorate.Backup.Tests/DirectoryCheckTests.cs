@@ -24,8 +24,9 @@ public sealed class DirectoryCheckTests : IDisposable
 
     public void Dispose() => Directory.Delete(_path, recursive: true);
 
+    /// <summary>The WAL and the database list the same members in this test.</summary>
     [Fact]
-    public void If_the_WAL_and_the_database_list_the_same_members_etcd_3_6_needs_the_snap_file_but_3_7_does_not()
+    public void The_directory_check_requires_a_snap_file_for_etcd_3_6_but_not_for_3_7()
     {
         DirectoryReport report = DirectoryReader.Read(_path, "", TimeSpan.Zero);
 
@@ -35,7 +36,7 @@ public sealed class DirectoryCheckTests : IDisposable
     }
 
     [Fact]
-    public void Without_a_snap_file_the_directory_check_fails_if_the_WAL_and_the_database_list_different_members()
+    public void The_directory_check_requires_a_snap_file_if_the_WAL_and_the_database_disagree_on_members()
     {
         using (Backend backend = OpenDatabase())
         {

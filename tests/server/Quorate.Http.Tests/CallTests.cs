@@ -88,7 +88,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task When_a_client_cancels_thousands_of_pending_calls_every_handler_is_cancelled()
+    public async Task Every_handler_is_cancelled_when_a_client_cancels_thousands_of_pending_calls()
     {
         const uint End = 5000;
         await BeginAsync();
@@ -108,7 +108,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task Large_requests_wait_in_the_FairScheduler_and_do_not_reach_their_handler_if_cancelled_meanwhile()
+    public async Task A_large_request_never_reaches_its_handler_if_it_is_cancelled_in_the_scheduler_queue()
     {
         var scheduler = new FairScheduler(maxThreads: 0, TimeProvider.System);
         Accounts = new Accounts(scheduler, Accounts.Budget);
@@ -134,7 +134,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task Request_data_that_no_handler_reads_does_not_exhaust_the_flow_control_window_of_the_connection()
+    public async Task Unread_request_bodies_do_not_exhaust_the_flow_control_window_of_the_connection()
     {
         const int Piece = 16_384;
         byte[] message = Message(new PutRequest { Value = ByteString.CopyFrom(new byte[Piece - 8]) });
@@ -183,7 +183,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_stream_whose_response_the_client_does_not_read_is_reset_at_the_deadline_of_the_call()
+    public async Task The_server_resets_a_stream_at_its_deadline_if_the_client_does_not_read_the_response()
     {
         await BeginAsync(window: 10);
 

@@ -10,8 +10,9 @@ namespace Quorate.Mvcc.Tests;
 /// </summary>
 public sealed class BumpedStoreTests
 {
+    /// <summary>The hashes are compared before and after each of several compactions.</summary>
     [Fact]
-    public void HashKV_after_a_revision_bump_matches_etcd_before_and_after_each_compaction()
+    public void HashKV_returns_the_same_hashes_as_etcd_after_a_revision_bump()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         store.Put("a", "1");

@@ -8,7 +8,7 @@ namespace Quorate.Mvcc.Tests;
 public sealed class CompactionStepTests
 {
     [Fact]
-    public void Overlapping_compactions_are_queued_and_give_the_same_result_as_sequential_ones()
+    public void Overlapping_compactions_give_the_same_result_as_sequential_compactions()
     {
         using TestStore sequential = Filled(), overlapping = Filled();
         List<Task> physical = [];
@@ -32,8 +32,9 @@ public sealed class CompactionStepTests
         Assert.Equal(Rows(sequential), Rows(overlapping));
     }
 
+    /// <summary>Also checks that the step closes its read transaction.</summary>
     [Fact]
-    public void A_compaction_step_reads_only_a_few_revisions_if_values_are_large_and_closes_its_read_transaction()
+    public void A_compaction_step_reads_only_a_few_revisions_if_values_are_large()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int count = 0; count < 5; count++)

@@ -27,8 +27,9 @@ public sealed class SlowReadTests : IDisposable
 
     public void Dispose() => _store.Dispose();
 
+    /// <summary>Copying the response lets the server end the read transaction.</summary>
     [Fact]
-    public void A_range_response_that_its_client_stops_reading_is_copied_to_memory_after_two_seconds_to_end_its_read_transaction()
+    public void A_range_response_is_copied_to_memory_when_its_client_stops_reading_for_two_seconds()
     {
         SlowReads reads = Reads(memory: Keys * Length * 2);
         using RangeResult result = Range();
@@ -86,8 +87,9 @@ public sealed class SlowReadTests : IDisposable
         Assert.Empty(result.Rows);
     }
 
+    /// <summary>A finished response frees its part of the budget for the next response.</summary>
     [Fact]
-    public void Range_responses_buffered_for_slow_clients_share_one_memory_budget_and_release_it_when_done()
+    public void Range_responses_buffered_for_slow_clients_share_one_memory_budget()
     {
         SlowReads reads = Reads(memory: Keys * Length * 3 / 2);
         using RangeResult first = Range(), second = Range();

@@ -28,11 +28,11 @@ public sealed class ReadOrderTests : IAsyncLifetime
         _cache.Dispose();
     }
 
+    /// <summary>A read is stale if its revision is older than the revision of an earlier write through the proxy.</summary>
     [Theory]
     [InlineData(true, 10)]
     [InlineData(false, 5)]
-    public async Task With_serializable_ordering_a_read_is_retried_until_its_revision_is_at_least_that_of_an_earlier_write(
-        bool isOrdered, long read)
+    public async Task The_proxy_retries_a_stale_read_if_serializable_ordering_is_enabled(bool isOrdered, long read)
     {
         KvProxy proxy = Start(isOrdered, 9, 5, 8, 10);
 
@@ -42,7 +42,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_cached_response_is_no_longer_used_once_the_proxy_has_returned_a_newer_revision_for_any_key()
+    public async Task The_proxy_stops_using_a_cached_response_after_it_returns_a_newer_revision_for_any_key()
     {
         KvProxy proxy = Start(isOrdered: true, 5, 9, 9);
         var revisions = new List<long>();
@@ -57,7 +57,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_proxy_retries_a_transaction_that_returns_a_stale_revision_only_if_the_transaction_is_read_only()
+    public async Task The_proxy_retries_a_transaction_with_a_stale_response_only_if_the_transaction_is_read_only()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5, 9, 4);
         var reading = new TxnRequest { Success = { new RequestOp { RequestRange = Read("a") } } };
@@ -69,8 +69,9 @@ public sealed class ReadOrderTests : IAsyncLifetime
         Assert.Equal(4, (await proxy.Txn(writing, new PlainCall())).Header.Revision);
     }
 
+    /// <summary>With serializable ordering, a revision is stale if an earlier read returned a newer one.</summary>
     [Fact]
-    public async Task With_serializable_ordering_a_read_fails_if_every_retry_returns_an_older_revision_than_an_earlier_read()
+    public async Task The_proxy_fails_a_read_if_every_retry_returns_a_stale_revision()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5);
         await proxy.Range(Read("a"), new PlainCall());
@@ -80,8 +81,9 @@ public sealed class ReadOrderTests : IAsyncLifetime
         Assert.Equal(StatusCode.Unavailable, error.StatusCode);
     }
 
+    /// <summary>Also checks that a later read does not return an older revision than the RangeStream call did.</summary>
     [Fact]
-    public async Task The_proxy_forwards_RangeStream_as_linearizable_and_later_reads_never_return_an_older_revision()
+    public async Task The_proxy_forwards_RangeStream_as_a_linearizable_read()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5, 9);
 

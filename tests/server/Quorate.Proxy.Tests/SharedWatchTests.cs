@@ -51,7 +51,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task When_the_only_watcher_of_a_shared_watch_falls_behind_the_proxy_replaces_that_watch_with_an_unshared_one()
+    public async Task The_proxy_replaces_a_shared_watch_with_an_unshared_one_when_its_only_watcher_falls_behind()
     {
         MemberStream shared = await JoinAsync(id: 1);
         await shared.Responses.WriteAsync(Change(3, LargeValue));
@@ -71,8 +71,9 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await AcceptAsync(startRevision: 7);
     }
 
+    /// <summary>The watcher is created between the progress request and the member's response.</summary>
     [Fact]
-    public async Task A_progress_response_is_withheld_if_a_watcher_created_after_the_progress_request_is_still_behind()
+    public async Task The_proxy_withholds_a_progress_response_if_a_new_watcher_is_still_catching_up()
     {
         MemberStream shared = await JoinAsync(id: 1);
         await ExpectProgressAsync(shared);
@@ -89,11 +90,11 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await ExpectChangeAsync(1);
     }
 
+    /// <summary>Also checks that the proxy still answers progress requests afterwards.</summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task When_the_member_refuses_a_watch_the_proxy_frees_the_watch_id_and_still_answers_progress_requests(
-        long nextId)
+    public async Task The_proxy_frees_the_watch_id_when_the_member_refuses_to_create_a_watch(long nextId)
     {
         Create(id: 1, startRevision: 0);
         MemberStream refusing = await _member.Streams.Reader.ReadAsync(_ending.Token);
@@ -104,11 +105,11 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await ExpectProgressAsync(await JoinAsync(nextId));
     }
 
+    /// <summary>Also checks that the proxy still answers progress requests afterwards.</summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task When_the_member_cancels_a_running_watch_the_proxy_frees_the_watch_id_and_still_answers_progress_requests(
-        long nextId)
+    public async Task The_proxy_frees_the_watch_id_when_the_member_cancels_a_running_watch(long nextId)
     {
         await CancelAtMemberAsync(new WatchResponse { Header = new(), Canceled = true, CancelReason = "permission denied" });
         Assert.True(await NextAsync() is { WatchId: 1, Created: false, Canceled: true, CancelReason: "permission denied" });
@@ -118,7 +119,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
 
     /// <summary>An etcd server also keeps the id of such a watch reserved (spec 02 §7.4).</summary>
     [Fact]
-    public async Task The_id_of_a_watch_that_was_ended_by_a_compaction_stays_reserved_until_the_client_cancels_the_watch()
+    public async Task The_id_of_a_compacted_watch_stays_reserved_until_the_client_cancels_the_watch()
     {
         await CancelAtMemberAsync(new WatchResponse { Header = new(), Canceled = true, CompactRevision = 9 });
         Assert.True(await NextAsync() is { WatchId: 1, Canceled: true, CompactRevision: 9 });
@@ -131,7 +132,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task After_a_malformed_response_on_a_shared_watch_the_proxy_moves_the_watcher_to_an_unshared_watch()
+    public async Task The_proxy_moves_a_watcher_from_a_shared_to_an_unshared_watch_after_a_malformed_response()
     {
         MemberStream shared = await JoinAsync(id: 1);
         await shared.Responses.WriteAsync(new WatchResponse { Header = null });
@@ -143,7 +144,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task After_a_malformed_response_on_an_unshared_watch_the_proxy_cancels_the_watcher_with_a_reason()
+    public async Task The_proxy_cancels_the_watcher_of_an_unshared_watch_after_a_malformed_response()
     {
         Create(id: 1, startRevision: 1);
         MemberStream own = await AcceptAsync(startRevision: 1);

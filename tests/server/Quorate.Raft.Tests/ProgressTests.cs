@@ -35,8 +35,9 @@ public sealed class ProgressTests
         Assert.True(progress.Match < progress.Next);
     }
 
+    /// <summary>Probing resumes after the follower's match index, or after the index of a delivered snapshot.</summary>
     [Fact]
-    public void Probing_a_follower_starts_after_its_match_index_or_after_the_index_of_a_delivered_snapshot()
+    public void Probing_resumes_after_the_last_index_that_the_follower_is_known_to_have()
     {
         Progress replicate = Replicate(1, 5);
         replicate.BecomeProbe();

@@ -15,9 +15,10 @@ public sealed partial class SameOutput
     /// </summary>
     private static readonly string[] s_files = ["cluster", "keys", "txn", "lease", "watch-lock-check", "flags", "auth"];
 
+    /// <summary>Quorate's etcdctl runs against both a Go etcd server and a Quorate server.</summary>
     [Fact]
     [Interop]
-    public async Task Quorates_etcdctl_prints_the_same_as_the_Go_etcdctl_against_both_Go_etcd_and_Quorate()
+    public async Task Quorates_etcdctl_prints_the_same_output_as_the_Go_etcdctl()
     {
         string goServer = Programs.Go("3.5", "etcd"), goCtl = Programs.Go("3.5", "etcdctl");
         TypedLine[] lines = [.. s_files.SelectMany(name =>

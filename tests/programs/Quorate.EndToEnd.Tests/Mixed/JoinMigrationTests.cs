@@ -11,8 +11,9 @@ public sealed class JoinMigrationTests
 {
     private const string Version = "3.5";
 
+    /// <summary>Each time a Quorate member has joined, one Go member is removed.</summary>
     [Fact]
-    public async Task A_Go_etcd_cluster_is_migrated_by_starting_Quorate_members_with_the_join_flag_and_removing_the_Go_members()
+    public async Task A_Go_etcd_cluster_can_be_migrated_to_Quorate_with_the_join_flag()
     {
         using var certified = new CertifiedMembers();
         await using var cluster = new TestCluster();

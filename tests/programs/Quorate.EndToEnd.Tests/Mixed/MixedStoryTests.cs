@@ -14,11 +14,11 @@ public sealed partial class MixedStoryTests : IDisposable
 
     public void Dispose() => _certified.Dispose();
 
+    /// <summary>The cluster has Go etcd and Quorate members, and uses TLS and auth.</summary>
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task Both_etcdctl_implementations_can_add_and_remove_a_member_of_a_mixed_cluster_with_TLS_and_auth(
-        string version)
+    public async Task Both_etcdctl_implementations_can_add_and_remove_a_member_of_a_mixed_cluster(string version)
     {
         Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         string go = Programs.Go(version, "etcd");

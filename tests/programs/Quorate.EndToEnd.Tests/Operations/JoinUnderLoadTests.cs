@@ -39,7 +39,7 @@ public sealed class JoinUnderLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Each_member_in_turn_loses_its_disk_and_rejoins_with_the_same_command_line()
+    public async Task Each_member_can_rejoin_with_its_original_command_line_after_losing_its_disk()
     {
         await FoundAsync("m1", "m2", "m3");
         await using var load = new WriteLoad([.. Members], writers: 2);

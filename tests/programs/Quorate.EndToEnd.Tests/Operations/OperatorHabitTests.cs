@@ -16,8 +16,9 @@ public sealed class OperatorHabitTests
     private const int Io = 29;
     private const int Power = 30;
 
+    /// <summary>Also checks that the member ignores signals such as SIGUSR1 and never prints the discovery password.</summary>
     [Fact]
-    public async Task A_member_starts_with_the_kubeadm_flags_for_etcd_3_5_and_ignores_signals_such_as_SIGUSR1()
+    public async Task A_member_starts_with_the_flags_that_kubeadm_passes_to_etcd_3_5()
     {
         Host host = Host.Loopback();
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
@@ -78,7 +79,7 @@ public sealed class OperatorHabitTests
     /// <summary>A machine that was rolled back, for example to a VM snapshot, has lost entries that it acknowledged.</summary>
     [Fact]
     [Long]
-    public async Task A_member_with_a_rolled_back_data_directory_exits_and_logs_a_remedy()
+    public async Task A_member_exits_with_a_remedy_in_its_log_if_its_data_directory_was_rolled_back()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember set = cluster.Members[2];

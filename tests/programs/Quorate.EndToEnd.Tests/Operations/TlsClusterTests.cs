@@ -106,7 +106,7 @@ public sealed class TlsClusterTests : IDisposable
     [InlineData("TLS1.2", "", true)]
     [InlineData("TLS1.3", "", true)]
     [InlineData("TLS1.2", "next", false, Traits = [Needs.Key, Needs.Interop])]
-    public async Task A_member_logs_that_a_peer_rejected_its_certificate_when_the_common_name_is_not_allowed(
+    public async Task A_member_logs_the_failure_when_a_peer_rejects_the_common_name_of_its_certificate(
         string protocol, string version, bool isMutual)
     {
         await using var cluster = new TestCluster();

@@ -22,8 +22,9 @@ public sealed class RecoveryTests : IAsyncDisposable
         Directory.Delete(_folder, recursive: true);
     }
 
+    /// <summary>The commands restart the surviving members and replace the lost member.</summary>
     [Fact]
-    public async Task Recover_prints_commands_to_restart_the_survivors_and_replace_the_lost_member_if_a_majority_survives()
+    public async Task Recover_prints_commands_that_repair_the_cluster_if_a_majority_survives()
     {
         ClusterMember[] members = await StartAsync(3);
         await KillAllAsync();
@@ -34,7 +35,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recover_counts_a_wiped_member_as_lost_even_if_a_restart_has_recreated_its_data_directory()
+    public async Task Recover_counts_a_wiped_member_as_lost_even_if_a_restart_recreated_its_data_directory()
     {
         ClusterMember[] members = await StartAsync(3);
         await _cluster!.HealthyAsync();
@@ -50,8 +51,9 @@ public sealed class RecoveryTests : IAsyncDisposable
         Assert.Contains("could be lost", output, StringComparison.Ordinal);
     }
 
+    /// <summary>Also checks that a data directory with a space and an apostrophe in its path is quoted correctly.</summary>
     [Fact]
-    public async Task Recover_prints_a_working_start_command_if_the_client_URL_has_a_host_name_and_the_data_path_has_a_space()
+    public async Task Recover_prints_a_working_start_command_even_if_the_client_URL_has_a_host_name()
     {
         // The member will listen on all addresses, so the port must be free on all of them.
         var probe = System.Net.Sockets.TcpListener.Create(0);
@@ -100,8 +102,9 @@ public sealed class RecoveryTests : IAsyncDisposable
         await PrintedCommands.AssertVotersAsync([leader.Host, .. others[1..].Select(member => member.Host)], "k", "kept");
     }
 
+    /// <summary>Data that is already in the database is kept too.</summary>
     [Fact]
-    public async Task Recover_keeps_the_database_contents_and_the_WAL_entries_that_follow_a_corrupt_WAL_record()
+    public async Task Recover_keeps_the_WAL_entries_that_follow_a_corrupt_record()
     {
         ClusterMember member = (await StartAsync(1))[0];
         await member.Program!.StopAsync();
@@ -136,8 +139,9 @@ public sealed class RecoveryTests : IAsyncDisposable
         await Ctl.To(member).UntilAsync(found => found == "k\nkept\n", "get", "k");
     }
 
+    /// <summary>The removed member refuses to start with --force-new-cluster and suggests etcdutl recover instead.</summary>
     [Fact]
-    public async Task A_removed_member_refuses_to_start_with_force_new_cluster_but_can_be_recovered_with_etcdutl()
+    public async Task Recover_can_rebuild_a_cluster_from_the_data_directory_of_a_removed_member()
     {
         ClusterMember[] members = await StartAsync(2, "--strict-reconfig-check=false");
         using var connection = new Connection(members[1]);
@@ -155,8 +159,9 @@ public sealed class RecoveryTests : IAsyncDisposable
         await PrintedCommands.AssertVotersAsync([.. members.Select(member => member.Host)], "k", "kept");
     }
 
+    /// <summary>Members that were restored from the same data count as one cluster.</summary>
     [Fact]
-    public async Task Recover_treats_restored_members_as_one_cluster_only_if_they_were_restored_from_the_same_data()
+    public async Task Recover_rejects_members_that_were_restored_from_different_data()
     {
         ClusterMember[] members = await StartAsync(2);
         await Ctl.To(members[0]).RunAsync("snapshot", "save", $"{_folder}/same.db");

@@ -7,12 +7,12 @@ namespace Quorate.EndToEnd.Tests.Safety;
 [Long]
 public sealed class StrangerTests
 {
+    /// <summary>The cluster keeps accepting writes.</summary>
     [Theory]
     [InlineData(HttpStatusCode.Forbidden)]
     [InlineData(HttpStatusCode.Gone)]
     [InlineData(HttpStatusCode.OK)]
-    public async Task A_peer_URL_that_points_to_an_unrelated_web_server_is_reported_in_the_log_and_does_not_disturb_the_cluster(
-        HttpStatusCode status)
+    public async Task A_member_logs_a_peer_as_unhealthy_if_the_peer_URL_points_to_an_unrelated_web_server(HttpStatusCode status)
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string url = Host.Loopback().PeerUrl;

@@ -16,8 +16,9 @@ public sealed class TwoHistoriesTests
     /// </summary>
     private const string LongTimeout = "--command-timeout=60s";
 
+    /// <summary>The wiped member logs the commands that let it rejoin the cluster.</summary>
     [Fact]
-    public async Task A_wiped_initial_member_exits_when_its_old_cluster_contacts_it_and_logs_how_to_rejoin()
+    public async Task A_wiped_initial_member_exits_when_its_old_cluster_contacts_it()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember founder = cluster.Members[0];
@@ -60,8 +61,9 @@ public sealed class TwoHistoriesTests
         await Ctl.To(founder).RunAsync("put", "key", "value");
     }
 
+    /// <summary>Both the old member and the new cluster keep their own data.</summary>
     [Fact]
-    public async Task A_member_with_old_data_and_a_new_cluster_of_its_two_wiped_peers_reject_each_other_and_keep_their_data()
+    public async Task A_member_with_old_data_cannot_join_the_new_cluster_that_its_wiped_peers_have_formed()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember survivor = cluster.Members[2];
@@ -120,7 +122,7 @@ public sealed class TwoHistoriesTests
     /// they would form a quorum and serve the old data alongside the recovered cluster.
     /// </summary>
     [Fact]
-    public async Task Members_dropped_by_force_new_cluster_exit_when_they_return_even_if_the_flag_was_used_twice()
+    public async Task Members_dropped_by_force_new_cluster_exit_even_if_the_flag_was_used_twice()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
@@ -146,8 +148,7 @@ public sealed class TwoHistoriesTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Members_dropped_by_force_new_cluster_exit_even_if_the_survivor_was_replaced_or_had_no_history_ID_file(
-        bool isReplaced)
+    public async Task Members_dropped_by_force_new_cluster_exit_even_if_the_survivor_has_lost_files(bool isReplaced)
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember first = cluster.Members[0];

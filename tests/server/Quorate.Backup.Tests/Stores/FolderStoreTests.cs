@@ -56,11 +56,12 @@ public sealed class FolderStoreTests : IDisposable
         Assert.Equal(["lock"], Directory.GetFileSystemEntries(Folder).Select(Path.GetFileName));
     }
 
+    /// <summary>Also checks that the backup folder is used again after it is remounted.</summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
     [NotOnWindows]
-    public void An_unmounted_backup_folder_is_not_recreated_and_is_used_again_after_it_is_remounted(bool leavesMountPoint)
+    public void A_folder_store_does_not_recreate_an_unmounted_backup_folder(bool leavesMountPoint)
     {
         using var store = new FolderStore(Folder);
         using IDisposable claim = store.Claim();
@@ -90,7 +91,7 @@ public sealed class FolderStoreTests : IDisposable
     }
 
     [Fact]
-    public void Reading_a_missing_folder_is_an_error_and_does_not_create_it()
+    public void Reading_a_missing_backup_folder_fails_without_creating_the_folder()
     {
         using IBackupStore store = new StoreOptions(Folder).Open();
         Assert.Equal($"{Folder}: no such directory", Assert.Throws<IOException>(() => store.List("")).Message);

@@ -16,8 +16,9 @@ public sealed class UndoFromBackupTests : IDisposable
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
+    /// <summary>Changes made after the deletion are kept.</summary>
     [Fact]
-    public async Task Undo_finds_a_compacted_deletion_in_the_backup_and_reverts_it_but_keeps_later_changes()
+    public async Task Undo_uses_the_backup_to_revert_a_deletion_that_the_cluster_has_compacted()
     {
         await using var member = await BackedUpMember.StartAsync();
         await BackUpMistakeAsync(member);
@@ -38,7 +39,7 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     [Fact]
-    public async Task Undo_restores_keys_to_a_given_time_even_if_the_cluster_compacts_while_the_command_is_running()
+    public async Task Undo_from_a_backup_succeeds_even_if_the_cluster_compacts_during_the_command()
     {
         await using var member = await BackedUpMember.StartAsync();
         string good = Moments.Text(await BackUpMistakeAsync(member));
@@ -56,8 +57,9 @@ public sealed class UndoFromBackupTests : IDisposable
         Assert.Equal("/p/a=1@7 /p/b=2 /q=later", await etcd.StateAsync());
     }
 
+    /// <summary>With --other-cluster, undo skips keys that had a lease.</summary>
     [Fact]
-    public async Task Undo_from_a_backup_of_another_cluster_requires_the_other_cluster_flag_and_skips_keys_that_had_a_lease()
+    public async Task Undo_accepts_a_backup_of_another_cluster_only_with_the_other_cluster_flag()
     {
         await using var member = await BackedUpMember.StartAsync();
         await BackUpMistakeAsync(member);

@@ -7,8 +7,9 @@ public sealed class UndoLeaseTests
 {
     private static readonly TimeSpan s_hour = TimeSpan.FromHours(1);
 
+    /// <summary>A key whose lease no longer exists is skipped.</summary>
     [Fact]
-    public async Task Undo_reattaches_a_recreated_key_to_its_lease_and_skips_the_key_if_the_lease_no_longer_exists()
+    public async Task Undo_reattaches_a_recreated_key_to_its_original_lease()
     {
         await using UndoCluster etcd = await StartAsync();
         string output = await etcd.OutputAsync("undo", "/p/", "--revision=3", "--yes");
@@ -22,11 +23,11 @@ public sealed class UndoLeaseTests
         Assert.Equal("/p/alive=1@1", await etcd.StateAsync());
     }
 
+    /// <summary>Also checks that running the same undo command again changes nothing.</summary>
     [Theory]
     [InlineData("permanent", "(no lease in place of lease 0000000000000002)", 0)]
     [InlineData("2h", "(a new lease in place of lease 0000000000000002)", 2)]
-    public async Task Undo_can_restore_a_key_whose_lease_has_ended_and_running_it_again_changes_nothing(
-        string choice, string shown, int hours)
+    public async Task Undo_can_restore_a_key_whose_lease_has_ended(string choice, string shown, int hours)
     {
         await using UndoCluster etcd = await StartAsync();
         string[] command = ["undo", "/p/", "--revision=3", "--yes", $"--ended-leases={choice}"];
@@ -36,8 +37,9 @@ public sealed class UndoLeaseTests
         Assert.Contains("There is nothing to undo.", await etcd.OutputAsync(command));
     }
 
+    /// <summary>Undo still writes the keys that it does not skip.</summary>
     [Fact]
-    public async Task Undo_skips_a_key_whose_lease_is_revoked_during_the_confirmation_prompt_and_still_writes_the_other_keys()
+    public async Task Undo_skips_a_key_whose_lease_is_revoked_during_the_confirmation_prompt()
     {
         await using UndoCluster etcd = await StartAsync();
         etcd.Operator = async () =>
@@ -52,7 +54,7 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
-    public async Task Undo_prints_which_keys_it_will_detach_from_their_lease_and_which_leased_keys_it_will_delete()
+    public async Task Undo_reports_the_leased_keys_that_it_will_delete_or_make_permanent()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         await etcd.Client.GrantLeaseAsync(s_hour, 1);
@@ -69,8 +71,9 @@ public sealed class UndoLeaseTests
         Assert.Equal("/p/a=1", await etcd.StateAsync());
     }
 
+    /// <summary>Undo still writes the keys that it does not skip.</summary>
     [Fact]
-    public async Task Undo_skips_a_key_and_continues_if_its_lease_also_holds_a_key_that_the_user_may_not_write()
+    public async Task Undo_skips_a_key_that_shares_its_lease_with_a_key_that_the_user_may_not_write()
     {
         await using UndoCluster etcd = await StartAsync();
         await etcd.Client.PutAsync("/q", "theirs", lease: 1);

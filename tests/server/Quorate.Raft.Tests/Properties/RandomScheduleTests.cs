@@ -3,8 +3,9 @@ namespace Quorate.Raft.Tests.Properties;
 /// <summary>Runs clusters of Raft nodes under random schedules of faults.</summary>
 public sealed class RandomScheduleTests
 {
+    /// <summary>Also checks that most clusters converge after the faults end.</summary>
     [Fact]
-    public void Invariants_hold_under_random_faults_and_the_cluster_converges_afterwards()
+    public void Raft_invariants_hold_under_random_faults()
     {
         int first = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_FIRST_SEED"), out int seed) ? seed : 1;
         int count = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_SEEDS"), out int seeds) ? seeds : 60;

@@ -9,8 +9,7 @@ public sealed class LeftoverClusterTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void If_several_standalone_members_restart_with_the_join_flag_at_once_at_most_one_keeps_running(
-        bool haveSameIds)
+    public void At_most_one_standalone_member_keeps_running_if_several_try_to_join_each_other_at_once(bool haveSameIds)
     {
         var cluster = new VirtualCluster("a", "b", "c");
         foreach (VirtualMember machine in cluster.Machines)

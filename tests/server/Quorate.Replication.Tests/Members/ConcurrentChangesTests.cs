@@ -10,7 +10,7 @@ public sealed class ConcurrentChangesTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Of_several_concurrent_member_additions_the_one_that_would_break_the_quorum_is_rejected(bool throughAllMembers)
+    public void A_member_addition_is_rejected_if_it_would_break_the_quorum_together_with_concurrent_ones(bool throughAllMembers)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(10));
@@ -31,7 +31,7 @@ public sealed class ConcurrentChangesTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Of_several_concurrent_member_removals_those_that_would_break_the_quorum_are_rejected(bool throughAllMembers)
+    public void A_member_removal_is_rejected_if_it_would_break_the_quorum_together_with_concurrent_ones(bool throughAllMembers)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c", "d", "e");
         VirtualMember down = cluster.Machines.First(machine => machine != cluster.Leader);

@@ -61,7 +61,7 @@ public sealed class DeposedLeaderTests
     }
 
     [Fact]
-    public void Lease_calls_pending_on_a_leader_when_it_is_deposed_are_answered_by_the_new_leader()
+    public void The_new_leader_answers_lease_calls_that_were_pending_on_the_deposed_leader()
     {
         Grant(ttl: 600);
         _old.MayRun = _ => false;
@@ -89,7 +89,7 @@ public sealed class DeposedLeaderTests
     }
 
     [Fact]
-    public void A_learner_promotion_succeeds_if_the_old_leader_carried_it_out_and_only_its_response_was_lost()
+    public void A_learner_promotion_succeeds_even_if_the_response_of_the_deposed_leader_is_lost()
     {
         VirtualMember follower = _cluster.Machines.First(machine => machine != _old);
         VirtualMember learner = _cluster.AddMachine("d");

@@ -57,7 +57,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Force_new_cluster_on_a_member_with_an_empty_log_lists_the_member_with_its_advertised_peer_URL()
+    public void Force_new_cluster_keeps_the_advertised_peer_URL_of_a_member_whose_log_is_empty()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember joining = cluster.AddMachine("b");
@@ -69,7 +69,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Each_force_new_cluster_creates_a_new_history_id_that_supersedes_the_id_of_the_old_cluster()
+    public void Each_use_of_force_new_cluster_creates_a_history_id_that_supersedes_the_old_id()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.Machines.ForEach(machine => machine.Crash());
@@ -92,7 +92,7 @@ public sealed class ForcedRecoveryTests
     /// clusters that both accept writes cannot be merged.
     /// </summary>
     [Fact]
-    public void Members_of_the_old_cluster_stop_even_if_force_new_cluster_ran_on_the_data_directory_of_a_removed_member()
+    public void Old_members_stop_even_if_force_new_cluster_was_run_on_a_removed_member()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(1));

@@ -10,11 +10,11 @@ namespace Quorate.Replication.Tests.Members;
 /// </summary>
 public sealed class LostDiskTests
 {
+    /// <summary>The wiped member stops as soon as a peer is back.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_wiped_member_that_starts_while_its_peers_are_down_never_votes_and_stops_once_a_peer_is_back(
-        bool restartsWhilePeersAreDown)
+    public void A_wiped_member_never_votes_even_if_it_starts_while_its_peers_are_down(bool restartsWhilePeersAreDown)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember wiped, VirtualMember lagging) = LoseOneOfTwoCopies();
         wiped.Start();
@@ -49,8 +49,9 @@ public sealed class LostDiskTests
         Assert.Contains("etcdctl member remove", refusal.Advice, StringComparison.Ordinal);
     }
 
+    /// <summary>The peer has not yet applied the entry in which the wiped member published its attributes.</summary>
     [Fact]
-    public void A_wiped_member_fails_to_start_even_if_its_peer_has_not_yet_applied_the_entry_that_published_the_member()
+    public void A_wiped_member_fails_to_start_even_if_its_only_running_peer_lags_in_applying_entries()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[0].Start();
@@ -70,7 +71,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_member_of_the_initial_cluster_may_start_for_the_first_time_after_the_others_have_lost_quorum()
+    public void An_initial_member_can_start_for_the_first_time_after_the_other_members_have_lost_quorum()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[0].Start();
@@ -116,8 +117,9 @@ public sealed class LostDiskTests
         cluster.Until(() => follower.Running.History == cluster.Leader.Running.History);
     }
 
+    /// <summary>The members derive the id only once all of them are running.</summary>
     [Fact]
-    public void If_no_member_has_a_history_id_file_the_history_id_is_derived_from_the_cluster_id_once_all_members_run()
+    public void Members_derive_the_history_id_from_the_cluster_id_if_none_of_them_has_a_history_id_file()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Crash(Simulation.Disks.CrashLoss.None));

@@ -35,7 +35,7 @@ public sealed class MistakenChangeTests
     }
 
     [Fact]
-    public void A_member_that_is_told_it_was_removed_keeps_running_if_no_peer_confirms_the_removal()
+    public void A_member_ignores_a_report_of_its_own_removal_if_no_peer_confirms_the_removal()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
 
@@ -48,7 +48,7 @@ public sealed class MistakenChangeTests
     [Theory]
     [InlineData("is down", "does not answer")]
     [InlineData("has a disk that hangs", "does not keep up")]
-    public void A_learner_that_is_down_or_stalled_is_not_promoted_although_it_has_most_of_the_log(string state, string advice)
+    public void A_nearly_caught_up_learner_is_not_promoted_if_it_is_down_or_stalled(string state, string advice)
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember learner = cluster.AddMachine("b");

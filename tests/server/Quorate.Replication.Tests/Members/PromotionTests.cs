@@ -39,7 +39,7 @@ public sealed class PromotionTests
     }
 
     [Fact]
-    public void Promoting_a_learner_requires_all_members_to_respond_if_an_old_etcd_release_updated_its_peer_urls()
+    public void Promoting_a_learner_needs_a_reply_from_every_member_if_an_old_etcd_updated_its_peer_URLs()
     {
         // Propose a peer URL update for the learner as old etcd releases do: with isLearner set to false.
         byte[] update = new ClusterMember(_id, [_learner.PeerUrl], "", [], false).ToJson();

@@ -36,7 +36,7 @@ public sealed class HistoryTests
     public void Parsing_a_malformed_history_id_returns_null(string text) => Assert.Null(History.Parse(text));
 
     [Fact]
-    public void A_history_id_created_by_force_new_cluster_supersedes_the_ids_it_descends_from_but_not_unrelated_ids()
+    public void A_history_id_created_by_force_new_cluster_supersedes_only_its_ancestors()
     {
         History recovered = History.Recovered(History.Parse("founded-0-a"), new Random(1));
 

@@ -24,7 +24,8 @@ public sealed class FreshTokenTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void A_member_waits_until_it_has_applied_the_login_before_it_validates_a_token(string path, bool knowsThatAuthIsOn)
+    public void A_member_validates_a_token_only_after_it_has_applied_the_login_that_issued_the_token(
+        string path, bool knowsThatAuthIsOn)
     {
         SetPaused(!knowsThatAuthIsOn);
         Apply(new InternalRaftRequest { AuthEnable = new AuthEnableRequest() });
@@ -48,7 +49,7 @@ public sealed class FreshTokenTests
     [Theory]
     [InlineData("kv/range")]
     [InlineData("kv/txn")]
-    public void An_authenticated_read_on_a_lagging_member_succeeds_even_if_a_role_is_added_while_the_read_waits(string path)
+    public void An_authenticated_read_on_a_lagging_member_succeeds_even_if_a_role_is_added_meanwhile(string path)
     {
         Apply(new InternalRaftRequest { AuthEnable = new AuthEnableRequest() });
         string token = LogIn();
@@ -67,7 +68,7 @@ public sealed class FreshTokenTests
     }
 
     [Fact]
-    public void While_auth_is_off_a_serializable_read_with_an_unknown_token_needs_no_quorum()
+    public void A_serializable_read_with_an_unknown_token_needs_no_quorum_if_auth_is_disabled()
     {
         _slow.IsConnected = false;
 

@@ -169,7 +169,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     [Theory]
     [InlineData(1)]
     [InlineData(1_000_000)]
-    public void A_delete_response_has_a_complete_header_and_the_previous_value_for_both_small_and_large_values(int size)
+    public void A_delete_response_includes_the_previous_value_and_a_complete_header(int size)
     {
         Put("a", new string('x', size));
         DeleteRangeResponse response = _server.Keys.DeleteRange(new DeleteRangeRequest { Key = Bytes("a"), PrevKv = true });
@@ -179,7 +179,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_metrics_count_an_oversized_put_as_failed_whether_it_is_sent_over_gRPC_or_JSON()
+    public async Task The_metrics_count_an_oversized_gRPC_or_JSON_put_as_failed()
     {
         const string Failed = """etcd_server_request_duration_seconds_count{success="false",type="Put"}""";
         var request = new PutRequest { Key = Bytes("a"), Value = ByteString.CopyFrom(new byte[1_572_864]) };
@@ -192,7 +192,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Exceeding_max_request_bytes_gives_a_different_error_than_exceeding_the_gRPC_message_size_limit()
+    public void The_max_request_bytes_limit_and_the_gRPC_message_limit_produce_different_errors()
     {
         Assert.Equal((3, "etcdserver: request is too large"), Failure(() => Put("big", new string('x', 1_572_864))));
         Assert.Equal((8, "grpc: received message larger than max (3000010 vs. 2097152)"),

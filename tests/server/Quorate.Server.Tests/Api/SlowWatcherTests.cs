@@ -82,10 +82,11 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         Assert.Equal(InternalError, error.ErrorCode);
     }
 
+    /// <summary>Also checks that the slow watcher does not delay another watcher.</summary>
     [Theory]
     [InlineData("grpc")]
     [InlineData("json")]
-    public async Task A_slow_watcher_of_a_huge_range_deletion_uses_little_memory_and_does_not_delay_other_watchers(string route)
+    public async Task A_slow_watcher_of_a_huge_range_deletion_uses_little_memory(string route)
     {
         const int Keys = Limit / 2 / ValueSize;
         WatchCreateRequest request = await DeleteManyAsync(Keys);

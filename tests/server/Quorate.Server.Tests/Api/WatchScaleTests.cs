@@ -19,8 +19,9 @@ public sealed class WatchScaleTests : IAsyncLifetime
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
+    /// <summary>Also checks that the slow watcher does not block another watcher.</summary>
     [Fact]
-    public async Task A_slow_watcher_has_a_bounded_queue_blocks_no_others_and_misses_no_event()
+    public async Task A_slow_watcher_misses_no_event_although_its_queue_is_bounded()
     {
         const int Puts = 3000;
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> slow = await WatchAsync(), quick = await WatchAsync();

@@ -30,7 +30,7 @@ public sealed class PeerTransportTests
     /// because the transport opens no streams to remotes.
     /// </summary>
     [Fact]
-    public async Task A_new_member_becomes_a_peer_even_if_its_first_request_races_with_its_addition_to_the_transport()
+    public async Task A_new_member_becomes_a_peer_even_if_its_first_request_races_with_AddPeer()
     {
         VirtualMember machine = VirtualCluster.Started("a")[0];
         var transport = new PeerTransport(new SocketsHttpHandler(), TimeProvider.System);

@@ -28,8 +28,9 @@ public sealed class PreCopyTests
         Assert.Equal(Enumerable.Repeat(rounds[0], 200), rounds);
     }
 
+    /// <summary>The file grows because the copy's read transaction prevents the reuse of freed pages.</summary>
     [Fact]
-    public async Task A_database_copy_is_aborted_when_its_read_transaction_makes_the_database_file_grow_too_much()
+    public async Task A_database_copy_is_aborted_when_it_makes_the_source_file_grow_too_much()
     {
         IOException error = await Assert.ThrowsAsync<IOException>(() =>
             CopyUnderWritesAsync(new SimulatedDisk(1).Mount(), capacity: 6 << 20, Stream.Null));
@@ -37,8 +38,9 @@ public sealed class PreCopyTests
         Assert.StartsWith("the receiver is too slow", error.Message);
     }
 
+    /// <summary>Also checks that the copy holds no read transaction while it sends data.</summary>
     [Fact]
-    public async Task A_database_copy_includes_concurrent_writes_and_holds_no_read_transaction_while_sending()
+    public async Task A_database_copy_includes_concurrent_writes()
     {
         IFileSystem files = new SimulatedDisk(1).Mount();
         using var source = Backend.Open(files, "/source", new BoltOptions { InitialMapSize = 1 << 25 });

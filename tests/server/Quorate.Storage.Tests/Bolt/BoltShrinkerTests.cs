@@ -34,7 +34,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void If_the_OS_cannot_truncate_mapped_files_the_database_file_is_truncated_on_close()
+    public void The_database_file_is_truncated_on_close_if_the_OS_cannot_truncate_mapped_files()
     {
         SimulatedFileSystem files = new SimulatedDisk(1) { IsLikeWindows = true }.Mount();
         BoltDatabase database = BoltDatabase.Open(files, "/db", s_options);
@@ -139,10 +139,11 @@ public sealed class BoltShrinkerTests
         Assert.InRange(database.Size, 0, 2_000_000);
     }
 
+    /// <summary>DataSize must not depend on the background search for free pages having run.</summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void After_a_restart_DataSize_excludes_free_pages_even_before_the_background_search_has_found_them(bool isCounted)
+    public void DataSize_excludes_free_pages_immediately_after_a_restart(bool isCounted)
     {
         using var directory = new TemporaryDirectory();
         long size;
@@ -252,7 +253,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void Pages_without_checksums_stay_readable_in_a_read_transaction_that_outlasts_the_search_for_free_pages()
+    public void An_open_read_transaction_can_read_pages_without_checksums_after_the_free_page_search_ends()
     {
         using var directory = new TemporaryDirectory();
         using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))

@@ -63,8 +63,9 @@ public sealed class DamageTests
         Assert.InRange(refused, end / 2, end);
     }
 
+    /// <summary>The database must either report an error or return the content of one of its last two commits.</summary>
     [Fact]
-    public void After_a_bit_flip_the_database_reports_an_error_or_has_the_content_of_one_of_its_last_two_commits()
+    public void A_flipped_bit_in_the_database_never_yields_wrong_data()
     {
         using var directory = new TemporaryDirectory();
         string path = directory["db"];

@@ -52,10 +52,11 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
         Assert.False(late.TryLock(LockKind.Whole));
     }
 
+    /// <summary>The lock does not prevent reading through another handle.</summary>
     [Theory]
     [InlineData(LockKind.Whole)]
     [InlineData(LockKind.Record)]
-    public void A_file_lock_excludes_other_locks_but_not_readers_and_is_released_when_the_file_is_closed(LockKind kind)
+    public void A_file_lock_excludes_other_locks_until_the_file_is_closed(LockKind kind)
     {
         using IFile holder = _files.Open(_directory["file"], OpenMode.Create);
         using IFile other = _files.Open(_directory["file"], OpenMode.ReadWrite);
@@ -70,8 +71,9 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
         Assert.True(other.TryLock(kind));
     }
 
+    /// <summary>ReadWrite requires an existing file, CreateNew rejects one, and Create keeps its contents.</summary>
     [Fact]
-    public void ReadWrite_mode_requires_an_existing_file_while_CreateNew_rejects_one_and_Create_keeps_its_contents()
+    public void The_OpenMode_decides_whether_a_file_must_already_exist()
     {
         Assert.Throws<FileNotFoundException>(() => _files.Open(_directory["file"], OpenMode.ReadWrite));
         Assert.Throws<FileNotFoundException>(() => _files.Open(_directory["missing/file"], OpenMode.Create));
@@ -110,8 +112,9 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
         Assert.EndsWith("sync /dev/null: Invalid argument", Assert.Throws<IOException>(file.Sync).Message);
     }
 
+    /// <summary>Also checks that no extra file is left behind.</summary>
     [Fact]
-    public void Growing_and_replacing_the_database_file_does_not_affect_an_open_reader_and_leaves_no_extra_file()
+    public void Growing_or_replacing_the_database_file_does_not_affect_an_open_read_transaction()
     {
         var options = new BoltOptions { GrowthStep = 1 << 16 };
         using (var next = BoltDatabase.Open(_files, _directory["next"], options))

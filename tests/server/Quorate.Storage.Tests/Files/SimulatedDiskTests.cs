@@ -57,7 +57,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void A_process_crash_loses_no_data_and_releases_its_locks()
+    public void A_process_crash_releases_file_locks_without_losing_data()
     {
         SimulatedDisk disk = Create(out IFile file);
         Assert.True(file.TryLock(LockKind.Whole));
@@ -80,8 +80,9 @@ public sealed class SimulatedDiskTests
         Assert.Empty(ReadAll(disk));
     }
 
+    /// <summary>Data that a failed sync dropped stays readable until the simulated disk crashes.</summary>
     [Fact]
-    public void Data_dropped_by_a_failed_sync_stays_readable_but_later_syncs_do_not_persist_it()
+    public void A_later_sync_does_not_persist_data_that_a_failed_sync_dropped()
     {
         var seen = new HashSet<string>();
         for (int seed = 0; seed < 40; seed++)

@@ -64,12 +64,12 @@ internal static class ErrorRows
             "auth: authentication failed, password was given for no password user",
             "bcrypt: password length exceeds 72 bytes",
         ]),
-        (nameof(ErrorTableTests.A_JWT_issued_before_a_role_change_and_a_login_on_a_server_that_cannot_sign_JWTs_get_etcds_errors),
+        (nameof(ErrorTableTests.JWT_authentication_failures_return_etcds_errors),
         [
             "etcdserver: revision of auth store is old",
             "auth: token signing attempted with verify-only key",
         ]),
-        (nameof(ErrorTableTests.Cancelling_without_a_running_downgrade_and_validating_during_a_downgrade_return_etcds_errors),
+        (nameof(ErrorTableTests.Downgrade_requests_in_the_wrong_state_return_etcds_errors),
         [
             "etcdserver: cluster has a downgrade job in progress",
             "etcdserver: no inflight downgrade job",

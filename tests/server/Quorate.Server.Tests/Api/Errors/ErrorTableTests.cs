@@ -159,9 +159,10 @@ public sealed class ErrorTableTests
         ErrorRows.Check(_produced);
     }
 
+    /// <summary>Covers a JWT issued before a role was added, and a login on a server that has no key to sign JWTs.</summary>
     [Fact]
     [NotUnderWine]
-    public async Task A_JWT_issued_before_a_role_change_and_a_login_on_a_server_that_cannot_sign_JWTs_get_etcds_errors()
+    public async Task JWT_authentication_failures_return_etcds_errors()
     {
         DirectoryInfo directory = Directory.CreateTempSubdirectory("quorate-tokens-");
         using var pair = RSA.Create(2048);
@@ -195,8 +196,9 @@ public sealed class ErrorTableTests
         }
     }
 
+    /// <summary>Covers Cancel while no downgrade is running, and Validate during a downgrade.</summary>
     [Fact]
-    public async Task Cancelling_without_a_running_downgrade_and_validating_during_a_downgrade_return_etcds_errors()
+    public async Task Downgrade_requests_in_the_wrong_state_return_etcds_errors()
     {
         await using TestServer old = await TestServer.StartAsync(options => options with { CompatVersion = new Version(3, 5) });
         Check((9, "etcdserver: no inflight downgrade job", () =>
