@@ -7,7 +7,7 @@ namespace Quorate.Client.Tests;
 public sealed class AuthChangeTests
 {
     [Fact]
-    public async Task A_client_without_credentials_retries_a_write_that_failed_because_users_or_roles_changed()
+    public async Task A_client_without_credentials_retries_a_write_after_an_AuthOldRevision_error()
     {
         var keys = new Keys(refusals: 10);
         await using FakeServer server = await FakeServer.StartAsync(keys);
@@ -18,12 +18,12 @@ public sealed class AuthChangeTests
         Assert.Equal(11, keys.Calls);
     }
 
+    /// <summary>The client does not retry at all if the application supplied the auth token.</summary>
     [Theory]
     [InlineData(null, false, 51)]
     [InlineData("an old web token", false, 1)]
     [InlineData(null, true, 1)]
-    public async Task A_client_limits_its_retries_after_AuthOldRevision_and_does_not_retry_if_the_application_supplied_the_token(
-        string? token, bool forwardsTokens, int attempts)
+    public async Task A_client_limits_its_retries_after_an_AuthOldRevision_error(string? token, bool forwardsTokens, int attempts)
     {
         var keys = new Keys(refusals: int.MaxValue);
         await using FakeServer server = await FakeServer.StartAsync(keys);

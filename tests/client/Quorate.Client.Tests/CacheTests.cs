@@ -18,7 +18,7 @@ public sealed class CacheTests : MemberTests
     }
 
     [Fact]
-    public async Task A_cache_loads_existing_keys_and_applies_later_changes_without_altering_an_earlier_CacheView()
+    public async Task A_cache_applies_changes_without_altering_an_earlier_CacheView()
     {
         await Etcd.PutAsync("c/1", "one");
         await Etcd.PutAsync("c/2", "two");
@@ -40,7 +40,7 @@ public sealed class CacheTests : MemberTests
     /// A put outside the cached range sends no event, so the cache learns the revision only from a progress notification.
     /// </summary>
     [Fact]
-    public async Task Changes_outside_the_range_advance_the_revision_of_a_cache()
+    public async Task A_cache_advances_its_revision_when_a_key_outside_the_cached_range_changes()
     {
         await using EtcdCache cache = await Etcd.OpenCacheAsync(KeyRange.Prefix("c/"));
         long other = await Etcd.PutAsync("d", "1");

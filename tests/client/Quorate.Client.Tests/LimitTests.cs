@@ -4,8 +4,9 @@ namespace Quorate.Client.Tests;
 
 public sealed class LimitTests : MemberTests
 {
+    /// <summary>Also checks that the client can set, read and delete the quotas.</summary>
     [Fact]
-    public async Task A_quota_on_a_key_prefix_can_be_set_read_and_deleted_and_a_write_that_exceeds_it_is_not_retried()
+    public async Task A_put_fails_with_a_non_transient_error_if_it_exceeds_the_quota_of_a_key_prefix()
     {
         await Etcd.SetLimitAsync(LimitKind.Keys, "/a/", 1);
         await Etcd.SetLimitAsync(LimitKind.Bytes, "/a/", 1000);
@@ -24,7 +25,7 @@ public sealed class LimitTests : MemberTests
     }
 
     [Fact]
-    public async Task A_watch_that_exceeds_the_users_watcher_limit_fails_with_LimitExceeded_and_is_not_reopened()
+    public async Task A_watch_fails_without_a_retry_if_it_exceeds_the_watcher_limit_of_its_user()
     {
         await Etcd.AddUserAsync("root", "p");
         await Etcd.GrantRoleAsync("root", "root");

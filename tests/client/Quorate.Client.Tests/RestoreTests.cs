@@ -19,7 +19,7 @@ public sealed class RestoreTests : MemberTests
     [InlineData(1)]
     [InlineData(Writes)]
     [InlineData(Writes + 3)]
-    public async Task After_a_restore_a_cache_holds_only_the_keys_of_the_restored_cluster(int laterWrites)
+    public async Task A_cache_holds_only_the_keys_of_the_restored_cluster_after_a_restore(int laterWrites)
     {
         await PutAsync(Etcd, "c/before", Writes);
         await using var relay = new Relay(Server.Endpoint);
@@ -44,8 +44,11 @@ public sealed class RestoreTests : MemberTests
         await AssertCompactedAsync(watch);
     }
 
+    /// <summary>
+    /// The restored cluster has a higher revision than the original, so the revision alone does not reveal the restore.
+    /// </summary>
     [Fact]
-    public async Task A_watch_of_one_key_ends_when_a_restore_raises_the_revision_but_brings_back_an_older_value()
+    public async Task A_watch_fails_with_a_compaction_error_when_a_restore_brings_back_an_older_value()
     {
         await PutAsync(Etcd, "k", Writes);
         await using var relay = new Relay(Server.Endpoint);

@@ -32,7 +32,7 @@ public sealed class SessionTests : MemberTests
     }
 
     [Fact]
-    public async Task A_lock_has_one_holder_and_passes_to_the_waiting_session_on_release()
+    public async Task A_lock_passes_to_the_waiting_session_only_after_its_holder_releases_it()
     {
         await using EtcdSession first = await Etcd.OpenSessionAsync(), second = await Etcd.OpenSessionAsync();
         EtcdLock held = await first.LockAsync("build");

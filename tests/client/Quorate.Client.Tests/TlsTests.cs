@@ -20,8 +20,9 @@ public sealed class TlsTests : IDisposable
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
+    /// <summary>Also checks that the client verifies the server's certificate against the CA file.</summary>
     [Fact]
-    public async Task The_client_verifies_the_server_against_the_CA_file_and_reloads_a_renewed_client_certificate()
+    public async Task The_client_uses_a_renewed_client_certificate_for_its_next_connection()
     {
         using X509Certificate2 authority = Authority("ca"), untrusted = Authority("untrusted");
         using X509Certificate2 server = Issue(authority, "server", "127.0.0.1");

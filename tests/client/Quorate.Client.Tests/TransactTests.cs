@@ -26,8 +26,9 @@ public sealed class TransactTests : MemberTests
         Assert.Equal(("960", "40"), ((await Etcd.GetAsync("from"))!.ValueText, (await Etcd.GetAsync("to"))!.ValueText));
     }
 
+    /// <summary>Also checks that the transaction sees its own writes.</summary>
     [Fact]
-    public async Task A_transaction_sees_its_own_writes_and_reads_all_other_keys_at_a_single_revision()
+    public async Task A_transaction_reads_all_keys_at_a_single_revision()
     {
         await Etcd.PutAsync("a", "1");
         await Etcd.PutAsync("b", "1");

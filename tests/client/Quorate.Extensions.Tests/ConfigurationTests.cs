@@ -9,8 +9,9 @@ namespace Quorate.Extensions.Tests;
 /// </summary>
 public sealed class ConfigurationTests
 {
+    /// <summary>Also checks that deleting a key reloads the configuration.</summary>
     [Fact]
-    public async Task Keys_under_the_prefix_become_settings_and_a_change_triggers_a_reload()
+    public async Task Keys_under_the_prefix_become_configuration_settings()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         await etcd.Client.PutAsync("app/Greeting", "hello");
@@ -70,8 +71,9 @@ public sealed class ConfigurationTests
         Directory.Delete(folder, recursive: true);
     }
 
+    /// <summary>Also checks that the callback's failure is logged.</summary>
     [Fact]
-    public async Task An_exception_in_a_change_callback_is_logged_and_later_changes_are_still_loaded()
+    public async Task Settings_keep_reloading_after_a_change_callback_throws()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         var logs = new RecordingLogs();
@@ -135,7 +137,7 @@ public sealed class ConfigurationTests
         new ConfigurationBuilder().AddCommandLine(["ConnectionStrings:etcd="]).Build().GetEtcdClientOptions());
 
     [Fact]
-    public void Keepalive_and_message_size_options_can_be_set_in_a_section_and_in_a_connection_string()
+    public void Keepalive_and_size_options_can_come_from_a_configuration_section_or_a_connection_string()
     {
         var expected = new EtcdClientOptions
         {

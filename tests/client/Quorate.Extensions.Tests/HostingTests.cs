@@ -12,7 +12,7 @@ public sealed class HostingTests
     private static readonly TimeSpan s_ttl = TimeSpan.FromSeconds(1);
 
     [Fact]
-    public async Task A_leader_elected_service_runs_on_one_host_and_restarts_after_an_outage()
+    public async Task A_leader_elected_service_runs_on_at_most_one_host_at_a_time()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         var runs = new Runs();
@@ -39,8 +39,9 @@ public sealed class HostingTests
         Assert.Equal(1, runs.Most);
     }
 
+    /// <summary>Also checks that the registration is deleted when its .NET host stops.</summary>
     [Fact]
-    public async Task A_service_registration_lasts_while_its_host_runs_and_is_restored_after_an_outage()
+    public async Task A_service_registration_is_restored_after_an_etcd_outage()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
@@ -103,8 +104,9 @@ public sealed class HostingTests
         Directory.Delete(folder, recursive: true);
     }
 
+    /// <summary>Also checks that the member does not create its data directory.</summary>
     [Fact]
-    public void An_embedded_member_whose_host_never_starts_releases_its_port_and_writes_nothing()
+    public void Disposing_an_embedded_member_releases_its_port_even_if_the_host_never_started()
     {
         string folder = Path.Combine(Path.GetTempPath(), $"quorate-host-{Guid.NewGuid():n}");
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);

@@ -109,7 +109,7 @@ public sealed class ClusteringTests
     [InlineData(typeof(EtcdMembershipTable), typeof(IMembershipTable))]
     [InlineData(typeof(EtcdGatewayList), typeof(global::Orleans.Messaging.IGatewayListProvider))]
     [InlineData(typeof(EtcdReminderTable), typeof(IReminderTable))]
-    public void Every_Orleans_method_that_takes_a_cancellation_token_is_overridden(Type store, Type contract) =>
+    public void Quorates_Orleans_providers_do_not_rely_on_default_interface_methods(Type store, Type contract) =>
         Assert.Empty(store.GetInterfaceMap(contract).TargetMethods.Where(method => method.DeclaringType != store)
             .Select(method => method.Name).Except(["StartAsync", "StopAsync", "Init"]));
 

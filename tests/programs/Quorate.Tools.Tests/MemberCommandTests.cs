@@ -100,8 +100,9 @@ public sealed class MemberCommandTests : IAsyncLifetime
         Assert.Contains("The cluster has no quorum.\n- The cluster needs 3 of its 4 voters", output, StringComparison.Ordinal);
     }
 
+    /// <summary>The new member never starts in this test, so the command then times out with exit code 5.</summary>
     [Fact]
-    public async Task Member_replace_prints_how_to_start_the_new_member_and_times_out_if_that_member_does_not_start()
+    public async Task Member_replace_prints_how_to_start_the_new_member()
     {
         _members.Add(new Member { ID = 0xb2, IsLearner = true, PeerURLs = { "http://b2:2380" } });
         _members[0].Name = "$m1";

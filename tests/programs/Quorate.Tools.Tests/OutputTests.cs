@@ -196,8 +196,9 @@ public sealed class OutputTests : IAsyncLifetime
         Assert.Empty(_etcd.Transactions);
     }
 
+    /// <summary>Setting the same flag on the command line too is an error. An unknown ETCDCTL_ variable is only logged.</summary>
     [Fact]
-    public async Task A_flag_can_be_set_in_the_environment_but_not_in_both_the_environment_and_the_command_line()
+    public async Task An_environment_variable_can_set_an_etcdctl_flag()
     {
         Assert.Equal((0, "bar\n", ""), await RunAsync("get foo --print-value-only", environment: ("ETCDCTL_WRITE_OUT", "")));
         (_, string output, _) = await RunAsync("get nokey", environment: ("ETCDCTL_WRITE_OUT", "json"));
@@ -215,15 +216,16 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task With_the_debug_flag_etcdctl_prints_its_global_flags_as_environment_variables()
+    public async Task The_debug_flag_makes_etcdctl_print_its_global_flags_as_environment_variables()
     {
         (int code, string output, string error) = await RunAsync("get foo --debug --hex");
         Assert.Equal((0, "\\x66\\x6f\\x6f\n\\x62\\x61\\x72\n"), (code, output));
         Assert.Contains($"ETCDCTL_ENDPOINTS=[{_server.Endpoint}]\nETCDCTL_HEX=true\n", error, StringComparison.Ordinal);
     }
 
+    /// <summary>Also checks that etcdctl exits with code 2 if the password is wrong.</summary>
     [Fact]
-    public async Task With_the_user_flag_etcdctl_logs_in_before_the_request_and_exits_with_code_2_if_the_password_is_wrong()
+    public async Task Etcdctl_logs_in_before_the_request_if_the_user_flag_is_set()
     {
         Assert.Equal((0, "foo\nbar\n", ""), await RunAsync("get foo --user=root:secret --dial-timeout=60s"));
         Assert.Equal(["token of root"], _etcd.Tokens);

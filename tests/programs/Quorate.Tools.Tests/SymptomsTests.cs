@@ -24,7 +24,8 @@ public sealed class SymptomsTests
             Assert.Equal((isUnanswered, mayLackQuorum), (Symptoms.IsUnanswered(error), Symptoms.MayLackQuorum(error))));
     }
 
+    /// <summary>The usage error in this test quotes the text of a timeout error.</summary>
     [Fact]
-    public void Etcdctl_does_not_suspect_a_lost_quorum_if_a_usage_error_merely_contains_the_text_of_a_timeout_error() =>
+    public void Etcdctl_does_not_mistake_a_usage_error_for_a_lost_quorum() =>
         Assert.False(Symptoms.MayLackQuorum(CommandException.BadArguments("no member is named \"context deadline exceeded\"")));
 }

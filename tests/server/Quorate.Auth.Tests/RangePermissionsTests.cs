@@ -41,7 +41,7 @@ public sealed class RangePermissionsTests
     }
 
     [Fact]
-    public void A_gap_between_two_ranges_is_not_covered()
+    public void Permissions_on_two_ranges_do_not_cover_the_gap_between_the_ranges()
     {
         var permissions = Of(Grant(Read, "a", "b"), Grant(Read, "c", "d"));
         Assert.False(permissions.MayRead(Range("a", "d")));
@@ -81,9 +81,8 @@ public sealed class RangePermissionsTests
     [InlineData("d", "c", "b", false, false)]
     [InlineData("b", "d", "d", true, true)]
     [InlineData("d", "b", "\0", true, false)]
-    public void The_permission_check_for_a_range_that_ends_before_its_start_differs_between_etcd_3_7_and_earlier_versions(
-        string first, string second,
-        string third, bool from37, bool before37)
+    public void The_permission_check_for_a_reversed_key_range_depends_on_the_etcd_version(
+        string first, string second, string third, bool from37, bool before37)
     {
         var permissions = Of(Grant(Both, "a", first), Grant(Both, "a", second), Grant(Both, "a", third));
         Assert.Equal(from37, permissions.MayWrite(Range("c", "a"), ordersByEnd: true));

@@ -14,7 +14,7 @@ public sealed class MemoryBudgetTests
     public MemoryBudgetTests() => _accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(100, _time));
 
     [Fact]
-    public void When_the_budget_is_used_up_the_caller_that_holds_the_most_memory_cannot_reserve_more()
+    public void The_caller_that_holds_the_most_memory_cannot_reserve_more_when_the_budget_runs_out()
     {
         Reservation small = Hold("small", 20), large = Hold("large", 70);
 
@@ -23,7 +23,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task When_memory_runs_out_the_caller_that_holds_the_most_loses_its_least_recently_used_reservation()
+    public async Task The_caller_with_the_most_memory_loses_its_longest_idle_reservation_when_memory_runs_out()
     {
         var evicted = new TaskCompletionSource();
         Reservation active = Hold("large", 45), idle = Hold("large", 45, evicted.SetResult);
@@ -37,7 +37,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void Small_reservations_are_evicted_for_a_larger_request_only_after_they_have_been_idle_for_a_while()
+    public void Small_memory_reservations_are_evicted_for_a_larger_one_only_after_they_become_idle()
     {
         Reservation[] small = [.. Enumerable.Range(0, 10).Select(number => Hold($"small{number}", 10))];
         Reservation large = _accounts.Of("large").Reserve(() => { });
@@ -81,7 +81,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Waiting_for_memory_ends_when_some_is_released_or_after_a_short_timeout()
+    public async Task A_wait_for_the_memory_budget_ends_after_a_release_of_memory_or_a_short_timeout()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         Reservation held = Hold("a", 90);

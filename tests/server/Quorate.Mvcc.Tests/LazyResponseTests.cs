@@ -93,7 +93,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task If_the_response_to_a_write_exceeds_the_memory_budget_the_error_says_that_the_write_was_applied()
+    public async Task An_applied_write_is_reported_as_applied_even_if_its_response_exceeds_the_memory_budget()
     {
         Assert.True(_accounts.Of("a").Reserve(evict: null).TryAdd(_accounts.Budget.Limit));
         using var response = (LazyResponse)_store.Keyspace.Write(PutAndFiftyLists, hasCaller: true);
@@ -133,7 +133,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public void Reading_the_prev_kv_of_a_watch_event_works_for_thirty_seconds_after_a_compaction_and_then_fails()
+    public void The_prev_kv_of_a_watch_event_stays_readable_for_only_thirty_seconds_after_a_compaction()
     {
         Overwrite();
         var change = new WatchEvent(new Change([.. "k0000"u8], null, 0), _store.Keyspace.Revision);

@@ -15,12 +15,12 @@ public sealed class ResponseMemoryTests
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
+    /// <summary>The large message is stored in ResponseMemory instead. Small messages pass through unchanged.</summary>
     [Theory]
     [InlineData(1)]
     [InlineData(7)]
     [InlineData(1 << 20)]
-    public async Task GatedStream_passes_small_gRPC_messages_through_but_stores_a_large_one_separately_and_yields_a_placeholder(
-        int size)
+    public async Task GatedStream_replaces_a_large_gRPC_message_with_a_placeholder(int size)
     {
         byte[] body = [.. Message(0), .. Message(20_000), .. Message(3), 0, 0];
         using var memory = new ResponseMemory(_accounts.Create(), Cancellation);
@@ -31,8 +31,9 @@ public sealed class ResponseMemoryTests
         Assert.Equal(Message(20_000)[5..], memory.TakeReceived());
     }
 
+    /// <summary>Also checks that a small response does not wait.</summary>
     [Fact]
-    public async Task A_large_response_waits_until_an_earlier_one_frees_its_memory_but_a_small_response_does_not_wait()
+    public async Task A_large_response_waits_until_an_earlier_response_frees_its_memory()
     {
         Account account = _accounts.Create();
         using ResponseMemory first = new(account, Cancellation), second = new(account, Cancellation);
@@ -55,7 +56,7 @@ public sealed class ResponseMemoryTests
     }
 
     [Fact]
-    public async Task When_the_memory_budget_runs_low_the_call_with_the_largest_response_is_cancelled_for_a_smaller_one()
+    public async Task The_call_with_the_largest_response_is_cancelled_when_the_memory_budget_runs_low()
     {
         using ResponseMemory large = new(_accounts.Create(), Cancellation), small = new(_accounts.Create(), Cancellation);
         await ReadPrefixAsync(large, 20 << 20);

@@ -44,8 +44,9 @@ public sealed class ElectionTimeoutTests
         Assert.True(conflicts < 300, $"{conflicts} of 1000 elections begin with two candidates");
     }
 
+    /// <summary>Another candidate is better if it has a newer log, or an equal log and a higher node id.</summary>
     [Fact]
-    public void A_candidate_with_a_slow_disk_delays_its_next_campaign_if_another_candidate_has_a_newer_log_or_a_higher_id()
+    public void A_candidate_with_a_slow_disk_delays_its_next_campaign_if_a_better_candidate_exists()
     {
         int timeout = TicksToNextCampaign(syncTicks: 0, rivalIndex: 0);
 
@@ -56,7 +57,7 @@ public sealed class ElectionTimeoutTests
     }
 
     [Fact]
-    public void Repeated_vote_requests_from_a_rival_extend_a_candidates_election_timeout_only_once_per_term() =>
+    public void Vote_requests_from_a_rival_delay_the_next_campaign_of_a_candidate_only_once_per_term() =>
         Assert.Equal(TicksToNextCampaign(syncTicks: 6, rivalIndex: 1),
             TicksToNextCampaign(syncTicks: 6, rivalIndex: 1, requests: 4));
 

@@ -87,8 +87,9 @@ public sealed class RaftWireTests
         Assert.True(read.Context.Span.SequenceEqual(context));
     }
 
+    /// <summary>Also checks that decoding accepts both packed and unpacked fields.</summary>
     [Fact]
-    public void Lists_of_node_ids_are_written_as_unpacked_protobuf_fields_and_read_packed_or_unpacked()
+    public void ConfState_encodes_its_node_ids_as_unpacked_protobuf_fields()
     {
         var state = new ConfState
         {

@@ -53,7 +53,7 @@ public sealed partial class GrpcProxyTests
 
     [Fact]
     [Long]
-    public async Task The_proxy_coalesces_watches_on_one_range_and_keeps_them_through_a_member_crash()
+    public async Task Watches_coalesced_by_the_proxy_receive_every_event_even_if_a_member_crashes()
     {
         const int Watchers = 40, Changes = 30;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
@@ -107,8 +107,11 @@ public sealed partial class GrpcProxyTests
             Proxy.ReadMetricAsync($"{member.Host.ClientUrl}/metrics", "etcd_debugging_mvcc_watcher_total")))).Sum();
     }
 
+    /// <summary>
+    /// Also checks that the proxy adds its namespace prefix to every key, including the key of this registration.
+    /// </summary>
     [Fact]
-    public async Task The_proxy_stores_its_address_under_the_resolver_prefix_and_prefixes_keys_with_its_namespace()
+    public async Task The_proxy_registers_its_address_under_the_resolver_prefix()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         await using Proxy proxy = await Proxy.StartAsync(Programs.Etcd, cluster, "--namespace=ns/", "--resolver-prefix=proxies",
@@ -135,8 +138,9 @@ public sealed partial class GrpcProxyTests
         Assert.Null(await direct.GetAsync(key));
     }
 
+    /// <summary>Also checks the proxy's metrics and health endpoints.</summary>
     [Fact]
-    public async Task The_proxy_serves_with_auto_TLS_and_exposes_metrics_and_health()
+    public async Task The_proxy_serves_clients_with_auto_TLS()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string data = Directory.CreateTempSubdirectory("quorate-proxy-").FullName;
@@ -153,7 +157,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    public async Task The_proxy_logs_requests_and_serves_pprof_only_when_enabled()
+    public async Task The_proxy_enables_request_logging_and_pprof_only_if_their_flags_are_set()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         await using Proxy silent = await Proxy.StartAsync(Programs.Etcd, cluster);

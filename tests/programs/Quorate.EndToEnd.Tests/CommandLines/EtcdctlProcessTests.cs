@@ -43,8 +43,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     [InlineData("user passwd nobody <&-", 128, "Error: empty password")]
     [InlineData("put closed 1 >&-", 0, "")]
     [InlineData("put closed 1 <&- >&- 2>&-", 0, "")]
-    public async Task A_closed_stdin_reads_as_empty_and_output_to_a_closed_stdout_or_stderr_is_discarded(
-        string line, int code, string error)
+    public async Task Etcdctl_treats_a_closed_standard_stream_like_dev_null(string line, int code, string error)
     {
         foreach (string program in (string[])[Programs.Etcdctl, Programs.Go("3.5", "etcdctl")])
         {
@@ -78,8 +77,9 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
         Assert.Equal(ByInterrupt, await watch.ExitAsync());
     }
 
+    /// <summary>Also checks that the next waiting etcdctl then runs its command and exits with the command's exit code.</summary>
     [Fact]
-    public async Task Etcdctl_lock_releases_the_lock_on_a_signal_and_the_next_waiter_runs_its_command()
+    public async Task Etcdctl_lock_releases_the_lock_when_it_receives_SIGTERM()
     {
         await using RunningProgram first = member.Start("lock", "door");
         await Eventually.HoldsAsync(() => Task.FromResult(OneMember.PrintedBy(first).StartsWith("door/",
@@ -101,27 +101,29 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
         Assert.Contains("Error: signal: user defined signal 2", command.Error, StringComparison.Ordinal);
     }
 
+    /// <summary>The first test case checks something else: that etcdctl accepts huge timeouts.</summary>
     [Theory]
     [InlineData("etcdctl --dial-timeout=9999h --command-timeout=9999h --keepalive-time=9999h --keepalive-timeout=9999h", "OK")]
     [InlineData("ETCDCTL_ENDPOINTS=unix:// etcdctl", "the path of the socket is empty")]
     [InlineData("ETCDCTL_ENDPOINTS=unix://$(printf %0200d 0) etcdctl", "the path of the socket is too long")]
     [InlineData("ETCDCTL_ENDPOINTS=unix://missing.sock etcdctl --command-timeout=100ms", "no such file or directory")]
     [InlineData("ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS/:2379/:2380} etcdctl --command-timeout=1s", "not the peer port")]
-    public async Task Etcdctl_accepts_huge_timeouts_and_explains_a_bad_socket_path_or_a_peer_port_given_as_endpoint(
-        string line, string expected)
+    public async Task Etcdctl_explains_why_an_endpoint_is_unusable(string line, string expected)
     {
         Command command = await member.TypeAsync($"{line} put unusual 1");
         Assert.True((command.Output + command.Error).Contains(expected, StringComparison.Ordinal), command.ToString());
     }
 
-    /// <summary>No server listens on the endpoint, so every command waits for a connection.</summary>
+    /// <summary>
+    /// No server listens on the endpoint, so every command waits for a connection. Also checks that etcdctl prints the endpoint
+    /// while it waits.
+    /// </summary>
     [Theory]
     [InlineData("lock door", 1)]
     [InlineData("elect chair me", 1)]
     [InlineData("elect -l chair", 0)]
     [InlineData("watch a", ByInterrupt)]
-    public async Task A_command_waiting_for_a_connection_prints_the_endpoint_and_exits_on_the_first_interrupt(
-        string line, int code)
+    public async Task Etcdctl_exits_on_the_first_interrupt_while_it_waits_for_a_connection(string line, int code)
     {
         string endpoint = $"{Host.Loopback().Address}:2379";
         await using RunningProgram waiting = RunningProgram.Start(Programs.Etcdctl,
@@ -150,8 +152,9 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
         Assert.Equal("kept/a\nnot to be touched\n", await destination.RunAsync("get", "", "--prefix"));
     }
 
+    /// <summary>Also checks that the listening etcdctl and the elected etcdctl both exit with code 0 on SIGTERM.</summary>
     [Fact]
-    public async Task Etcdctl_elect_in_listen_mode_prints_the_leader_and_both_listener_and_leader_exit_cleanly_on_SIGTERM()
+    public async Task Etcdctl_elect_prints_the_leader_in_listen_mode()
     {
         await using RunningProgram candidate = member.Start("elect", "chair", "one");
         await Eventually.HoldsAsync(() => Task.FromResult(candidate.Output.EndsWith("one\n", StringComparison.Ordinal)),
@@ -165,7 +168,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
 
     [Fact]
     [Long]
-    public async Task Make_mirror_copies_a_prefix_and_then_replicates_its_changes()
+    public async Task Make_mirror_replicates_both_the_existing_keys_and_later_changes_under_a_prefix()
     {
         await member.Ctl.RunAsync("put", "from/1", "a");
         await using RunningProgram mirror = member.Start("make-mirror", "--prefix=from/", "--dest-prefix=to/",

@@ -12,7 +12,7 @@ public sealed partial class MemberAdviceTests
     private const string LongTimeout = "--command-timeout=60s";
 
     [Fact]
-    public async Task After_a_second_member_is_added_with_a_wrong_peer_URL_etcdctl_shows_the_URL_and_how_to_regain_quorum()
+    public async Task Etcdctl_explains_how_to_regain_quorum_after_a_second_member_is_added_with_a_wrong_URL()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember first = cluster.Members[0];
@@ -35,7 +35,7 @@ public sealed partial class MemberAdviceTests
     }
 
     [Fact]
-    public async Task Without_a_quorum_etcdctl_lists_the_unreachable_voters_and_succeeds_after_one_of_them_restarts()
+    public async Task Etcdctl_lists_the_unreachable_voters_when_the_cluster_has_no_quorum()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         Ctl ctl = Ctl.To(cluster.Members[0]);
@@ -52,7 +52,7 @@ public sealed partial class MemberAdviceTests
     }
 
     [Fact]
-    public async Task A_login_without_a_leader_reports_that_the_cluster_has_no_leader()
+    public async Task Etcdctl_reports_that_the_cluster_has_no_leader_if_a_login_fails_for_that_reason()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4");
         Ctl ctl = Ctl.To(cluster.Members[0]);
@@ -63,8 +63,9 @@ public sealed partial class MemberAdviceTests
         await FailureAsync(ctl, "The cluster has no leader", "get", "k");
     }
 
+    /// <summary>Also checks that the printed initial cluster setting still works.</summary>
     [Fact]
-    public async Task Member_add_warns_about_a_duplicate_name_but_still_prints_a_working_initial_cluster_setting()
+    public async Task Member_add_warns_about_a_duplicate_member_name()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--strict-reconfig-check=false");
         Ctl ctl = Ctl.To(cluster.Members[0]);

@@ -17,11 +17,11 @@ public sealed class ObjectStorageTests : IDisposable
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
+    /// <summary>Covers paged listings, multipart uploads, dropped connections and wrong settings.</summary>
     [Theory]
     [InlineData("seaweedfs")]
     [InlineData("rclone")]
-    public async Task The_S3_backup_store_handles_paged_listings_multipart_uploads_dropped_connections_and_wrong_settings(
-        string kind)
+    public async Task S3Store_works_with_real_S3_servers(string kind)
     {
         await using S3Server server = await S3Server.StartAsync(kind, $"{_folder}/s3");
         S3Options options = server.Options with { PageLength = 2, PartLength = Part };
@@ -38,8 +38,9 @@ public sealed class ObjectStorageTests : IDisposable
         }, TestContext.Current.CancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
+    /// <summary>Also checks that the resulting backup can be verified and restored.</summary>
     [Fact]
-    public async Task An_encrypted_backup_to_S3_resumes_after_its_process_is_killed_and_can_be_verified_and_restored()
+    public async Task An_encrypted_backup_to_S3_resumes_after_its_process_is_killed()
     {
         await using S3Server server = await S3Server.StartAsync("rclone", $"{_folder}/s3");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);

@@ -54,7 +54,7 @@ public sealed class OfflineCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task An_offline_etcdctl_command_fails_and_lists_the_searched_locations_if_etcdutl_is_missing()
+    public async Task An_offline_etcdctl_command_lists_the_searched_locations_if_it_cannot_find_etcdutl()
     {
         Command command = await Command.RunAsync(CopyOfEtcdctl(), ["snapshot", "status", "backup.db"],
             environment: new Dictionary<string, string> { ["PATH"] = _folder });

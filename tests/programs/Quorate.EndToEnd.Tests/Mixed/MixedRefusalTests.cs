@@ -6,8 +6,9 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 [Interop]
 public sealed class MixedRefusalTests
 {
+    /// <summary>Also checks that a member with a mismatched cluster ID logs the mismatch and keeps running.</summary>
     [Fact]
-    public async Task A_joining_member_exits_if_its_compat_version_is_too_old_but_keeps_running_on_a_cluster_ID_mismatch()
+    public async Task A_joining_member_exits_if_its_compat_version_is_older_than_the_cluster_version()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Go("3.5", "etcd")]);
         ClusterMember running = cluster.Members[0];

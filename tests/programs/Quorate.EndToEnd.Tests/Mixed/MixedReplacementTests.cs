@@ -18,7 +18,7 @@ public sealed class MixedReplacementTests
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task A_cluster_migrates_from_Go_etcd_and_back_without_losing_writes_events_or_leases(string version)
+    public async Task A_migration_from_Go_etcd_to_Quorate_and_back_loses_no_writes_events_or_leases(string version)
     {
         string go = Programs.Go(version, "etcd");
         await using TestCluster cluster = await TestCluster.StartAsync([go, go, go]);

@@ -37,7 +37,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task After_member_add_with_a_wrong_peer_URL_the_first_member_logs_how_to_regain_the_quorum()
+    public async Task A_member_logs_how_to_regain_quorum_after_a_second_member_is_added_with_a_wrong_URL()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember first = cluster.Members[0];
@@ -55,8 +55,11 @@ public sealed class MemberMistakeTests
         await Ctl.To(first).UntilAsync(output => output == "key\nvalue\n", "get", "key");
     }
 
+    /// <summary>
+    /// The member exits twice: first because "member add" has not been run, then because --initial-cluster omits a member.
+    /// </summary>
     [Fact]
-    public async Task A_new_member_exits_and_logs_a_remedy_if_started_before_member_add_or_with_an_incomplete_initial_cluster()
+    public async Task A_new_member_logs_a_remedy_if_its_initial_cluster_differs_from_the_member_list()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
         ClusterMember third = Machine("m3");
@@ -88,10 +91,11 @@ public sealed class MemberMistakeTests
             StringComparison.Ordinal);
     }
 
+    /// <summary>The member fails to start. The test then follows the logged steps to check that they work.</summary>
     [Theory]
     [InlineData("new")]
     [InlineData("existing")]
-    public async Task A_member_whose_data_directory_was_wiped_fails_to_start_and_logs_working_steps_to_replace_it(string state)
+    public async Task A_member_logs_how_to_replace_it_if_it_starts_with_a_wiped_data_directory(string state)
     {
         await using TestCluster cluster = await StartThreeAsync();
         ClusterMember wiped = cluster.Members[2];
@@ -107,7 +111,7 @@ public sealed class MemberMistakeTests
     }
 
     [Fact]
-    public async Task If_a_membership_change_is_unsafe_because_a_member_is_down_the_error_names_that_member()
+    public async Task The_error_for_an_unsafe_membership_change_names_the_member_that_is_down()
     {
         await using TestCluster cluster = await StartThreeAsync();
         Ctl ctl = Ctl.To(cluster.Members[0]);
@@ -162,10 +166,10 @@ public sealed class MemberMistakeTests
 
     /// <summary>
     /// A removed member must send READY=1 to systemd and then exit with code 0. Otherwise Quorate's systemd unit would restart
-    /// the member in a loop.
+    /// the member in a loop. Also checks that the member logs how to add it again.
     /// </summary>
     [Fact]
-    public async Task A_removed_member_exits_with_code_0_on_every_start_and_logs_how_to_add_it_again()
+    public async Task A_removed_member_exits_with_code_0_on_every_start()
     {
         await using TestCluster cluster = await StartThreeAsync();
         ClusterMember removed = cluster.Members[2];

@@ -56,7 +56,7 @@ public sealed class DamagedFilesTests
     }
 
     [Fact]
-    public async Task A_member_detects_that_its_database_was_truncated_while_running_and_repairs_it()
+    public async Task A_running_member_fetches_the_database_of_a_peer_after_its_own_database_is_truncated()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         await PutMarkAsync(cluster.Members[0]);
@@ -145,8 +145,9 @@ public sealed class DamagedFilesTests
         }
     }
 
+    /// <summary>Also checks that the member logs the number of the corrupt page and a remedy.</summary>
     [Fact]
-    public async Task A_member_without_peers_exits_on_a_corrupt_database_and_logs_the_corrupt_page_and_a_remedy()
+    public async Task A_member_without_peers_exits_if_its_database_is_corrupt()
     {
         await using var member = new ClusterMember("alone", Host.Loopback(), Programs.Etcd);
         member.Start(member.PeerEntry);

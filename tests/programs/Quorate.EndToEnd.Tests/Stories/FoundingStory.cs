@@ -12,9 +12,10 @@ public sealed partial class FoundingStory
 {
     private static readonly string[] s_addresses = ["192.168.10.109", "192.168.10.110", "192.168.10.114", "192.168.10.117"];
 
+    /// <summary>The scenario adds a fourth member to the cluster and removes that member again.</summary>
     [Fact]
     [Interop]
-    public async Task Adding_and_removing_a_fourth_member_at_fixed_addresses_gives_the_expected_member_and_cluster_IDs()
+    public async Task Member_and_cluster_IDs_have_the_expected_values_when_the_members_have_fixed_addresses()
     {
         Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();

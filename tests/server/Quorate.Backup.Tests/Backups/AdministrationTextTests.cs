@@ -9,8 +9,9 @@ namespace Quorate.Backup.Tests.Backups;
 /// <summary>Tests the text that describes how users and roles differ between two points in a backup.</summary>
 public sealed class AdministrationTextTests
 {
+    /// <summary>Also checks that special characters in names and keys are escaped.</summary>
     [Fact]
-    public void The_diff_of_users_and_roles_lists_each_changed_user_or_role_once_and_escapes_special_characters()
+    public void The_diff_of_users_and_roles_has_one_line_for_each_changed_user_or_role()
     {
         var all = new Permission { Key = ByteString.CopyFromUtf8("a\n"), RangeEnd = ByteString.CopyFrom(0) };
         var before = new Administration { AuthRevision = 5 };

@@ -17,7 +17,7 @@ public sealed class FileTests
     [Theory]
     [InlineData(1)]
     [InlineData(8 << 20)]
-    public void A_partly_received_revision_is_not_saved(int valueSize)
+    public void A_backup_does_not_save_a_partly_received_revision(int valueSize)
     {
         var store = new MemoryStore();
         using SegmentWriter writer = NewWriter(store);
@@ -51,8 +51,9 @@ public sealed class FileTests
         })];
     }
 
+    /// <summary>Also checks that the backup deletes no file, since no retention time is set.</summary>
     [Fact]
-    public async Task Each_change_is_saved_once_and_no_file_is_deleted_unless_a_retention_time_is_set()
+    public async Task A_backup_saves_each_change_only_once()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -69,7 +70,7 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task Verification_reports_each_missing_file_that_a_restore_needs_and_each_damaged_file()
+    public async Task Backup_verification_reports_each_required_file_that_is_missing_or_damaged()
     {
         await using BackedUpMember member = await StartWithBasesAsync(2, keep: null);
         await member.StopBackupAsync();
@@ -91,8 +92,9 @@ public sealed class FileTests
         Assert.Empty(member.Verify().Faults);
     }
 
+    /// <summary>Also checks that a file in an unrelated folder is ignored.</summary>
     [Fact]
-    public async Task Loading_a_backup_ignores_unrelated_files_and_never_requests_a_listing_of_the_top_level_folder()
+    public async Task Loading_a_backup_never_lists_the_top_level_folder_of_the_backup_storage()
     {
         await using var member = await BackedUpMember.StartAsync();
         member.LoadOldFormat();
@@ -150,7 +152,7 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task A_slow_copy_of_a_backup_is_valid_even_if_files_expire_and_are_deleted_during_the_copy()
+    public async Task A_copy_of_a_backup_is_valid_even_if_expired_files_are_deleted_during_the_copy()
     {
         await using BackedUpMember member = await StartWithBasesAsync(3, keep: null);
         await member.StopBackupAsync();

@@ -33,11 +33,11 @@ public sealed class CompressionTests
         }
     }
 
+    /// <summary>The file can also still be deleted, and it still cannot be overwritten.</summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_backup_file_written_with_another_compression_setting_can_be_read_and_deleted_but_not_overwritten(
-        bool compresses)
+    public void A_backup_file_stays_readable_after_the_compression_setting_changes(bool compresses)
     {
         new CompressedStore(_files, !compresses).Write("a", s_text);
         var store = new CompressedStore(_files, compresses);

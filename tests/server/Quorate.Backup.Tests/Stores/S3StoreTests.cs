@@ -69,7 +69,7 @@ public sealed class S3StoreTests : S3Fixture
     [InlineData("unreachable")]
     [InlineData("answer lost")]
     [InlineData("silent")]
-    public void All_operations_succeed_when_every_request_fails_once(string fault)
+    public void All_S3Store_operations_succeed_even_if_every_request_fails_once(string fault)
     {
         using S3Store store = OpenClaimed();
         int requests = 0;
@@ -103,8 +103,9 @@ public sealed class S3StoreTests : S3Fixture
         Assert.Equal(s_large, store.Read("history-1/large"));
     }
 
+    /// <summary>The first upload fails after about a minute of retries, because the S3 service is unreachable.</summary>
     [Fact]
-    public void An_upload_fails_after_a_long_outage_and_the_next_upload_cleans_up_the_abandoned_parts()
+    public void The_next_upload_deletes_the_parts_that_a_failed_upload_left_in_S3()
     {
         using S3Store store = OpenClaimed();
         DateTimeOffset start = Time.GetUtcNow();
@@ -125,7 +126,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void Opening_a_backup_location_for_writing_aborts_only_the_abandoned_multipart_uploads_of_that_backup()
+    public void Opening_a_backup_for_writing_aborts_only_its_own_abandoned_multipart_uploads()
     {
         foreach (string key in (string[])["p/history-1/a", "p/other", "p2/history-1/a", "p/inner/history-1/a"])
         {
@@ -170,13 +171,14 @@ public sealed class S3StoreTests : S3Fixture
         }
     }
 
+    /// <summary>A rejection with status 404 must not be mistaken for a missing file.</summary>
     [Theory]
     [InlineData(404, "NoSuchBucket", "has no bucket b")]
     [InlineData(403, "InvalidAccessKeyId", "refuses the credentials")]
     [InlineData(403, "SignatureDoesNotMatch", "refuses the credentials")]
     [InlineData(400, "AuthorizationHeaderMalformed", "--s3-region")]
     [InlineData(404, "", "status 404")]
-    public void A_rejected_request_fails_at_once_with_an_explanation_and_is_not_reported_as_a_missing_file(
+    public void A_request_fails_at_once_with_an_explanation_if_the_S3_service_rejects_it(
         int status, string code, string explanation)
     {
         using S3Store store = Open();

@@ -17,7 +17,7 @@ public sealed class LogWindowTests
     [InlineData(1)]
     [InlineData(3)]
     [InlineData(5)]
-    public void Write_latency_stays_low_on_a_fast_disk_however_many_members_propose_at_full_speed(int members)
+    public void Write_latency_stays_low_on_a_fast_disk_even_if_several_members_propose_at_full_speed(int members)
     {
         LogWindow[] windows = Windows(members, idleLatency: 1);
         Assert.InRange(Flood(windows, fixedTime: 1, rounds: 2000).Max(round => round.Latency), 1, 14);
@@ -27,8 +27,7 @@ public sealed class LogWindowTests
     [InlineData(5, 5)]
     [InlineData(100, 100)]
     [InlineData(1, 50)]
-    public void The_limit_on_pending_proposals_grows_to_keep_full_throughput_when_the_disk_or_the_peers_are_slow(
-        double before, double after)
+    public void The_limit_on_pending_proposals_allows_full_throughput_even_if_commits_are_slow(double before, double after)
     {
         LogWindow[] windows = Windows(3, before);
         Flood(windows, before, rounds: 100);

@@ -52,7 +52,7 @@ public sealed class BootstrapTests
         options => options with { JoinsExisting = true });
 
     [Fact]
-    public void Joining_fails_if_the_initial_cluster_lists_a_different_number_of_members_than_the_running_cluster_has()
+    public void Joining_fails_if_the_initial_cluster_has_the_wrong_number_of_members()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember joiner = cluster.AddMachine("b");

@@ -37,7 +37,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void A_crashed_leader_is_replaced_and_catches_up_after_its_restart()
+    public void A_crashed_leader_catches_up_with_the_new_leader_after_a_restart()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.Put(cluster[0], "before", "1");
@@ -166,8 +166,9 @@ public sealed class ClusterTests
         Assert.Equal(0, cluster.Wait(follower.Running.RenewLeaseAsync(10, CancellationToken.None)));
     }
 
+    /// <summary>Also checks that the members publish their client URLs.</summary>
     [Fact]
-    public void A_new_cluster_starts_with_the_same_raft_index_and_term_as_etcd_and_publishes_client_urls()
+    public void A_new_cluster_starts_with_the_same_raft_index_and_term_as_etcd()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         Message append = cluster.Machines.SelectMany(machine => machine.Sent)
@@ -179,7 +180,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void If_one_member_emulates_etcd_3_4_all_members_propose_their_startup_entries_as_v2_API_requests()
+    public void All_members_propose_their_startup_entries_as_v2_requests_if_one_member_emulates_etcd_3_4()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[1].CompatVersion = new Version(3, 4);

@@ -113,7 +113,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void If_a_forwarded_write_is_lost_the_next_write_does_not_wait_for_it_to_time_out()
+    public void A_lost_forwarded_write_does_not_block_the_next_write_for_the_whole_request_timeout()
     {
         int forwarded = 0;
         _cluster.Loses = message => message.Type == MessageType.Prop && forwarded++ == 0;
@@ -123,7 +123,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void With_slow_disks_the_limit_on_pending_proposals_grows_so_that_each_sync_covers_many_writes()
+    public void The_limit_on_pending_proposals_grows_when_disk_syncs_are_slow()
     {
         // The initial limit on pending proposals allows 16 of these puts, so all 1600 would need 100 syncs at that limit.
         _cluster.Machines.ForEach(machine => machine.MayRun = loop => loop != "log-writer");
@@ -138,8 +138,9 @@ public sealed class FairLogTests
         Assert.All(flood, put => Assert.True(put.IsCompletedSuccessfully));
     }
 
+    /// <summary>The member throttles only the caller that sends the flood.</summary>
     [Fact]
-    public void When_database_commits_stall_a_flood_of_puts_is_throttled_but_a_put_of_another_caller_succeeds()
+    public void A_flood_of_puts_does_not_block_another_caller_when_database_commits_stall()
     {
         VirtualMember leader = _cluster.Leader;
         leader.MayRun = loop => loop != "committer";

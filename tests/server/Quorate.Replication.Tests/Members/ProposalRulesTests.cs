@@ -51,14 +51,14 @@ public sealed class ProposalRulesTests
         }
     }
 
+    /// <summary>A put reuses the key's value or lease by setting ignore_value or ignore_lease.</summary>
     [Theory]
     [InlineData("a", false, true)]
     [InlineData("b", false, true)]
     [InlineData("b", true, true)]
     [InlineData("c", false, false)]
-    public void A_transaction_that_deletes_a_key_and_then_puts_it_with_ignore_value_or_ignore_lease_is_not_proposed(
-        string deletedFrom, bool isNested,
-        bool isRefused)
+    public void A_transaction_is_not_proposed_if_it_reuses_the_value_or_lease_of_a_key_that_it_deletes(
+        string deletedFrom, bool isNested, bool isRefused)
     {
         VirtualCluster cluster = Start(new(3, 5), "one", "two");
         RequestHeader root = HeaderOf("root", cluster[0].Running);
@@ -126,7 +126,7 @@ public sealed class ProposalRulesTests
     [Theory]
     [InlineData(5)]
     [InlineData(7)]
-    public void With_auth_enabled_a_LeaseRevoke_entry_without_a_user_name_is_rejected_if_the_lease_has_keys(int minor)
+    public void A_LeaseRevoke_entry_without_a_user_name_cannot_delete_keys_if_auth_is_enabled(int minor)
     {
         VirtualCluster cluster = Start(new(3, minor));
 
@@ -135,7 +135,7 @@ public sealed class ProposalRulesTests
     }
 
     [Fact]
-    public void A_put_in_a_nested_transaction_is_rejected_before_it_is_proposed_if_a_3_5_cluster_has_a_NOSPACE_alarm()
+    public void A_3_5_cluster_does_not_propose_a_put_in_a_nested_transaction_during_a_NOSPACE_alarm()
     {
         VirtualCluster cluster = Start(new(3, 5));
         Server.Replication.Member member = cluster[0].Running;

@@ -34,7 +34,7 @@ public sealed class RemovalTests
     }
 
     [Fact]
-    public void A_removed_member_keeps_voting_until_the_remaining_member_learns_that_the_removal_is_committed()
+    public void A_removed_member_keeps_voting_until_the_remaining_member_commits_the_removal()
     {
         _cluster.RunFor(TimeSpan.FromMinutes(5));
         Assert.False(_removed.Running.Stopped.IsCompleted);

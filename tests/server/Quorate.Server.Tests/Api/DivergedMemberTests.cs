@@ -36,7 +36,7 @@ public sealed class DivergedMemberTests
     }
 
     [Fact]
-    public async Task When_a_member_diverges_it_ends_its_open_watch_keepalive_lock_and_election_calls()
+    public async Task A_member_ends_its_open_client_calls_when_its_data_diverges_from_the_cluster()
     {
         await using TestServer server = await TestServer.StartAsync();
         var leases = new Lease.LeaseClient(server.Channel);

@@ -14,7 +14,7 @@ namespace Quorate.Server.Tests.Api;
 public sealed class HttpEndpointTests
 {
     [Fact]
-    public async Task A_healthy_member_returns_etcds_version_health_and_debug_responses()
+    public async Task A_healthy_member_answers_like_etcd_on_the_version_health_and_debug_endpoints()
     {
         await using TestServer server = await TestServer.StartAsync();
         Assert.Equal((200, """{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}"""),
@@ -61,7 +61,7 @@ public sealed class HttpEndpointTests
     }
 
     [Fact]
-    public async Task Repeated_slashes_in_a_path_are_ignored()
+    public async Task Repeated_slashes_in_the_path_of_an_HTTP_request_are_ignored()
     {
         await using TestServer server = await TestServer.StartAsync();
         Assert.Equal((200, "[+]serializable_read ok\nok\n"), await GetAsync(server, "/livez///serializable_read?verbose"));
@@ -107,7 +107,7 @@ public sealed class HttpEndpointTests
     }
 
     [Fact]
-    public async Task Requests_are_rejected_if_their_Host_is_not_whitelisted_or_their_Origin_is_not_allowed_by_CORS()
+    public async Task An_HTTP_request_is_rejected_if_its_Host_or_Origin_header_is_not_allowed()
     {
         var options = new ApiOptions { HostWhitelist = ["good"], CorsOrigins = ["http://a.example:80"] };
         await using TestServer server = await TestServer.StartAsync(api: options);

@@ -7,7 +7,7 @@ namespace Quorate.Server.Tests.Api;
 public sealed class StallTests
 {
     [Fact]
-    public async Task A_hanging_disk_fails_readiness_but_not_liveness()
+    public async Task A_hanging_disk_fails_the_readiness_check_but_not_the_liveness_check()
     {
         var files = new HangingFiles();
         await using TestServer server = await TestServer.StartAsync(options => options with
@@ -38,7 +38,7 @@ public sealed class StallTests
     }
 
     [Fact]
-    public async Task A_stuck_applier_fails_liveness()
+    public async Task The_liveness_check_fails_when_the_apply_loop_is_stuck()
     {
         await using TestServer server = await TestServer.StartAsync(options => options with
         {
@@ -64,7 +64,7 @@ public sealed class StallTests
     /// again after restarting.
     /// </summary>
     [Fact]
-    public async Task An_entry_that_is_slow_to_apply_fails_readiness_but_not_liveness()
+    public async Task A_slowly_applied_entry_fails_the_readiness_check_but_not_the_liveness_check()
     {
         await using TestServer server = await TestServer.StartAsync(options => options with
         {
@@ -112,7 +112,7 @@ public sealed class StallTests
     }
 
     [Fact]
-    public async Task Blocked_log_output_fails_readiness_but_not_liveness()
+    public async Task Blocked_log_output_fails_the_readiness_check_but_not_the_liveness_check()
     {
         TimeSpan duration = TimeSpan.Zero;
         await using TestServer server = await TestServer.StartAsync(options => options with { LogStepDuration = () => duration });

@@ -71,7 +71,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_member_waits_for_DNS_to_resolve_its_join_urls_unless_it_saved_its_own_IP_address_at_an_earlier_start()
+    public async Task A_member_waits_for_DNS_to_resolve_its_join_urls_unless_it_has_saved_its_own_IP_address()
     {
         // The first join URL has a host name that is too long to resolve. The second one stands for the member's own host.
         string gone = string.Join('.', Enumerable.Repeat(new string('a', 60), 5));
@@ -109,8 +109,9 @@ public sealed class JoinTests : IDisposable
         Assert.Equal(logsIn ? null : EtcdErrorKind.UserNameEmpty, ((EtcdException?)error)?.Kind);
     }
 
+    /// <summary>Also checks that the member stays in the cluster when it restarts on another port.</summary>
     [Fact]
-    public async Task An_embedded_member_joins_with_a_password_file_and_restarts_at_another_port()
+    public async Task An_embedded_member_can_join_a_cluster_with_a_password_file()
     {
         await using EtcdServer first = await EtcdServer.StartAsync(Embedded("first"), _limit.Token);
         var login = new EtcdClientOptions { Endpoints = first.ClientUrls, User = "root", Password = "pw" };
@@ -137,7 +138,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_learner_that_lost_its_disk_before_it_published_its_client_urls_rejoins_with_a_new_id()
+    public async Task A_learner_rejoins_with_a_new_id_if_it_loses_its_disk_before_publishing_its_client_urls()
     {
         await using EtcdServer first = await EtcdServer.StartAsync(Embedded("first"), _limit.Token);
         var place = Place.Find();
@@ -183,8 +184,9 @@ public sealed class JoinTests : IDisposable
         Assert.Contains("is a copy of the data of member second", error.Message);
     }
 
+    /// <summary>The waiting member already passes /livez, and it keeps the same ports when it becomes ready.</summary>
     [Fact]
-    public async Task A_member_waiting_to_join_passes_livez_and_fails_readyz_until_cluster_init_makes_it_ready_on_the_same_ports()
+    public async Task A_member_waiting_to_join_becomes_ready_only_after_cluster_init()
     {
         var place = Place.Find();
         string client = $"http://{place.Address}:{place.ClientPort}", metrics = $"http://{place.Address}:{place.PeerPort}";
@@ -212,9 +214,10 @@ public sealed class JoinTests : IDisposable
         Assert.Equal(HttpStatusCode.NotFound, await StatusAsync(HttpMethod.Post, client + found));
     }
 
+    /// <summary>Also checks that a member waiting to join rejects a client without a certificate.</summary>
     [Fact]
     [LinuxOnly]
-    public async Task Joining_members_use_their_server_certificates_as_client_certificates_and_reject_a_client_that_has_none()
+    public async Task Joining_members_use_their_server_certificates_as_client_certificates()
     {
         using var authority = new TestAuthority(_directory.FullName);
         var place = Place.Find();

@@ -76,8 +76,9 @@ public sealed class ValidationTests
         File.Delete("x");
     }
 
+    /// <summary>The settings are an election timeout of 50 seconds, and a configuration file without advertised URLs.</summary>
     [Fact]
-    public void Validation_accepts_an_election_timeout_of_50_seconds_and_accepts_a_config_file_without_advertised_URLs()
+    public void Validation_accepts_unusual_but_legal_settings()
     {
         EtcdOptions.FromCommandLine(["--election-timeout=50000"], new Dictionary<string, string>()).Validate();
         var values = new Dictionary<string, string> { ["listen-client-urls"] = "http://127.0.0.1:1" };

@@ -28,8 +28,9 @@ public sealed class LogRotationTests : IDisposable
             Files.Select(name => File.ReadAllText(Path.Combine(_folder, name))));
     }
 
+    /// <summary>Also checks that the rotated files are compressed.</summary>
     [Fact]
-    public void Only_the_configured_number_of_rotated_files_is_kept_and_they_are_compressed()
+    public void Log_rotation_keeps_only_the_configured_number_of_rotated_files()
     {
         File.WriteAllText(Path.Combine(_folder, "e-mine.log"), "not of the rotation");
         Write(new LogRotation(3, 0, 2, LocalTime: false, Compress: true), "one\n", "two\n", "three\n", "four\n");

@@ -60,7 +60,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public async Task A_put_and_two_ranges_update_the_expected_metrics()
+    public async Task Put_and_range_requests_update_the_expected_metrics()
     {
         await using TestServer server = await TestServer.StartAsync();
         Dictionary<string, double> before = await ReadAsync(server);
@@ -179,7 +179,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public void Histogram_buckets_are_cumulative_and_the_last_bucket_is_infinity()
+    public void Histogram_buckets_are_cumulative_up_to_the_infinity_bucket()
     {
         var registry = new MetricRegistry();
         LabeledFamily<Histogram> family = registry.Histograms("h", "Help.", [0.5, 1], "a");

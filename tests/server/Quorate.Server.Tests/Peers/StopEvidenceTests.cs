@@ -17,7 +17,7 @@ public sealed class StopEvidenceTests
     [InlineData("++-ab", 0)]
     [InlineData("+-bb+-b", 0)]
     [InlineData("+-b+-a", 0)]
-    public void A_peer_counts_as_stopped_once_its_last_stream_has_closed_and_all_its_URLs_refuse_connections(
+    public void A_peer_counts_as_stopped_if_all_its_URLs_refuse_connections_after_its_last_stream_closed(
         string events, int reports)
     {
         var evidence = new StopEvidence();

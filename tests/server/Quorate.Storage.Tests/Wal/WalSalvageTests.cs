@@ -41,8 +41,9 @@ public sealed class WalSalvageTests
         Assert.Equal(Texts(Entries(2, Applied + 1, 25)), Texts(WriteAheadLog.Salvage(_files, Directory, Applied, 2).Entries));
     }
 
+    /// <summary>The unapplied entries include entries of a newer term, which overwrite some entries of the older term.</summary>
     [Fact]
-    public void Salvaging_a_WAL_keeps_the_entries_of_a_new_term_if_only_an_already_applied_entry_is_damaged()
+    public void Salvaging_a_WAL_keeps_all_unapplied_entries_if_only_an_applied_entry_is_damaged()
     {
         Write([.. Entries(2, 1, 25), .. Entries(3, 24, Last)]);
         Erase("<2 3>", 0, 1);

@@ -107,8 +107,9 @@ public sealed class TenantLimitsTests
         Assert.Equal([true, false, true], [Passes(Put("/a/2")), Passes(Put("/a/3")), Passes(Put("/a/1"))]);
     }
 
+    /// <summary>The reused value counts even if the put that writes it is not applied yet.</summary>
     [Fact]
-    public void A_put_with_ignore_value_counts_the_previous_value_towards_a_tenants_byte_limit_even_before_it_is_applied()
+    public void A_put_with_ignore_value_counts_the_reused_value_towards_a_tenants_byte_limit()
     {
         Set("bytes=2500:/a/");
         InternalRaftRequest Again() => new() { Put = new PutRequest { Key = Bytes("/a/k"), IgnoreValue = true } };
@@ -118,8 +119,11 @@ public sealed class TenantLimitsTests
         Assert.False(Passes(Again()));
     }
 
+    /// <summary>
+    /// Puts in nested transactions count too. A transaction that only deletes keys passes even a limit of zero.
+    /// </summary>
     [Fact]
-    public void Only_the_transaction_branch_with_more_puts_counts_towards_a_tenants_limits_including_its_nested_puts()
+    public void A_tenant_limit_counts_only_the_transaction_branch_that_has_more_puts()
     {
         static RequestOp Op(string key) => new() { RequestPut = Put(key).Put };
         InternalRaftRequest Txn() => new()
@@ -139,8 +143,9 @@ public sealed class TenantLimitsTests
         Assert.Null(VirtualCluster.Peek(_machine, "/a/1"));
     }
 
+    /// <summary>Also checks that an existing key can be overwritten when a limit is reached.</summary>
     [Fact]
-    public void A_new_key_must_fit_the_key_limit_of_every_matching_prefix_but_an_existing_key_can_always_be_overwritten()
+    public void A_new_key_must_fit_the_key_limit_of_every_matching_prefix()
     {
         Set("keys=3:/a", "keys=1:/a/b/", "keys=0:/a/b/c", "keys=0:/0");
         string[] keys = ["/a/b/c1", "/a/b/d", "/a/b/e", "/a/c", "/a", "/a/d", "/a/b/d", "/b", "/"];
@@ -148,7 +153,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_transaction_that_exceeds_the_write_rate_limit_blocks_later_writes_until_enough_time_has_passed()
+    public void A_transaction_above_the_write_rate_limit_temporarily_blocks_later_writes_of_its_user()
     {
         Set("writes-per-second=2:u");
         var large = new InternalRaftRequest { Txn = new TxnRequest(), Header = Put("").Header };
@@ -162,8 +167,9 @@ public sealed class TenantLimitsTests
         Assert.Equal([true, true, false], [Passes(Put("k")), Passes(Grant(1)), Passes(Put("k"))]);
     }
 
+    /// <summary>A lease ends by revocation or expiry. Leases that were granted through another member count too.</summary>
     [Fact]
-    public void Leases_granted_by_any_member_count_towards_a_tenants_lease_limit_until_they_are_revoked_or_expire()
+    public void A_lease_counts_towards_a_tenants_lease_limit_until_the_lease_ends()
     {
         _cluster.Wait(_cluster.Leader.Running.ProposeAsync(Grant(1, ttl: 5), CancellationToken.None).AsTask());
         Set("leases=2:u");
