@@ -8,8 +8,9 @@ namespace Quorate.Client.Tests;
 /// <summary>Tests the discovery of members by SRV records, against a fake DNS server.</summary>
 public sealed class DiscoveryTests
 {
+    /// <summary>Endpoints with the same scheme are sorted by their SRV priority.</summary>
     [Fact]
-    public async Task Discovery_looks_up_the_SRV_records_for_https_and_http_and_sorts_the_endpoints_by_priority()
+    public async Task SRV_discovery_lists_https_endpoints_before_http_endpoints()
     {
         using var server = new NameServer(new()
         {
@@ -35,7 +36,7 @@ public sealed class DiscoveryTests
     }
 
     [Fact]
-    public async Task An_SRV_target_with_a_higher_priority_number_is_used_only_while_the_others_fail()
+    public async Task A_lower_priority_SRV_target_is_used_only_while_the_preferred_target_fails()
     {
         using var server = new NameServer(new()
         {

@@ -16,7 +16,7 @@ public sealed class EarlyProgressTests
     [Theory]
     [InlineData("3.4.23", false)]
     [InlineData("3.5.7", true)]
-    public async Task A_cache_waits_for_an_event_that_arrives_after_the_progress_notification_for_its_revision(
+    public async Task A_cache_waits_for_an_event_that_was_overtaken_by_a_progress_notification(
         string version, bool isDelete)
     {
         var change = new Event

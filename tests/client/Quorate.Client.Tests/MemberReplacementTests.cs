@@ -38,9 +38,10 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
         Assert.Equal((cluster[NewHost].Id, false), (added!.Id, added.IsLearner));
     }
 
+    /// <summary>Running a finished replacement again must change nothing.</summary>
     [Theory]
     [MemberData(nameof(Cases))]
-    public void A_member_replacement_can_be_run_again_after_any_step_and_after_it_has_finished(
+    public void A_member_replacement_can_be_resumed_after_any_step(
         int voters, bool runs, bool tellsContacts, string changes)
     {
         var cluster = new ModelCluster(voters) { TellsContacts = tellsContacts };
@@ -74,8 +75,9 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
         Assert.Empty(cluster.Changes);
     }
 
+    /// <summary>Repeating the replacement must change nothing.</summary>
     [Fact]
-    public void A_dead_member_can_be_replaced_by_one_with_the_same_peer_URL_and_repeating_the_call_changes_nothing()
+    public void A_dead_member_can_be_replaced_by_a_member_with_the_same_peer_URL()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsRunning = false;
@@ -90,8 +92,9 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
         Assert.Equal("remove 3, add 3, promote 3", Changes(cluster));
     }
 
+    /// <summary>The new member joins by itself, and running the replacement again promotes it.</summary>
     [Fact]
-    public void Replacing_a_dead_member_without_giving_peer_URLs_removes_it_and_lets_the_new_member_join_by_itself()
+    public void A_replacement_only_removes_the_dead_member_if_no_new_peer_URLs_are_given()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsRunning = false;
@@ -105,10 +108,11 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
         Assert.Equal("remove 3, promote 9", Changes(cluster));
     }
 
+    /// <summary>The new member must be added and promoted before the old member is removed.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_is_unreachable_only_for_the_client_is_not_removed_before_its_replacement_is_added(
+    public void A_member_is_replaced_like_a_running_one_if_only_the_client_cannot_reach_it(
         bool tellsContacts)
     {
         var cluster = new ModelCluster(3) { TellsContacts = tellsContacts };
@@ -168,7 +172,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void Without_a_quorum_a_replacement_changes_nothing_and_explains_how_to_recover()
+    public void A_member_replacement_fails_with_recovery_advice_if_the_cluster_has_no_quorum()
     {
         var cluster = new ModelCluster(3);
         cluster[2].IsRunning = cluster[3].IsRunning = false;
@@ -210,7 +214,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void If_the_old_and_new_member_share_a_name_the_initial_cluster_flag_lists_the_old_one_by_id()
+    public void The_initial_cluster_flag_lists_the_old_member_by_id_if_the_new_member_has_the_same_name()
     {
         Replace(new ModelCluster(1), "m1", NewHost);
 
@@ -219,7 +223,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_member_is_added_and_promoted_only_once_despite_lost_responses_and_a_repeated_call()
+    public void AddAndPromoteMemberAsync_is_idempotent_even_if_responses_are_lost()
     {
         var cluster = new ModelCluster(3) { LosesAnswers = true };
         using EtcdClient client = cluster.Connect(2);
@@ -256,7 +260,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_follower_with_a_stalled_disk_counts_as_down_unless_the_disk_of_the_leader_is_stalled_too()
+    public void A_follower_with_a_stalled_disk_counts_as_down_only_if_the_leaders_disk_is_working()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsStalled = true;
@@ -269,8 +273,9 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
         Assert.Equal(3, cluster.Run(client.GetVerdictAsync)!.VotersUp);
     }
 
+    /// <summary>The cluster health report must still list the diverged member as a fault.</summary>
     [Fact]
-    public void A_member_with_diverged_data_is_reported_as_a_problem_but_still_counts_toward_the_quorum()
+    public void A_member_with_diverged_data_still_counts_toward_the_quorum()
     {
         var cluster = new ModelCluster(3) { TellsContacts = true };
         cluster[3].HasDiverged = true;
@@ -301,7 +306,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void WaitForMemberAsync_keeps_waiting_while_the_cluster_lacks_a_quorum_because_the_new_member_has_not_started()
+    public void WaitForMemberAsync_keeps_waiting_while_the_cluster_needs_the_new_member_for_a_quorum()
     {
         var cluster = new ModelCluster(1);
         using EtcdClient client = cluster.Connect(1);
@@ -317,7 +322,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [Theory]
     [InlineData(false, "Running 0 0, Running 0 30, Running 0 0, Silent  , Silent  ", 0)]
     [InlineData(true, "Running 0 0, Running 0 30, Running 0 0, Connected 20 , Down 60000 ", 1)]
-    public void The_cluster_health_report_shows_the_lag_of_each_member_and_when_its_peers_last_heard_from_it(
+    public void The_cluster_health_report_shows_each_members_lag_and_last_contact_time(
         bool tellsContacts, string members, int tolerance)
     {
         var cluster = new ModelCluster(5) { TellsContacts = tellsContacts };

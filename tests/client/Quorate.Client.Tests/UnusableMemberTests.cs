@@ -17,7 +17,7 @@ public sealed class UnusableMemberTests
     [InlineData(Balancing.RoundRobin, false)]
     [InlineData(Balancing.Sticky, true)]
     [InlineData(Balancing.Sticky, false)]
-    public async Task Calls_avoid_a_learner_and_a_member_without_a_leader(Balancing balancing, bool isLearner)
+    public async Task The_client_avoids_learners_and_leaderless_members(Balancing balancing, bool isLearner)
     {
         FakeMember bad = new() { IsLearner = isLearner, HasLeader = isLearner }, good = new();
         await using FakeServer first = await bad.StartAsync(), second = await good.StartAsync();
@@ -49,7 +49,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task Calls_that_need_no_leader_are_served_by_a_leaderless_member_while_the_other_member_hangs()
+    public async Task The_client_uses_a_leaderless_member_for_calls_that_need_no_leader()
     {
         FakeMember alone = new() { HasLeader = false }, hung = new() { Hangs = true };
         await using FakeServer first = await alone.StartAsync(), second = await hung.StartAsync();
@@ -92,7 +92,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task A_write_is_retried_on_the_next_member_if_a_member_rejects_it_because_of_diverged_data()
+    public async Task The_client_retries_a_write_on_the_next_member_after_a_MemberDiverged_error()
     {
         await using FakeServer diverged = await new FakeMember { HasDiverged = true }.StartAsync();
         await using FakeServer good = await new FakeMember().StartAsync();

@@ -88,6 +88,7 @@ public sealed class CertificatePairTests : IDisposable
         Assert.Equal("CN=a", new CertificatePair(form == "in one file" ? Key : Cert, Key).Read().TargetCertificate.Subject);
     }
 
+    /// <summary>A wildcard matches exactly one label of the host name.</summary>
     [Theory]
     [InlineData("etcd.example", "etcd.example", true)]
     [InlineData("etcd.example", "ETCD.example.", true)]
@@ -97,7 +98,7 @@ public sealed class CertificatePairTests : IDisposable
     [InlineData("*.example", "example", false)]
     [InlineData("etcd_1", "etcd_1", true)]
     [InlineData("127.0.0.1", "127.0.0.1", false)]
-    public void A_certificate_name_must_match_the_whole_host_and_a_wildcard_matches_one_label(
+    public void A_certificate_name_must_match_the_whole_host_name(
         string name, string host, bool isMatched) =>
         Assert.Equal(isMatched, new CertificateNames([IPAddress.Parse("10.0.0.1")], [name]).Match(host));
 

@@ -38,7 +38,7 @@ public sealed class AccountFinderTests
     }
 
     [Fact]
-    public void While_auth_is_enabled_all_unauthenticated_connections_share_one_memory_and_CPU_account()
+    public void All_unauthenticated_connections_share_one_memory_and_CPU_account_if_auth_is_enabled()
     {
         bool isOn = false;
         var finder = new AccountFinder(new Accounts()) { RequiresLogin = () => isOn };

@@ -16,7 +16,7 @@ public sealed class ListeningTests
     [InlineData("POST /v3/kv/range HT", "Http1")]
     [InlineData("\x16\x03\x01", "Tls")]
     [InlineData("INVALID CONNECTION PREFACE\r\n\r\n", null)]
-    public void HTTP_1_HTTP_2_and_TLS_are_told_apart_by_the_first_bytes_of_a_connection(string first, string? side) =>
+    public void The_first_bytes_of_a_connection_identify_its_protocol(string first, string? side) =>
         Assert.Equal(side, FirstBytes.SideOf(Encoding.Latin1.GetBytes(first))?.ToString());
 
     [Theory]

@@ -12,7 +12,7 @@ public sealed class HistorySizeScanTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void The_size_of_all_revisions_in_a_key_range_excludes_revisions_that_a_running_compaction_will_delete(int seed)
+    public void HistorySizeScan_does_not_count_revisions_that_a_running_compaction_will_delete(int seed)
     {
         var random = new Random(seed);
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");

@@ -25,8 +25,9 @@ public sealed class LessorTests
         Assert.Equal([inFirstSecond, Math.Min(count - inFirstSecond, Spread), Math.Max(count - (2 * Spread), 0)], expired);
     }
 
+    /// <summary>The renewed lease also moves to the end of the lease list.</summary>
     [Fact]
-    public void Renewing_a_lease_postpones_its_expiry_and_moves_it_to_the_end_of_the_lease_list()
+    public void Renewing_a_lease_postpones_its_expiry()
     {
         using Backend backend = Open();
         Lessor lessor = LessorWith(backend, 3);
@@ -39,7 +40,7 @@ public sealed class LessorTests
     }
 
     [Fact]
-    public void Reloaded_leases_reflect_grants_and_revocations_that_the_backend_has_not_committed_yet()
+    public void Reloading_the_lessor_preserves_uncommitted_lease_grants_and_revocations()
     {
         using Backend backend = Open();
         Lessor lessor = LessorWith(backend, 3);

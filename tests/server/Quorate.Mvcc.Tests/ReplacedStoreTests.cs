@@ -67,8 +67,9 @@ public sealed class ReplacedStoreTests : IDisposable
             Assert.Throws<EtcdException>(() => _follower.Read("k50", revision: 50)).Message);
     }
 
+    /// <summary>Installing the snapshot must not cancel an idle watcher.</summary>
     [Fact]
-    public void Installing_a_snapshot_sends_watchers_their_missed_events_and_cancels_no_idle_watcher()
+    public void Watchers_receive_their_missed_events_after_a_snapshot_is_installed()
     {
         using WatchStream stream = _follower.Watches.Open();
         stream.Create(new WatchCreateRequest { Key = TestStore.Bytes("quiet"), WatchId = 1 });

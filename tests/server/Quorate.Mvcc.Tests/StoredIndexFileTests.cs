@@ -116,7 +116,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void The_key_index_file_is_ignored_for_an_older_database_a_copied_database_or_one_that_another_program_changed()
+    public void The_key_index_file_is_ignored_if_it_does_not_belong_to_the_current_database_file()
     {
         SimulatedDisk disk = NewDisk();
         Fill(disk);

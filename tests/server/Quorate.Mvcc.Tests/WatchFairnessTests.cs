@@ -55,8 +55,9 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.Equal(Enumerable.Range(0, Many).Select(id => (long)id), ids.Order());
     }
 
+    /// <summary>The scheduler also runs the removal of the watchers after the stream is disposed.</summary>
     [Fact]
-    public void Replaying_past_events_to_many_watchers_of_a_stream_and_removing_those_watchers_both_run_on_the_FairScheduler()
+    public void The_FairScheduler_runs_the_replay_of_past_events_for_a_stream_with_many_watchers()
     {
         _store.Put("a", "1");
         _ = _store.Watches.RunAsync(_ended.Token);
@@ -72,8 +73,9 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.Equal((0, 0, 0), (_store.Watches.WatcherCount, _store.Watches.StreamCount, _budget.Used));
     }
 
+    /// <summary>The watchers must still receive every event once the scheduler runs them.</summary>
     [Fact]
-    public async Task Watchers_use_little_memory_while_the_scheduler_does_not_run_them_and_later_receive_every_event()
+    public async Task Watchers_use_little_memory_while_they_wait_for_the_scheduler()
     {
         const int Watchers = 200;
         const int Puts = 40;
@@ -130,7 +132,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void While_the_memory_budget_is_used_up_small_events_are_delivered_but_a_large_event_waits()
+    public void Only_large_watch_events_are_held_back_when_the_memory_budget_is_exhausted()
     {
         using WatchStream stream = Open();
         Watch(stream, "a");
@@ -147,8 +149,9 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.Equal([3, 4], Revisions(Read(stream)));
     }
 
+    /// <summary>The memory of the event is released when the last stream has sent the event.</summary>
     [Fact]
-    public void An_event_shared_by_several_watch_streams_is_charged_to_the_memory_budget_once_and_freed_when_all_have_sent_it()
+    public void An_event_shared_by_several_watch_streams_is_charged_to_the_memory_budget_only_once()
     {
         const int Size = 1_000_000;
         WatchStream[] streams = [.. Enumerable.Range(0, 50).Select(_ => Open())];
@@ -168,7 +171,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void A_large_past_revision_is_loaded_for_a_watcher_only_when_all_its_events_fit_into_the_memory_budget()
+    public void A_watcher_waits_for_a_large_past_revision_until_the_revision_fits_into_the_memory_budget()
     {
         const int Size = Budget * 15 / 32;
         _store.Put("a", "small");
@@ -230,7 +233,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task SendingEvicted_is_called_when_the_memory_budget_reclaims_the_memory_of_a_watch_response_that_is_being_sent()
+    public async Task SendingEvicted_is_called_when_a_watch_response_is_evicted_from_memory_while_being_sent()
     {
         var evicted = new TaskCompletionSource();
         using WatchStream stream = Open();
@@ -255,8 +258,9 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.Equal([2], Revisions(Read(stream)));
     }
 
+    /// <summary>The memory limit for watchers applies per client, so other clients can still create watchers.</summary>
     [Fact]
-    public void A_client_whose_watchers_use_too_much_memory_cannot_create_more_watchers_but_other_clients_can()
+    public void A_client_cannot_create_more_watchers_if_its_existing_watchers_use_too_much_memory()
     {
         var request = new WatchCreateRequest { Key = TestStore.Bytes(new string('k', 10_000)) };
         using WatchStream greedy = Open(), other = Open();
@@ -274,8 +278,9 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.NotNull(greedy.Create(request));
     }
 
+    /// <summary>The stream also limits how many progress notifications it queues.</summary>
     [Fact]
-    public async Task A_watch_stream_with_many_unread_responses_stops_taking_requests_and_skips_progress_notifications()
+    public async Task A_watch_stream_stops_accepting_requests_when_too_many_responses_are_unread()
     {
         using WatchStream stream = Open();
         stream.Create(new WatchCreateRequest { ProgressNotify = true });

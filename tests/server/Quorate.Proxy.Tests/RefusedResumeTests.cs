@@ -16,13 +16,15 @@ public sealed class RefusedResumeTests
 {
     private const long WatchId = 7;
 
+    /// <summary>The cancel response must carry the original watch id.</summary>
     [Fact]
-    public Task If_the_user_has_lost_read_permission_the_proxy_cancels_the_watch_with_its_original_watch_id() =>
+    public Task The_proxy_cancels_a_watch_if_the_user_has_lost_read_permission() =>
         WatchAsync("rpc error: code = PermissionDenied desc = etcdserver: permission denied", async (_, next) =>
             Assert.True(await next is { WatchId: WatchId, Created: false, Canceled: true }));
 
+    /// <summary>Ending the stream makes the client log in again.</summary>
     [Fact]
-    public Task If_the_auth_token_is_no_longer_valid_the_proxy_ends_the_watch_stream_so_that_the_client_logs_in_again() =>
+    public Task The_proxy_ends_a_watch_stream_if_the_auth_token_is_no_longer_valid() =>
         WatchAsync("rpc error: code = Unauthenticated desc = etcdserver: invalid auth token", async (running, next) =>
         {
             Assert.Same(running, await Task.WhenAny(running, next));

@@ -24,7 +24,7 @@ public sealed class RaftLogTests
     [InlineData("2@2", "1,2,3")]
     [InlineData("2@4 3@4", "1,4,4")]
     [InlineData("1@1 2@2 3@4", "1,2,4")]
-    public void Appending_a_leaders_entries_keeps_matching_entries_and_truncates_the_log_at_the_first_conflict(
+    public void Appending_entries_from_the_leader_truncates_the_log_only_at_the_first_conflict(
         string entries, string expected)
     {
         RaftLog log = Log("1,2,3");
@@ -101,7 +101,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void Completing_a_disk_write_from_before_a_received_snapshot_does_not_mark_entries_after_the_snapshot_as_durable()
+    public void A_disk_write_started_before_a_snapshot_arrived_does_not_mark_later_entries_as_durable()
     {
         RaftLog log = Log("1,1");
         log.Merge(Entries("3@1 4@1 5@1"));
@@ -120,7 +120,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void DequeueCommitted_returns_no_more_entries_while_the_entries_being_applied_are_at_the_size_limit()
+    public void DequeueCommitted_limits_the_total_size_of_the_entries_that_are_being_applied()
     {
         RaftLog log = Log("1,1,1,1,1");
         ulong size = (ulong)RaftWire.SizeOf(log[1]);

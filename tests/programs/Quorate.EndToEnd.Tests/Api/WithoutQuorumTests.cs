@@ -12,8 +12,9 @@ public sealed class WithoutQuorumTests
 {
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("a");
 
+    /// <summary>Requests that need a quorum must fail with the same errors as in etcd.</summary>
     [Fact]
-    public async Task A_member_without_a_quorum_serves_local_reads_and_fails_other_requests_with_the_errors_of_etcd()
+    public async Task A_member_without_a_quorum_serves_only_local_reads()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember last = cluster.Members[0];
@@ -76,8 +77,9 @@ public sealed class WithoutQuorumTests
         Assert.Contains("[-]linearizable_read failed: etcdserver: request timed out\n", await ready.Content.ReadAsStringAsync());
     }
 
+    /// <summary>The learner must still serve serializable reads, and can be promoted once it has caught up.</summary>
     [Fact]
-    public async Task A_learner_serves_serializable_reads_rejects_writes_and_can_be_promoted_after_catching_up()
+    public async Task A_learner_rejects_writes_and_linearizable_reads()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         using var calls = new Connection(cluster.Members[0]);

@@ -47,7 +47,7 @@ public sealed class DotnetEtcdTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_dotnet_etcd_client_receives_watch_events_and_cancels_the_watch()
+    public async Task The_dotnet_etcd_client_receives_watch_events()
     {
         var seen = Channel.CreateUnbounded<WatchResponse>();
         var request = new WatchRequest

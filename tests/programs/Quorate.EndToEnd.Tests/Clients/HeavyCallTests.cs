@@ -47,9 +47,10 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
         ("upload that inflates", "proxy with gzip"),
     ];
 
+    /// <summary>The server must keep answering small calls while the large responses remain unread.</summary>
     [Theory]
     [MemberData(nameof(Table))]
-    public async Task A_server_with_256_MiB_survives_many_large_calls_with_unread_responses_and_still_answers_small_calls(
+    public async Task A_server_with_256_MiB_of_memory_survives_many_large_calls_whose_responses_are_never_read(
         string name, string route)
     {
         await servers.EnsureRunningAsync();
@@ -82,7 +83,7 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
     [Theory]
     [InlineData("gRPC")]
     [InlineData("proxy")]
-    public async Task Clients_that_keep_reading_get_all_range_results_and_watch_events_even_if_these_exceed_the_memory_budget(
+    public async Task Clients_receive_all_range_results_and_watch_events_even_if_the_total_exceeds_the_memory_budget(
         string route)
     {
         await servers.EnsureRunningAsync();

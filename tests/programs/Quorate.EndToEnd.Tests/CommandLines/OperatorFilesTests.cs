@@ -14,7 +14,7 @@ public sealed partial class OperatorFilesTests
     ];
 
     [Fact]
-    public async Task A_member_started_with_the_sample_configuration_exports_every_metric_that_the_alert_rules_and_dashboard_use()
+    public async Task A_member_exports_every_metric_used_by_the_alert_rules_or_the_dashboard()
     {
         Host host = Host.Loopback();
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
@@ -57,7 +57,7 @@ public sealed partial class OperatorFilesTests
     [Theory]
     [InlineData("etcdctl")]
     [InlineData("etcdutl")]
-    public async Task The_docs_of_etcdctl_and_etcdutl_match_their_help_output_in_Markdown(string name) =>
+    public async Task The_reference_docs_of_etcdctl_and_etcdutl_match_the_Markdown_help_output(string name) =>
         Assert.Equal(await File.ReadAllTextAsync(InRepository($"docs/{name}.md")),
             await Command.OutputAsync(name == "etcdctl" ? Programs.Etcdctl : Programs.Etcdutl, ["help", "--markdown"]));
 

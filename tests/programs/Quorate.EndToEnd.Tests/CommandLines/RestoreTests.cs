@@ -89,8 +89,9 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
         Assert.Equal(4, (await Command.OutputAsync(Programs.Etcdutl, ["snapshot", "status", path])).Split(", ").Length - 1);
     }
 
+    /// <summary>A restarted backup process must not delete the base snapshot.</summary>
     [Fact]
-    public async Task A_backup_keeps_and_restores_its_base_snapshot_even_if_all_its_incremental_files_are_lost()
+    public async Task A_base_snapshot_can_be_restored_even_if_all_incremental_backup_files_are_lost()
     {
         const int User1 = 10;
         string folder = member.DataDirectory + ".backup";

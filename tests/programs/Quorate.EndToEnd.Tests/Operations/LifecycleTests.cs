@@ -12,8 +12,9 @@ public sealed class LifecycleTests
     private const int Interrupt = 2;
     private const int EndedByInterrupt = 130;
 
+    /// <summary>The server must notify systemd only once, and must log the startup and shutdown messages in order.</summary>
     [Fact]
-    public async Task The_server_notifies_systemd_once_and_only_after_it_serves_clients()
+    public async Task The_server_notifies_systemd_only_after_it_is_ready_to_serve_clients()
     {
         string path = Path.Combine(Path.GetTempPath(), $"quorate-notify-{Guid.NewGuid():N}");
         using var socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
@@ -61,7 +62,7 @@ public sealed class LifecycleTests
 
     [Fact]
     [Long]
-    public async Task A_stopping_leader_transfers_leadership_and_closes_its_watches_as_unavailable()
+    public async Task A_leader_transfers_leadership_when_it_shuts_down()
     {
         // With the default election timeout, a busy machine could cause a leader change before the test stops the leader.
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],

@@ -23,8 +23,9 @@ public sealed class BadInputTests
         Assert.Contains("couldn't find local name \\\"stranger\\\" in the initial cluster configuration", member.Program.Output);
     }
 
+    /// <summary>The failed startup must not modify the corrupt file.</summary>
     [Fact]
-    public async Task Startup_fails_on_a_corrupt_WAL_file_with_an_error_that_names_the_file_and_leaves_it_unmodified()
+    public async Task Startup_fails_with_an_error_that_names_the_corrupt_WAL_file()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember member = cluster.Members[0];

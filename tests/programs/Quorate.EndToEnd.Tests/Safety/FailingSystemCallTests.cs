@@ -10,8 +10,9 @@ namespace Quorate.EndToEnd.Tests.Safety;
 [Interop]
 public sealed class FailingSystemCallTests(ITestOutputHelper output)
 {
+    /// <summary>A member whose system call fails must keep serving, or exit and recover on restart.</summary>
     [Fact]
-    public async Task After_a_failed_system_call_a_member_serves_all_data_or_exits_and_recovers_on_restart()
+    public async Task A_member_loses_no_data_when_a_system_call_fails()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember subject = cluster.Members[2];
@@ -45,7 +46,7 @@ public sealed class FailingSystemCallTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task After_a_failed_system_call_a_restore_completes_or_can_be_retried()
+    public async Task A_snapshot_restore_can_be_retried_if_a_failed_system_call_aborts_it()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string snapshot = cluster.Members[0].DataDirectory + ".db", target = cluster.Members[0].DataDirectory + ".restored";

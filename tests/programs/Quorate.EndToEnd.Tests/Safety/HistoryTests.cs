@@ -15,7 +15,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void The_checker_detects_a_stale_read_a_lost_write_and_a_value_that_reappears()
+    public void The_linearizability_checker_detects_stale_reads_and_lost_writes_and_reappearing_values()
     {
         Assert.Single(Linearizability.Check([Put("a", 0, 1, 2), Put("b", 2, 3, 3), Read("a", 4, 5)], Store("a", "b")));
         Assert.Single(Linearizability.Check([Put("a", 0, 1, 2), Read(null, 2, 3)], Store("a")));

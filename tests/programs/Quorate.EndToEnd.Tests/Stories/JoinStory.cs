@@ -23,7 +23,7 @@ public sealed partial class JoinStory : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Cluster_init_creates_the_cluster_only_after_every_member_has_confirmed_that_it_is_empty()
+    public async Task Cluster_init_waits_until_every_member_has_confirmed_that_it_has_no_data()
     {
         Host[] hosts = Host.Loopbacks(3);
         string page = await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operating.md"));
@@ -51,7 +51,7 @@ public sealed partial class JoinStory : IAsyncDisposable
     [Interop]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task A_member_joins_a_Go_etcd_cluster_and_rejoins_after_losing_its_disk(string version)
+    public async Task A_member_can_rejoin_a_Go_etcd_cluster_after_losing_its_disk(string version)
     {
         string etcd = Programs.Go(version, "etcd");
         await using TestCluster cluster = await TestCluster.StartAsync([etcd, etcd]);

@@ -13,8 +13,9 @@ namespace Quorate.Backup.Tests.Backups;
 /// <summary>Tests the backup of leases and users, whose changes do not appear in a watch.</summary>
 public sealed class LeasesAndUsersTests
 {
+    /// <summary>A lease whose TTL the backup does not know is restored with a TTL of one day, and with a warning.</summary>
     [Fact]
-    public async Task A_restore_keeps_lease_TTLs_and_warns_when_it_replaces_an_unknown_TTL_with_a_long_default()
+    public async Task A_restore_keeps_the_TTLs_of_leases()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -59,7 +60,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_lease_id_that_was_granted_twice_is_restored_with_the_TTL_that_it_had_at_the_restore_time()
+    public async Task A_restore_uses_the_lease_TTL_of_the_requested_time_if_the_lease_id_was_reused()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.GrantLeaseAsync(TimeSpan.FromHours(1), 7);
@@ -107,7 +108,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_restore_to_a_time_when_the_backup_was_not_running_warns_if_users_or_roles_changed_during_that_gap()
+    public async Task A_restore_to_a_time_between_two_backup_runs_warns_if_users_or_roles_changed_in_between()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.AddUserAsync("app", "first");
@@ -123,7 +124,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_restore_warns_if_the_backup_has_saved_a_put_but_has_not_read_the_users_and_roles_since()
+    public async Task A_restore_warns_if_the_backup_of_users_and_roles_is_older_than_the_last_saved_put()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();

@@ -9,8 +9,9 @@ public sealed class TimeTests
 {
     private static readonly TimeSpan s_day = TimeSpan.FromDays(1);
 
+    /// <summary>A restore to a time when the storage hung must warn that later revisions need --revision.</summary>
     [Fact]
-    public async Task While_backup_storage_hangs_the_saved_timestamp_metric_stands_still_and_a_restore_to_that_period_warns()
+    public async Task The_saved_timestamp_metric_does_not_advance_while_the_backup_storage_hangs()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -42,7 +43,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public void A_lagging_backup_covers_a_point_in_time_only_after_it_has_received_all_revisions_written_before_then()
+    public void A_lagging_backup_covers_a_point_in_time_only_after_receiving_all_earlier_revisions()
     {
         var backlog = new Backlog(At(0), first: 1, TimeSpan.FromSeconds(1));
         backlog.Check(At(1), revision: 1, received: 1);
@@ -58,7 +59,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_restore_accepts_the_first_and_last_time_that_the_backup_covers_but_no_time_outside_that_range()
+    public async Task A_restore_accepts_only_times_that_the_backup_covers()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -75,7 +76,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_restore_to_a_time_before_the_oldest_kept_snapshot_is_rejected_even_after_the_clock_was_set_back()
+    public async Task A_restore_rejects_a_time_before_the_oldest_kept_snapshot_even_if_the_clock_was_set_back()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();

@@ -14,7 +14,7 @@ public sealed partial class ChangesTests
     [InlineData("--until-revision=4", "2 3")]
     [InlineData("--since=2001-01-01T00:00Z", "2 3 5")]
     [InlineData("--since-revision=7", "")]
-    public async Task Etcdutl_changes_lists_only_revisions_in_the_requested_range_that_changed_keys_under_the_given_prefix(
+    public async Task The_etcdutl_changes_command_filters_revisions_by_key_prefix_and_revision_range(
         string flag, string expected)
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
@@ -36,7 +36,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public async Task After_a_compaction_only_changes_after_the_compacted_revision_are_listed()
+    public async Task The_etcdutl_changes_command_lists_only_changes_after_the_compacted_revision()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         await etcd.Client.CompactAsync(await etcd.PutAsync("/p/a=1", "/p/a=2"));
@@ -64,7 +64,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public void The_timestamp_of_a_revision_is_taken_from_the_other_members_if_one_member_applied_the_revision_late()
+    public void A_revision_gets_its_timestamp_from_the_other_members_if_one_member_applied_it_late()
     {
         var times = new RevisionTimes([(100, 10), (900, 50)], [(110, 10), (200, 30), (800, 50)], [(700, 30), (801, 50)], []);
         var time = DateTimeOffset.FromUnixTimeSeconds(500);

@@ -7,8 +7,9 @@ namespace Quorate.Backup.Tests.Undo;
 /// <summary>Tests "etcdutl undo" when it reads the history of a running cluster.</summary>
 public sealed class UndoTests
 {
+    /// <summary>Undo also prints a command that reverts the undo.</summary>
     [Fact]
-    public async Task Undo_restores_the_keys_under_a_prefix_and_prints_a_command_that_reverts_the_undo()
+    public async Task Undo_restores_the_keys_under_a_prefix()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         string output = await etcd.OutputAsync("undo", "/p/", "--revision=5", "--yes");
@@ -118,7 +119,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task Undo_reports_a_key_that_is_too_large_for_a_transaction_and_restores_the_other_keys()
+    public async Task Undo_skips_a_key_that_is_too_large_for_a_transaction()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync(("max-request-bytes", "2000"));
         long good = await etcd.PutAsync($"/p/{new string('k', 1200)}=1", "/p/small=2");
@@ -129,10 +130,11 @@ public sealed class UndoTests
         Assert.Equal("/p/small=2", await etcd.StateAsync());
     }
 
+    /// <summary>A compaction after planning does not make the undo fail.</summary>
     [Theory]
     [InlineData("create  \"/p/0000\"", 1, 0)]
     [InlineData("Keys: 40", 0, 40)]
-    public async Task Undo_fails_if_its_target_revision_is_compacted_while_it_plans_its_writes_but_not_if_that_happens_later(
+    public async Task Undo_fails_if_its_target_revision_is_compacted_during_planning(
         string line, int expectedCode, int keys)
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
@@ -146,7 +148,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task Undo_restores_binary_keys_and_escapes_control_characters_in_its_output()
+    public async Task Undo_escapes_binary_keys_and_values_in_its_output()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         byte[] prefix = [0xff, 0x1b], key = [.. prefix, 0, (byte)'\n'], value = [.. "\u001b[2J\u202e\r"u8, 0xfe];
@@ -169,8 +171,9 @@ public sealed class UndoTests
             await etcd.OutputAsync("undo", "/p/", "--revision=2", "--dry-run"));
     }
 
+    /// <summary>The output of undo must not contain the password.</summary>
     [Fact]
-    public async Task Undo_needs_permission_only_for_the_given_prefix_and_does_not_print_the_password()
+    public async Task Undo_needs_permission_only_for_the_given_prefix()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         foreach (string name in (string[])["root", "ann"])
@@ -191,7 +194,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task The_JSON_output_of_undo_has_a_line_for_each_key_to_write_then_a_summary_line_and_a_result_line()
+    public async Task Undo_prints_its_plan_and_its_result_as_JSON_lines()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         JsonElement[] lines = [.. (await etcd.OutputAsync("undo", "/p/", "--revision=5", "--yes", "-w", "json"))

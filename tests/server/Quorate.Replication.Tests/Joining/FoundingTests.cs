@@ -17,8 +17,9 @@ public sealed class FoundingTests
 
     public FoundingTests() => _joining = new JoiningCluster(_cluster);
 
+    /// <summary>Empty members must not form a cluster until the cluster init command is run.</summary>
     [Fact]
-    public void Empty_members_wait_for_the_cluster_init_command_which_generates_new_cluster_and_member_ids_each_time()
+    public void Cluster_init_generates_new_cluster_and_member_ids_each_time()
     {
         List<ulong> ids = [];
         for (int founding = 0; founding < 2; founding++)
@@ -39,7 +40,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Of_two_concurrent_cluster_init_requests_at_most_one_succeeds()
+    public void At_most_one_of_two_concurrent_cluster_init_requests_succeeds()
     {
         Task<Member>[] starts = StartAll();
         var delivery = new TaskCompletionSource();
@@ -69,7 +70,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Cluster_init_fails_if_one_member_still_has_its_data_after_the_others_have_lost_theirs()
+    public void Cluster_init_fails_if_one_member_still_has_the_data_of_an_earlier_cluster()
     {
         Task<Member>[] starts = StartAll();
         _cluster.Wait(_joining.Found(_cluster[0]));
@@ -94,7 +95,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Cluster_init_fails_unless_the_host_name_in_the_join_flag_resolves_to_as_many_members_as_the_size_flag_says()
+    public void Cluster_init_fails_if_the_size_flag_differs_from_the_number_of_members_found_through_DNS()
     {
         _joining.Names[Name] = [_cluster[0], _cluster[1]];
         Task<Member>[] starts = StartAll(new JoinSettings([Name]));
@@ -127,7 +128,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Cluster_init_completes_after_a_restart_if_a_member_crashed_before_writing_its_first_log_entry()
+    public void Cluster_init_survives_the_crash_of_a_member_that_has_not_written_its_first_log_entry()
     {
         Task<Member>[] starts = StartAll();
         _cluster.Wait(_joining.Found(_cluster[0]));

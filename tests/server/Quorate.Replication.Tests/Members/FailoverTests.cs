@@ -7,6 +7,7 @@ namespace Quorate.Replication.Tests.Members;
 /// <summary>A leader whose process exits is replaced at once, and the calls that were waiting for it complete.</summary>
 public sealed class FailoverTests
 {
+    /// <summary>The followers must need only one term, and must not wait for the election timeout.</summary>
     /// <param name="order">
     /// One digit per follower, in the order in which the followers notice that the leader has stopped. A space lets the cluster
     /// run until it is idle before the next follower notices.
@@ -19,7 +20,7 @@ public sealed class FailoverTests
     [InlineData(5, "0 1 2")]
     [InlineData(5, "3 2 1")]
     [InlineData(5, "1 30 2")]
-    public void Followers_that_notice_a_stopped_leader_need_only_one_election_and_do_not_wait_for_the_election_timeout(
+    public void Followers_elect_a_new_leader_immediately_when_they_notice_that_the_leader_has_stopped(
         int size, string order)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(size);
@@ -52,7 +53,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public void After_a_split_vote_two_candidates_repeat_the_election_without_waiting_for_the_election_timeout()
+    public void Candidates_repeat_the_election_immediately_after_a_split_vote()
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(5);
         ulong term = leader.Running.Term;
@@ -84,7 +85,7 @@ public sealed class FailoverTests
     [InlineData(0, 1)]
     [InlineData(1, 0)]
     [InlineData(1, 1)]
-    public void The_follower_with_the_longer_log_becomes_leader_whichever_follower_notices_the_failure_first(
+    public void The_follower_with_the_longer_log_wins_the_election_no_matter_who_campaigns_first(
         int longer, int first)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(3);
@@ -102,11 +103,12 @@ public sealed class FailoverTests
         Assert.Equal("value", VirtualCluster.Peek(followers[1 - longer], "last"));
     }
 
+    /// <summary>In each case, either only a minority of the members wrongly suspects the leader, or pre-vote is off.</summary>
     [Theory]
     [InlineData(3, 1, true)]
     [InlineData(5, 2, true)]
     [InlineData(3, 2, false)]
-    public void Followers_that_wrongly_suspect_the_leader_cause_no_election_if_they_are_a_minority_or_pre_vote_is_off(
+    public void A_false_report_that_the_leader_has_stopped_causes_no_election(
         int size, int reporters,
         bool hasPreVote)
     {
@@ -131,7 +133,7 @@ public sealed class FailoverTests
     [Theory]
     [InlineData(3)]
     [InlineData(5)]
-    public void A_follower_that_campaigned_early_grants_a_pre_vote_to_a_lower_member_id_after_the_election_timeout(
+    public void A_follower_that_campaigned_early_grants_pre_votes_to_others_after_the_election_timeout(
         int size)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(size);
@@ -157,7 +159,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public void A_write_and_a_read_that_were_sent_to_the_old_leader_succeed_with_the_new_one()
+    public void Requests_that_were_forwarded_to_a_failed_leader_succeed_under_the_new_leader()
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(3);
         leader.IsConnected = false;

@@ -39,7 +39,7 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
-    public void A_follower_with_a_stalled_apply_loop_buffers_a_limited_amount_of_entries_and_catches_up_later()
+    public void A_follower_buffers_a_limited_amount_of_log_entries_while_its_apply_loop_is_stalled()
     {
         const int Backlog = 500_000, ValueSize = 100_000;
         Start(maxEntryBytes: 512 << 20, Backlog);

@@ -7,7 +7,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class QuotaTests
 {
     [Fact]
-    public void With_an_open_read_transaction_the_database_file_may_grow_to_twice_the_quota_before_NOSPACE_is_raised()
+    public void The_database_file_may_grow_to_twice_the_quota_while_a_read_transaction_is_open()
     {
         const int Quota = 1_000_000;
         var cluster = new VirtualCluster("a");

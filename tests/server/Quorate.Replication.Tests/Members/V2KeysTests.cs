@@ -23,13 +23,14 @@ public sealed class V2KeysTests
         new Snapshot(new SnapshotMetadata(1, 1, ConfState.Empty),
             Encoding.UTF8.GetBytes($$$"""{"Root":{"Children":{{{children}}} }}"""))));
 
+    /// <summary>The ignored write must not prevent a restart.</summary>
     [Theory]
     [InlineData("PUT", "/1/key", true)]
     [InlineData("POST", "/1/queue", true)]
     [InlineData("PUT", "/2/users/root", true)]
     [InlineData("QGET", "", false)]
     [InlineData("DELETE", "/1/key", false)]
-    public void A_running_member_logs_that_it_ignored_a_v2_API_write_and_can_still_restart(
+    public void A_running_member_logs_that_it_ignored_a_v2_API_write(
         string method, string path, bool isWrite)
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
@@ -87,8 +88,9 @@ public sealed class V2KeysTests
         Assert.Contains($"{Refusal}: the leader's snapshot", $"{joiner.Running.Failure}", StringComparison.Ordinal);
     }
 
+    /// <summary>The ignored keys must not prevent a restart.</summary>
     [Fact]
-    public void A_lagging_member_logs_that_it_ignored_the_v2_keys_in_a_snapshot_and_can_still_restart()
+    public void A_lagging_member_logs_that_it_ignored_the_v2_keys_in_a_received_snapshot()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         foreach (VirtualMember machine in cluster.Machines)

@@ -20,7 +20,7 @@ public sealed class WalWriterTests
     /// in a disk sector.
     /// </summary>
     [Fact]
-    public void If_the_entries_after_a_snapshot_survive_a_crash_the_commit_index_of_the_snapshot_survives_too()
+    public void A_crash_leaves_no_gap_in_the_WAL_between_a_received_snapshot_and_the_following_entries()
     {
         for (int size = 0; size < Sector; size += Alignment)
         {

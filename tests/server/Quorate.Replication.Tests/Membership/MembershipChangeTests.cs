@@ -46,8 +46,9 @@ public sealed class MembershipChangeTests
         Assert.Equal("value", cluster.Get(joiner, "key"));
     }
 
+    /// <summary>If all voters are running, a learner can be added even right after startup.</summary>
     [Fact]
-    public void A_learner_can_be_added_right_after_startup_but_not_while_a_voter_is_down()
+    public void A_learner_cannot_be_added_while_a_voter_is_down()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         ulong id = cluster.Wait(cluster[0].Running.AddMemberAsync(["http://10.0.0.9:2380"], true, CancellationToken.None)).Id;
@@ -60,7 +61,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void While_one_of_three_voters_is_connected_but_unresponsive_no_other_voter_can_be_removed()
+    public void A_healthy_voter_cannot_be_removed_while_another_of_the_three_voters_is_unresponsive()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);
@@ -173,8 +174,9 @@ public sealed class MembershipChangeTests
         Assert.Equal(2, cluster.Leader.Running.Cluster.Members.Count);
     }
 
+    /// <summary>A learner that never started can still be removed.</summary>
     [Fact]
-    public void The_last_voter_cannot_be_removed_but_a_learner_that_never_started_can()
+    public void The_only_voter_of_a_cluster_cannot_be_removed()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         Expect(EtcdErrors.NotEnoughStartedMembers, () => cluster.Wait(
@@ -220,8 +222,9 @@ public sealed class MembershipChangeTests
         Assert.All(cluster[0].Running.Cluster.Sorted, member => Assert.Equal(2, member.PeerUrls.Count));
     }
 
+    /// <summary>The cluster version is lowered as soon as the downgrade is enabled.</summary>
     [Fact]
-    public void A_downgrade_lowers_the_cluster_version_and_ends_when_all_members_run_the_target_version()
+    public void A_downgrade_ends_when_all_members_run_the_target_version()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.Wait(cluster[0].Running.ProposeAsync(

@@ -20,7 +20,7 @@ public sealed class RestoredHistoryTests
     private const string Snapshots = "/data/member/snap";
 
     [Fact]
-    public void Members_restored_from_different_snapshot_files_of_the_same_state_are_identified_as_having_the_same_data()
+    public void Restores_from_different_snapshot_files_of_the_same_state_get_the_same_history_id()
     {
         History history = Restore(WithOldRevisions);
         Assert.Equal(HistoryOrigin.Restored, history.Origin);
@@ -34,7 +34,7 @@ public sealed class RestoredHistoryTests
     }
 
     [Fact]
-    public void Different_states_or_restore_options_get_different_history_ids()
+    public void Restores_get_different_history_ids_if_their_data_or_options_differ()
     {
         Action<Backend>[] changes =
         [

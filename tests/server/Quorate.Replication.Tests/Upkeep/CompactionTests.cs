@@ -15,7 +15,7 @@ public sealed class CompactionTests
     [InlineData("periodic", "1h30m", 5400, 0)]
     [InlineData("revision", "1000", 0, 1000)]
     [InlineData("revision", "1s", 0, 1_000_000_000)]
-    public void The_auto_compaction_retention_is_parsed_as_a_number_of_hours_a_duration_or_a_number_of_revisions(
+    public void The_auto_compaction_retention_is_parsed_according_to_the_compaction_mode(
         string mode, string text, int seconds, long revisions) =>
         Assert.Equal(new CompactionRetention(TimeSpan.FromSeconds(seconds), revisions), CompactionRetention.Parse(mode, text));
 
@@ -28,7 +28,7 @@ public sealed class CompactionTests
             Assert.Throws<FormatException>(() => CompactionRetention.Parse("periodic", text)).Message);
 
     [Fact]
-    public async Task Periodic_compaction_with_a_retention_of_five_seconds_keeps_the_revisions_of_the_last_five_seconds()
+    public async Task Periodic_compaction_keeps_the_revisions_of_the_retention_period()
     {
         var target = new Target();
         var time = new FakeTimeProvider();
@@ -36,8 +36,9 @@ public sealed class CompactionTests
         Assert.Equal([(5.0, 1L), (10.0, 11L), (15.0, 21L), (20.0, 31L)], target.Compactions);
     }
 
+    /// <summary>The first compaction runs after one day.</summary>
     [Fact]
-    public async Task A_retention_of_one_day_compacts_hourly_after_the_first_day()
+    public async Task Periodic_compaction_runs_hourly_if_the_retention_is_one_day()
     {
         var target = new Target();
         var time = new FakeTimeProvider();
@@ -48,8 +49,9 @@ public sealed class CompactionTests
         Assert.Equal([1L, 11, 21, 31], target.Compactions.Select(compaction => compaction.Revision));
     }
 
+    /// <summary>A follower periodically records the current revision, so that it can compact once it becomes leader.</summary>
     [Fact]
-    public async Task A_follower_periodically_records_the_current_revision_but_compacts_only_after_it_becomes_leader()
+    public async Task A_follower_starts_periodic_compaction_only_after_it_becomes_leader()
     {
         var target = new Target { IsPaused = true };
         var time = new FakeTimeProvider();
@@ -77,7 +79,7 @@ public sealed class CompactionTests
     }
 
     [Fact]
-    public async Task Revision_compaction_keeps_the_given_number_of_revisions_and_runs_every_five_minutes()
+    public async Task Revision_compaction_keeps_the_given_number_of_revisions()
     {
         var target = new Target { Revision = 100 };
         var time = new FakeTimeProvider();

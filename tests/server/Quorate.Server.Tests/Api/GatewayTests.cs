@@ -21,7 +21,7 @@ public sealed class GatewayTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public async Task Field_names_numbers_and_bytes_are_encoded_as_in_etcds_JSON()
+    public async Task The_gateway_encodes_JSON_responses_as_etcd_does()
     {
         // Some base64 encoders insert line breaks, including one at the end.
         await PostAsync("/v3/kv/put", """{"key":"YQ==\n","value":"M\r\nw"}""");
@@ -61,13 +61,14 @@ public sealed class GatewayTests : IAsyncLifetime
             .Select(pair => Encoding.UTF8.GetString(pair.GetProperty("key").GetBytesFromBase64())));
     }
 
+    /// <summary>Field names may be in camel case or snake case, numbers may be quoted, and enums may be numeric.</summary>
     [Theory]
     [InlineData("""{"key":"AA==","rangeEnd":"AA==","limit":1,"sort_order":2,"sort_target":"MOD"}""", "b")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":"1","sortOrder":"ASCEND","sort_target":3,"unknown":{"x":[1,2]}}""",
         "a")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":1,"sort_order":"NO_SUCH_ORDER","revision":null} trailing""", "a")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":"1.0","revision":"-0","max_mod_revision":"1e2"}""", "a")]
-    public async Task Requests_may_use_camel_or_snake_case_quoted_numbers_and_numeric_enums(string json, string expected)
+    public async Task The_gateway_accepts_alternative_JSON_forms_of_field_names_and_values(string json, string expected)
     {
         await PostAsync("/v3/kv/put", """{"key":"YQ"}""");
         await PostAsync("/v3beta/kv/put", """{"key":"Yg"}""");
@@ -191,8 +192,9 @@ public sealed class GatewayTests : IAsyncLifetime
         Assert.Equal(WebSocketState.Closed, socket.State);
     }
 
+    /// <summary>The server closes the WebSocket after the single response.</summary>
     [Fact]
-    public async Task A_unary_call_over_a_WebSocket_takes_its_token_from_the_subprotocol_and_gets_one_response()
+    public async Task A_unary_call_over_a_WebSocket_takes_its_auth_token_from_the_subprotocol()
     {
         string token = await EnableAuthAsync();
         using ClientWebSocket anonymous = await ConnectAsync("/v3/kv/range"),
@@ -206,7 +208,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_streaming_call_that_fails_immediately_returns_an_HTTP_error_status_and_a_JSON_body_with_an_error_field()
+    public async Task A_streaming_call_returns_an_HTTP_error_status_if_it_fails_before_its_first_response()
     {
         await EnableAuthAsync();
         using HttpResponseMessage response =
@@ -232,8 +234,9 @@ public sealed class GatewayTests : IAsyncLifetime
         Assert.Equal(400, await StatusAsync("X-Nothing", token));
     }
 
+    /// <summary>A timeout of zero is valid and means no timeout.</summary>
     [Fact]
-    public async Task A_malformed_timeout_header_is_rejected_and_zero_means_no_timeout()
+    public async Task The_gateway_rejects_a_malformed_timeout_header()
     {
         using HttpResponseMessage malformed = await SendAsync("/v3/kv/range", """{"key":"YQ"}""", "Grpc-Timeout", "zz");
         Assert.Equal("""{"code":3,"message":"invalid grpc-timeout: zz"}""", await malformed.Content.ReadAsStringAsync());

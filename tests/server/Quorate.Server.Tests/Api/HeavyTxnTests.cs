@@ -20,7 +20,7 @@ public sealed class HeavyTxnTests
     };
 
     [Fact]
-    public void The_count_of_compares_and_operations_in_an_encoded_transaction_includes_nested_transactions()
+    public void TxnParts_Count_includes_the_operations_of_nested_transactions()
     {
         TxnRequest txn = Nest(s_get, 3, 4);
         txn.Compare.Add(new Compare { Key = Calls.Bytes("k"), Version = -1 });
@@ -76,7 +76,7 @@ public sealed class HeavyTxnTests
     }
 
     [Fact]
-    public async Task A_transaction_that_would_scan_too_many_keys_fails_with_PermissionDenied_if_the_user_may_not_read_them()
+    public async Task A_transaction_is_checked_for_permissions_before_it_is_checked_for_scanning_too_many_keys()
     {
         await using TestServer server = await StartWithKeysAsync();
         var auth = new Protocol.Auth.AuthClient(server.Channel);
@@ -97,7 +97,7 @@ public sealed class HeavyTxnTests
     }
 
     [Fact]
-    public void DeletedKeys_contains_a_key_exactly_if_one_of_the_added_key_ranges_contains_it()
+    public void DeletedKeys_contains_exactly_the_keys_in_the_ranges_that_were_added_to_it()
     {
         var random = new Random(1);
         ByteString RandomKey() => ByteString.CopyFrom([.. random.GetItems<byte>([0, 1, 2, 3], random.Next(1, 4))]);

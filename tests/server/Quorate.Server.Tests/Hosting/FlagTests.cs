@@ -34,7 +34,7 @@ public sealed class FlagTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void A_flag_is_read_from_the_command_line_the_environment_and_a_file(string name)
+    public void A_flag_can_be_set_on_the_command_line_or_in_the_environment_or_in_a_config_file(string name)
     {
         FlagDefinition flag = ServerFlags.ByName[name];
         (string valid, string? invalid, string? error) = Examples(flag);
@@ -74,8 +74,9 @@ public sealed class FlagTests : IDisposable
         Assert.Contains("--config-file", FlagHelp.Usage);
     }
 
+    /// <summary>An ignored flag does not consume the next argument as its value.</summary>
     [Fact]
-    public void Flags_that_no_longer_exist_in_etcd_are_ignored_and_do_not_consume_the_next_argument()
+    public void Flags_that_no_longer_exist_in_etcd_are_ignored()
     {
         Assert.Equal("m", Parse(["--snapshot", "--v", "--peer-heartbeat-interval=5", "--name=m"]).Name);
         Assert.Equal("\"5\" is not a valid flag", Assert.Throws<OptionsException>(() => Parse(["--snapshot", "5"])).Message);
@@ -183,8 +184,9 @@ public sealed class FlagTests : IDisposable
         Assert.True(EtcdOptions.FromCommandLine(["--name=b", "--version"], environment).Boolean("version"));
     }
 
+    /// <summary>Unlike other flags, --feature-gates accumulates its values when it is repeated.</summary>
     [Fact]
-    public void A_repeated_flag_keeps_its_last_value_but_feature_gates_accumulate()
+    public void A_repeated_flag_keeps_its_last_value()
     {
         EtcdOptions options =
             Parse(["--name=a", "--name=b", "--feature-gates=AllAlpha=true", "--feature-gates=LeaseCheckpoint=false"]);
@@ -231,6 +233,7 @@ public sealed class FlagTests : IDisposable
         Assert.StartsWith($"{_file} {expected}", Assert.Throws<OptionsException>(() => Parse(["--config-file", _file])).Message);
     }
 
+    /// <summary>A list may be a YAML sequence or a comma-separated string.</summary>
     [Theory]
     [InlineData("auto-compaction-retention: 1000", "auto-compaction-retention", "1000")]
     [InlineData("name: 0123", "name", "0123")]
@@ -244,7 +247,7 @@ public sealed class FlagTests : IDisposable
         "http://127.0.0.1:1,http://127.0.0.1:2")]
     [InlineData("initial-cluster: [a=http://127.0.0.1:1, b=http://127.0.0.1:2]", "initial-cluster",
         "a=http://127.0.0.1:1,b=http://127.0.0.1:2")]
-    public void A_config_file_accepts_quoted_and_unquoted_values_and_both_YAML_and_comma_separated_lists(
+    public void A_config_file_accepts_values_with_or_without_quotes(
         string line, string name, string expected)
     {
         File.WriteAllText(_file, line);
@@ -252,7 +255,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Each_unknown_misplaced_or_repeated_key_in_a_config_file_logs_a_warning()
+    public void A_warning_is_logged_for_each_unknown_or_misplaced_or_repeated_key_in_a_config_file()
     {
         File.WriteAllText(_file, """
             name: m1

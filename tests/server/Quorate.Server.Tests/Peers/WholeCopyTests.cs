@@ -27,8 +27,9 @@ public sealed class WholeCopyTests : IDisposable
         Write(0);
     }
 
+    /// <summary>The sender must not create a temporary file.</summary>
     [Fact]
-    public async Task A_slow_receiver_gets_a_consistent_database_during_writes_and_the_sender_needs_no_temporary_file()
+    public async Task A_slow_receiver_gets_a_consistent_copy_of_the_database_despite_concurrent_writes()
     {
         using var expected = new MemoryStream();
         using (BoltReadTransaction whole = _database.BeginRead())
@@ -50,8 +51,9 @@ public sealed class WholeCopyTests : IDisposable
         Assert.Equal(expected.ToArray(), received.ToArray());
     }
 
+    /// <summary>Retrying the transfer must not grow the file further.</summary>
     [Fact]
-    public async Task Sending_the_database_is_aborted_if_its_file_grows_too_much_and_retries_do_not_grow_the_file_further()
+    public async Task A_database_transfer_is_aborted_if_the_senders_database_file_grows_too_much()
     {
         long size = _database.Size;
         for (int attempt = 0; attempt < 4; attempt++)

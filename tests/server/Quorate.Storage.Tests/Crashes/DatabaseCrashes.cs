@@ -11,10 +11,11 @@ public sealed class DatabaseCrashes
 
     private static readonly BoltOptions s_options = new() { InitialMapSize = 1 << 20, GrowthStep = 1 << 16 };
 
+    /// <summary>The recovered commit must be the last completed commit or the commit that was in progress.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_crash_at_any_disk_operation_leaves_the_last_completed_commit_or_the_one_in_progress(bool isLikeWindows)
+    public void The_database_recovers_to_a_complete_commit_after_a_crash_at_any_disk_operation(bool isLikeWindows)
     {
         var random = new Random(5);
         var disk = new SimulatedDisk(5) { IsLikeWindows = isLikeWindows };
@@ -55,7 +56,7 @@ public sealed class DatabaseCrashes
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_crash_while_a_new_file_replaces_a_memory_mapped_database_file_does_not_lose_the_new_file(
+    public void Replacing_a_memory_mapped_database_file_does_not_lose_the_new_file_in_a_crash(
         bool isLikeWindows)
     {
         var disk = new SimulatedDisk(6) { IsLikeWindows = isLikeWindows };

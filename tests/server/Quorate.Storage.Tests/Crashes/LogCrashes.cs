@@ -13,8 +13,9 @@ public sealed class LogCrashes
     private const string Snapshots = "/data/snap";
     private const long Segment = 16 * 1024;
 
+    /// <summary>The recovered WAL must also contain no record that was never written.</summary>
     [Fact]
-    public void After_a_crash_at_any_disk_operation_the_WAL_has_all_synced_records_and_none_that_were_never_written()
+    public void The_WAL_keeps_all_synced_records_after_a_crash_at_any_disk_operation()
     {
         var disk = new SimulatedDisk(3);
         int count = Run(disk);

@@ -54,8 +54,9 @@ public sealed partial class UnreadableFileTests
         Assert.InRange(refused, Keys / 20, pages - 3);
     }
 
+    /// <summary>Reading an unreadable page must not crash the process.</summary>
     [Fact]
-    public void After_all_pages_are_marked_for_rechecking_a_page_that_became_unreadable_causes_an_exception_not_a_crash()
+    public void Reading_a_page_that_became_unreadable_throws_a_BoltException_after_a_call_to_Recheck()
     {
         SimulatedDisk disk = Fill();
         Exception? reported = null;
@@ -141,7 +142,7 @@ public sealed partial class UnreadableFileTests
     }
 
     [Fact]
-    public void Opening_a_WAL_with_an_unreadable_sector_fails_and_names_the_segment()
+    public void The_error_for_an_unreadable_WAL_sector_names_the_segment_file()
     {
         var disk = new SimulatedDisk(1);
         disk.Mount().CreateDirectory("/data");

@@ -140,7 +140,7 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void Lease_and_promote_requests_time_out_when_the_leader_is_slow_to_apply()
+    public void Lease_requests_and_member_promotions_time_out_when_the_leader_applies_entries_too_slowly()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader;

@@ -94,7 +94,7 @@ internal static class ErrorRows
             ["etcdserver: request timed out, possibly due to previous leader failure"]),
         (nameof(ClusterErrorTests.A_write_on_a_briefly_disconnected_follower_times_out_with_a_connection_lost_error),
             ["etcdserver: request timed out, possibly due to connection lost"]),
-        (nameof(ClusterErrorTests.Lease_and_promote_requests_time_out_when_the_leader_is_slow_to_apply),
+        (nameof(ClusterErrorTests.Lease_requests_and_member_promotions_time_out_when_the_leader_applies_entries_too_slowly),
             ["etcdserver: request timed out, waiting for the applied index took too long"]),
         (nameof(ClusterErrorTests.Only_one_of_two_concurrent_additions_of_the_same_member_succeeds),
             ["etcdserver: member ID already exist"]),
