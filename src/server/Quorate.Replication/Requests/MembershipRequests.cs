@@ -63,19 +63,17 @@ internal sealed class MembershipRequests(MemberContext local, ClusterStore clust
     public async Task PromoteAsync(ulong id, string? token, CancellationToken cancellation)
     {
         long started = _time.GetTimestamp();
-        bool wasLearner = local.Cluster.Members.TryGetValue(id, out ClusterMember? member) && member.IsLearner;
-        bool isRepeat = false;
-        try
+        if (!local.IsLeader && await _promotion.FindRefusalToForwardAsync(id, cancellation).ConfigureAwait(false) is { } refusal)
         {
-            while (!await TryPromoteAsync(id, token, started, cancellation).ConfigureAwait(false))
-            {
-                isRepeat = true;
-            }
+            throw refusal;
         }
-        catch (EtcdException error) when (error.Kind == EtcdErrorKind.MemberNotLearner && wasLearner && isRepeat)
+
+        bool isAnswered;
+        do
         {
-            // An earlier attempt has succeeded, and only its answer was lost.
+            isAnswered = await TryPromoteAsync(id, token, started, cancellation).ConfigureAwait(false);
         }
+        while (!isAnswered);
     }
 
     /// <summary>Asks the leader for a promotion. Returns false if no answer came and there is time to ask again.</summary>

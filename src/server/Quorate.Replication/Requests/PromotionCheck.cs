@@ -7,7 +7,7 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Requests;
 
-/// <summary>Decides on the leader whether a learner is fit to become a voter (spec 03 §3.5).</summary>
+/// <summary>Decides whether a learner is fit to become a voter (spec 03 §3.5).</summary>
 internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster)
 {
     /// <summary>etcd's rule: the part of the leader's log that a learner must have.</summary>
@@ -44,17 +44,23 @@ internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster)
             return refusal;
         }
 
-        ClusterView view = local.Cluster;
-        if (view.Members.GetValueOrDefault(id) is not { IsLearner: true } learner)
+        if (local.Cluster.Members.GetValueOrDefault(id) is not { IsLearner: true } learner)
         {
             return null;
         }
 
-        ClusterMember[] others = [.. view.Sorted.Where(each => each.Id != local.Id && each.Id != id)];
-        Task<RemoteCluster?[]> answers = Task.WhenAll(others.Select(other => AskAsync(other, cancellation)));
-        return FindDisagreement(id, others, await answers.ConfigureAwait(false))
+        return await FindDisagreementAsync(id, cancellation).ConfigureAwait(false)
             ?? await CheckAliveAsync(learner, committed, cancellation).ConfigureAwait(false);
     }
+
+    /// <summary>
+    /// Returns why a follower must not forward a promotion; null if it may. A Go leader does not check that all members would
+    /// apply it.
+    /// </summary>
+    public async Task<EtcdException?> FindRefusalToForwardAsync(ulong id, CancellationToken cancellation) =>
+        cluster.LearnersCalledVoters.Contains(id) && local.Cluster.Members.GetValueOrDefault(id) is { IsLearner: true }
+            ? await FindDisagreementAsync(id, cancellation).ConfigureAwait(false)
+            : null;
 
     private static EtcdException NotReady(string advice) => EtcdErrors.LearnerNotReady.With(advice);
 
@@ -100,8 +106,11 @@ internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster)
     /// voter after an update of its URLs, and then refuse the promotion that the others apply. The members would count different
     /// majorities (spec 04 §8.6).
     /// </summary>
-    private EtcdException? FindDisagreement(ulong learner, ClusterMember[] others, RemoteCluster?[] answers)
+    private async Task<EtcdException?> FindDisagreementAsync(ulong learner, CancellationToken cancellation)
     {
+        ClusterMember[] others = [.. local.Cluster.Sorted.Where(each => each.Id != local.Id && each.Id != learner)];
+        RemoteCluster?[] answers =
+            await Task.WhenAll(others.Select(other => AskAsync(other, cancellation))).ConfigureAwait(false);
         foreach ((ClusterMember other, RemoteCluster? answer) in others.Zip(answers))
         {
             if (answer is null && cluster.LearnersCalledVoters.Contains(learner))
@@ -117,8 +126,8 @@ internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster)
 
         return null;
 
-        EtcdException Disagreement(ClusterMember other, string fault) => new(StatusCode.FailedPrecondition,
-            $"etcdserver: cannot promote learner {learner:x}: member {other.HexId} {fault}; "
+        EtcdException Disagreement(ClusterMember other, string problem) => new(StatusCode.FailedPrecondition,
+            $"etcdserver: cannot promote learner {learner:x}: member {other.HexId} {problem}; "
             + "remove the learner, and add it again");
     }
 }

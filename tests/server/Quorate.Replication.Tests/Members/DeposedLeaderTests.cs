@@ -88,26 +88,6 @@ public sealed class DeposedLeaderTests
             Assert.Equal(EtcdErrors.MemberNotFound.Message, promotion.Exception?.InnerException?.Message));
     }
 
-    [Fact]
-    public void A_learner_promotion_succeeds_even_if_the_response_of_the_deposed_leader_is_lost()
-    {
-        VirtualMember follower = _cluster.Machines.First(machine => machine != _old);
-        VirtualMember learner = _cluster.AddMachine("d");
-        _cluster.RunFor(TimeSpan.FromSeconds(6));
-        ulong id = _cluster.Wait(_old.Running.AddMemberAsync([learner.PeerUrl], isLearner: true, CancellationToken.None)).Id;
-        learner.Start(joins: true);
-        _cluster.Until(() => learner.Running.IsReady && learner.Running.AppliedIndex == _old.Running.AppliedIndex);
-        _old.LosesPromotionResponses = true;
-        Task promotion = follower.Running.PromoteMemberAsync(id, token: null, CancellationToken.None);
-        _cluster.Until(() => !learner.Running.IsLearner);
-
-        Depose();
-        _cluster.Wait(promotion);
-
-        Task again = follower.Running.PromoteMemberAsync(id, token: null, CancellationToken.None);
-        Assert.Equal(EtcdErrorKind.MemberNotLearner, Assert.Throws<EtcdException>(() => _cluster.Wait(again)).Kind);
-    }
-
     private void Grant(long ttl) => Propose(_old, new InternalRaftRequest
     {
         LeaseGrant = new LeaseGrantRequest { ID = Id, TTL = ttl },

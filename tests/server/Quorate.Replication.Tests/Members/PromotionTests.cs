@@ -6,7 +6,7 @@ namespace Quorate.Replication.Tests.Members;
 /// <summary>
 /// Old patch releases of etcd treat a learner as a voter once the learner's peer URLs have been updated. Members on those
 /// releases then reject the learner's promotion while the other members apply it, so the members would disagree on the quorum. A
-/// Quorate leader therefore does not propose such a promotion.
+/// Quorate member therefore neither proposes nor forwards such a promotion.
 /// </summary>
 public sealed class PromotionTests
 {
@@ -41,17 +41,33 @@ public sealed class PromotionTests
     [Fact]
     public void Promoting_a_learner_needs_a_reply_from_every_member_if_an_old_etcd_updated_its_peer_URLs()
     {
+        UpdateUrlsAsOldEtcd();
+        _other.IsConnected = false;
+        EtcdException error = Assert.Throws<EtcdException>(Promote);
+        Assert.Contains($"member {_other.Running.Id:x} does not answer", error.Message, StringComparison.Ordinal);
+        _other.IsConnected = true;
+        Promote();
+    }
+
+    [Fact]
+    public void A_follower_does_not_forward_the_promotion_of_a_learner_that_the_leader_lists_as_a_voter()
+    {
+        UpdateUrlsAsOldEtcd();
+        _cluster.Leader.ReportedMember = member => member with { IsLearner = false };
+        Task promotion = _other.Running.PromoteMemberAsync(_id, null, CancellationToken.None);
+        Assert.Contains($"member {_cluster.Leader.Running.Id:x} takes it for a voter",
+            Assert.Throws<EtcdException>(() => _cluster.Wait(promotion)).Message, StringComparison.Ordinal);
+        Assert.True(_cluster.Leader.Running.Cluster.Members[_id].IsLearner);
+    }
+
+    private void UpdateUrlsAsOldEtcd()
+    {
         // Propose a peer URL update for the learner as old etcd releases do: with isLearner set to false.
         byte[] update = new ClusterMember(_id, [_learner.PeerUrl], "", [], false).ToJson();
         _cluster.Wait(_cluster.Leader.Running.OnLoopAsync(node => node.TryPropose(
             [new Entry(0, 0, EntryType.ConfChange, RaftWire.Encode(new ConfChange(1, ConfChangeType.UpdateNode, _id, update)))]),
                 CancellationToken.None));
         _cluster.RunFor(TimeSpan.FromSeconds(1));
-        _other.IsConnected = false;
-        EtcdException error = Assert.Throws<EtcdException>(Promote);
-        Assert.Contains($"member {_other.Running.Id:x} does not answer", error.Message, StringComparison.Ordinal);
-        _other.IsConnected = true;
-        Promote();
     }
 
     private void Promote() => _cluster.Wait(_cluster.Leader.Running.PromoteMemberAsync(_id, null, CancellationToken.None));

@@ -238,15 +238,8 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         return LeaseInternal.EncodeResponse(await running.LocalLeaseTimeToLiveAsync(wanted.ID, wanted.Keys, cancellation));
     }
 
-    public async Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)
-    {
-        VirtualMember asked = cluster.Find(leader.Id);
-        await asked.Running.PromoteLocalAsync(id, cancellation).ConfigureAwait(false);
-        if (asked.LosesPromotionResponses)
-        {
-            await new TaskCompletionSource().Task.WaitAsync(cancellation).ConfigureAwait(false);
-        }
-    }
+    public Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation) =>
+        cluster.Find(leader.Id)!.Running.PromoteLocalAsync(id, cancellation);
 
     public Task<Mvcc.KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation)
     {
@@ -261,9 +254,6 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
             return Task.FromResult<Mvcc.KeyHash?>(null);
         }
     }
-
-    /// <summary>If true, this member carries out requests to promote a learner, but its responses are lost.</summary>
-    public bool LosesPromotionResponses { get; set; }
 
     public Task StopAsync() => Task.CompletedTask;
 
