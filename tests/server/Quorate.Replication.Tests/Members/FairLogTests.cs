@@ -128,7 +128,7 @@ public sealed class FairLogTests
         // The initial limit on pending proposals allows 16 of these puts, so all 1600 would need 100 syncs at that limit.
         _cluster.Machines.ForEach(machine => machine.MayRun = loop => loop != "log-writer");
         Task<object>[] flood = Flood(_cluster.Leader, _greedy, 1600, () => Put(15_000));
-        for (int sync = 0; sync < 15; sync++)
+        for (int sync = 0; sync < 20; sync++)
         {
             _cluster.RunFor(TimeSpan.FromMilliseconds(50));
             _cluster.Machines.ForEach(machine => machine.Running.Step(loop => loop == "log-writer"));
