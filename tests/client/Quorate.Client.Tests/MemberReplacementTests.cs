@@ -112,7 +112,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_is_replaced_like_a_running_one_if_only_the_client_cannot_reach_it(
+    public void A_member_that_the_client_cannot_reach_counts_as_running_when_its_peers_can_reach_it(
         bool tellsContacts)
     {
         var cluster = new ModelCluster(3) { TellsContacts = tellsContacts };

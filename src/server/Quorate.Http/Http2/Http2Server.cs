@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Quorate.Http.Callers;
 using Quorate.Http.Listening;
 
@@ -27,16 +25,6 @@ internal sealed class Http2Server(
     /// <summary>Whether calls are in progress, or clients are still reading their responses.</summary>
     /// <param name="patience">The time after which a client that reads nothing no longer counts.</param>
     public bool HasWork(TimeSpan patience) => _connections.Any(entry => entry.Key.HasWork(patience));
-
-    /// <summary>Handles the HTTP/2 connections of an endpoint with this class, and leaves all others to Kestrel.</summary>
-    /// <param name="find">
-    /// Returns the server; null as long as it does not exist, because the endpoint may be created first.
-    /// </param>
-    public static void Attach(ListenOptions endpoint, Func<Http2Server?> find) => endpoint.Use(next => connection =>
-        find() is { } server && (endpoint.Protocols == HttpProtocols.Http2
-            || connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol.Span.SequenceEqual("h2"u8) == true)
-            ? server.RunAsync(connection)
-            : next(connection));
 
     /// <summary>Handles a connection until it ends.</summary>
     public async Task RunAsync(ConnectionContext context)

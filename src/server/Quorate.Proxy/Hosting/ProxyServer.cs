@@ -79,7 +79,7 @@ internal sealed class ProxyServer : IAsyncDisposable
             var gate = new TlsGate(clients.Tls, "client", checksAddress: false, log);
             server._applications.Add(await listeners.StartAsync(clients.Urls, ListenerKind.Client, gate,
                 application => application.Run(server._http.HandleAsync),
-                takeHttp2: endpoint => Http2Server.Attach(endpoint, () => server._http2)).ConfigureAwait(false));
+                takeHttp2: endpoint => Http2HandOver.Attach(endpoint, () => server._http2)).ConfigureAwait(false));
             if (clients.MetricsUrls.Count > 0)
             {
                 sockets.Bind(clients.MetricsUrls);

@@ -64,7 +64,7 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     }
 
     /// <summary>Tells the core of a change that the applier has applied.</summary>
-    public void Apply(ConfigurationApplied applied)
+    public void ApplyToCore(ConfigurationApplied applied)
     {
         node.ApplyConfChange(applied.Change);
         if (applied.Proposal is { } proposal)

@@ -18,7 +18,7 @@ internal sealed class PendingProposal : PendingCall
     public InternalRaftRequest? Request { get; init; }
 
     /// <summary>Receives the answer instead of the task, if set.</summary>
-    public IProposalCallback? Proposer { get; init; }
+    public IProposalCallback? Callback { get; init; }
 
     /// <summary>The call of a client that the proposal belongs to; null if there is none.</summary>
     public ICall? Call { get; init; }
@@ -36,7 +36,7 @@ internal sealed class PendingProposal : PendingCall
 
     /// <summary>Whether the caller has stopped waiting.</summary>
     public bool IsCancelled =>
-        Cancellation.IsCancellationRequested || Call is { IsCancelled: true } || Proposer is { IsCancelled: true };
+        Cancellation.IsCancellationRequested || Call is { IsCancelled: true } || Callback is { IsCancelled: true };
 
     /// <summary>The data of the log entry.</summary>
     public required ReadOnlyMemory<byte> Data { get; init; }
@@ -64,17 +64,17 @@ internal sealed class PendingProposal : PendingCall
         _ => false,
     };
 
-    public override bool IsShort => Proposer is not null && (Response is not IMessage answer || answer.CalculateSize() <= Small);
+    public override bool IsShort => Callback is not null && (Response is not IMessage answer || answer.CalculateSize() <= Small);
 
     protected override void Complete(object? response, Exception? error)
     {
-        if (Proposer is null)
+        if (Callback is null)
         {
             base.Complete(response, error);
         }
         else
         {
-            Proposer.Done(response, error);
+            Callback.Done(response, error);
         }
     }
 

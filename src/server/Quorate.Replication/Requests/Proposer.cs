@@ -114,7 +114,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
             Kind = kind ?? EntryCost.KindOf(request, cost),
             OnlyInTerm = onlyInTerm,
             Call = call,
-            Proposer = callback,
+            Callback = callback,
             Started = _time.GetTimestamp(),
             Cancellation = cancellation,
         });

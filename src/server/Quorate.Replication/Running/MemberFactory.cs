@@ -60,7 +60,7 @@ internal static class MemberFactory
         }
         catch (Exception error)
         {
-            start.Log.Dispose();
+            start.Wal.Dispose();
             start.Backend.Dispose();
             throw error is AuthException or RaftFatalException or FormatException
                 ? new BootstrapException(error.Message, error)
@@ -74,7 +74,7 @@ internal static class MemberFactory
         var ids = new RequestIds(local.Id, options.Time.GetUtcNow());
         var stores = new ReplicatedState(start.Backend, start.Cluster, options, local.Log);
         RaftNode node = CreateNode(local, start);
-        var writer = new WalWriter(start.Log, start.Snapshots, local.Transport, options.Time, local.Log)
+        var writer = new WalWriter(start.Wal, start.Snapshots, local.Transport, options.Time, local.Log)
         {
             Inbox = local.Inbox,
             Metrics = options.Metrics,

@@ -15,7 +15,7 @@ internal sealed record Bootstrapped
 
     public required ClusterStore Cluster { get; init; }
 
-    public required WriteAheadLog Log { get; init; }
+    public required WriteAheadLog Wal { get; init; }
 
     public required SnapshotFiles Snapshots { get; init; }
 

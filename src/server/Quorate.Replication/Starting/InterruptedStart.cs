@@ -44,7 +44,7 @@ internal sealed class InterruptedStart(MemberOptions options, MemberLog log, Fir
         }
         catch
         {
-            start.Log.Dispose();
+            start.Wal.Dispose();
             start.Backend.Dispose();
             throw;
         }
@@ -62,8 +62,8 @@ internal sealed class InterruptedStart(MemberOptions options, MemberLog log, Fir
             throw new BootstrapException("the log has other first entries");
         }
 
-        start.Log.Append(state, entries[known..]);
-        start.Log.Sync();
+        start.Wal.Append(state, entries[known..]);
+        start.Wal.Sync();
         return start with { HardState = state, Entries = new RaftLog(0, 0, entries), IsRestart = false };
     }
 

@@ -90,7 +90,7 @@ public sealed class EtcdApi
     internal void Leave() => _services.Health.Close();
 
     /// <summary>Handles the HTTP/2 connections of an endpoint that serves gRPC. The web server handles all others.</summary>
-    public void TakeHttp2(ListenOptions endpoint) => Http2Server.Attach(endpoint, () => _http2);
+    public void TakeHttp2(ListenOptions endpoint) => Http2HandOver.Attach(endpoint, () => _http2);
 
     /// <summary>Handles a request to a metrics listener, which serves only metrics and health.</summary>
     public async Task HandleMetricsPortAsync(HttpContext context)

@@ -1,5 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
@@ -65,8 +67,11 @@ public sealed partial class EtcdServer
 
         Func<Task> Prepare(IReadOnlyList<EtcdUrl> urls, ListenerKind kind, ListenerContent content, string traffic)
         {
-            WebApplication application = listeners.Build(urls, kind, gate, built => Answer(built, content),
-                content == ListenerContent.Http ? null : _api.AddTo, content == ListenerContent.Http ? null : _api.TakeHttp2);
+            bool servesGrpc = content != ListenerContent.Http;
+            Action<IServiceCollection>? addGrpcServices = servesGrpc ? _api.AddTo : null;
+            Action<ListenOptions>? handOverToHttp2Server = servesGrpc ? _api.TakeHttp2 : null;
+            WebApplication application =
+                listeners.Build(urls, kind, gate, built => Answer(built, content), addGrpcServices, handOverToHttp2Server);
             _clientSide.Add(application);
             return async () =>
             {
