@@ -16,7 +16,7 @@ public sealed class EarlyProgressTests
     [Theory]
     [InlineData("3.4.23", false)]
     [InlineData("3.5.7", true)]
-    public async Task A_cache_waits_for_an_event_that_was_overtaken_by_a_progress_notification(
+    public async Task EtcdCache_waits_for_a_watch_event_that_was_overtaken_by_a_progress_notification(
         string version, bool isDelete)
     {
         var change = new Event
@@ -32,7 +32,7 @@ public sealed class EarlyProgressTests
     [InlineData("3.4.23", true)]
     [InlineData("3.4.25", false)]
     [InlineData("3.7.0-rc.1", false)]
-    public async Task A_cache_verifies_a_progress_notification_with_a_range_request_only_on_old_etcd_versions(
+    public async Task EtcdCache_checks_for_missing_events_after_a_progress_notification_only_on_old_etcd_versions(
         string version, bool isChecked)
     {
         var keys = new Keys(hasNewerKey: false, count: 1);

@@ -20,7 +20,7 @@ public sealed class LockCommandTests
     /// lock key that the retry created.
     /// </summary>
     [Fact]
-    public async Task Etcdctl_lock_retries_its_own_transaction_instead_of_calling_the_Lock_service()
+    public async Task Etcdctl_lock_creates_the_lock_key_with_a_retried_transaction_instead_of_calling_the_Lock_service()
     {
         (Keys keys, Locks locks) = (new(), new());
         await using FakeServer server = await FakeServer.StartAsync(keys, locks, new Leases());

@@ -16,7 +16,7 @@ public sealed class SymptomsTests
     [InlineData(StatusCode.Unavailable, "etcdserver: unhealthy cluster", false, false)]
     [InlineData(StatusCode.Unknown, "etcdserver: too many requests", false, false)]
     [InlineData(StatusCode.NotFound, "no role is named \"no leader\"", false, false)]
-    public void A_gRPC_error_triggers_the_same_diagnosis_when_it_is_wrapped_in_a_CommandException(
+    public void Wrapping_a_gRPC_error_in_a_CommandException_does_not_change_how_etcdctl_classifies_the_error(
         StatusCode code, string text, bool isUnanswered, bool mayLackQuorum)
     {
         var call = new RpcException(new Status(code, text));
@@ -24,7 +24,9 @@ public sealed class SymptomsTests
             Assert.Equal((isUnanswered, mayLackQuorum), (Symptoms.IsUnanswered(error), Symptoms.MayLackQuorum(error))));
     }
 
-    /// <summary>The usage error in this test quotes the text of a timeout error.</summary>
+    /// <summary>
+    /// The message of this usage error contains "context deadline exceeded", like the message of a real timeout.
+    /// </summary>
     [Fact]
     public void Etcdctl_does_not_mistake_a_usage_error_for_a_lost_quorum() =>
         Assert.False(Symptoms.MayLackQuorum(CommandException.BadArguments("no member is named \"context deadline exceeded\"")));

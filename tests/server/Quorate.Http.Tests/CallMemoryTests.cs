@@ -38,9 +38,9 @@ public sealed class CallMemoryTests : CallTestBase
         Assert.Equal(0, Budget.Used);
     }
 
-    /// <summary>If no other caller holds more memory, a request that exceeds the budget is refused.</summary>
+    /// <summary>Covers a new request from the caller that uses the most memory, and then one from another caller.</summary>
     [Fact]
-    public async Task A_caller_can_take_memory_from_a_caller_that_holds_more_when_the_memory_budget_is_full()
+    public async Task A_full_memory_budget_makes_the_server_drop_a_request_of_the_caller_that_uses_the_most_memory()
     {
         await BeginAsync();
         for (uint stream = 1; stream <= 5; stream += 2)

@@ -108,7 +108,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_large_request_never_reaches_its_handler_if_it_is_cancelled_in_the_scheduler_queue()
+    public async Task A_large_request_never_reaches_its_handler_if_it_is_cancelled_while_it_waits_for_a_thread()
     {
         var scheduler = new FairScheduler(maxThreads: 0, TimeProvider.System);
         Accounts = new Accounts(scheduler, Accounts.Budget);

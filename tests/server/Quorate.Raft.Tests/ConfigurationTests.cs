@@ -3,8 +3,8 @@ using Quorate.Raft.Quorum;
 namespace Quorate.Raft.Tests;
 
 /// <summary>
-/// Tests the rules for configuration changes without a running node (spec 08 §19.10, C01 to C18). In the test data, v adds a
-/// voter, l adds a learner, r removes a member and u updates one.
+/// Tests the rules for Raft configuration changes without a running node (cases C01 to C18 in spec 08 §19.10). In the test data,
+/// v adds a voter, l adds a learner, r removes a member and u updates one.
 /// </summary>
 public sealed class ConfigurationTests
 {

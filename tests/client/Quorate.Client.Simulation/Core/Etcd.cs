@@ -31,7 +31,9 @@ internal sealed class Etcd
 
     public History History => _histories[^1];
 
-    /// <summary>The history of changes of the original cluster, followed by one history for each restore.</summary>
+    /// <summary>
+    /// All recorded key changes. The first item covers the original cluster, and each snapshot restore adds a new item.
+    /// </summary>
     public IReadOnlyList<History> Histories => _histories;
 
     /// <summary>
@@ -78,7 +80,7 @@ internal sealed class Etcd
         }
     }
 
-    /// <summary>Starts new members from a snapshot. The old ones must be stopped.</summary>
+    /// <summary>Starts new members from a snapshot. The caller must have stopped the old members.</summary>
     /// <param name="bump">The value of --bump-revision. If not 0, all earlier revisions are also marked as compacted.</param>
     public void Restore(byte[] database, long bump, bool hasNewToken)
     {

@@ -8,7 +8,9 @@ namespace Quorate.Client.Simulation.Network;
 /// <summary>The simulated connection from a client program to one member. Chooses the delay of each message.</summary>
 internal sealed class Link(World world, Plan plan, Etcd etcd, string program, int member, Random random) : CallInvoker
 {
-    /// <summary>The longest delay of a message. It is shorter than the time after which gRPC's pings end a connection.</summary>
+    /// <summary>
+    /// The longest delay of a message, in seconds. It is too short for gRPC's keepalive pings to close the connection.
+    /// </summary>
     public const double LongestDelay = 15;
 
     private const double BurstRate = 0.7;

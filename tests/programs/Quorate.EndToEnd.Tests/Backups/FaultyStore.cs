@@ -3,8 +3,8 @@ using Quorate.Backup.Stores;
 namespace Quorate.EndToEnd.Tests.Backups;
 
 /// <summary>
-/// Backup storage whose writes can be made to hang or fail. Once all writes fail, the stored files look as if the backup process
-/// had been killed.
+/// Backup storage whose writes can be made to hang or fail. After one write has failed, all later writes fail too. This leaves
+/// the same files as killing the backup process would.
 /// </summary>
 internal sealed class FaultyStore(IBackupStore inner) : IBackupStore
 {

@@ -20,8 +20,9 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     private const long Tolerance = 2000;
 
     /// <summary>
-    /// The backup starts a new, numbered history whenever the cluster is restored or wiped. This is the number of the newest
-    /// history that the operator has confirmed with "etcdutl backup accept". Older histories may be deleted.
+    /// A backup is divided into numbered parts, called histories. A new history starts whenever the cluster is restored or wiped.
+    /// This property is the number of the last history that the test passed to "etcdutl backup accept". The backup may delete
+    /// histories with lower numbers.
     /// </summary>
     public int Accepted { get; set; }
 
@@ -39,9 +40,9 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     public bool IsCovered(Moment moment) => timeline.HistoryOf(moment) is not null && moment.Start >= clock.Now - keep;
 
     /// <summary>
-    /// Restores the backup to a point in time, and checks the result. The time lies within the given <c>Moment</c>, a period in
-    /// which the cluster's state did not change. It is expressed by the backup host's clock, which may be wrong. Returns null if
-    /// the restore is rejected for a valid reason.
+    /// Restores the backup to a point in time, and checks the result. The given <c>Moment</c> is a period in which the cluster's
+    /// state did not change, and <c>fraction</c> selects a time within that period. The restore request gives this time as the
+    /// backup host's clock showed it, even if that clock was wrong. Returns null if the restore is rejected for a valid reason.
     /// </summary>
     public Restored? CheckTime(Moment moment, double fraction, bool keepsRevision = true)
     {
@@ -62,8 +63,9 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Restores the backup to the revision that the cluster had in the given period, and checks the result. Revisions can repeat
-    /// after a cluster is restored, so the request also names the backup history of that period, if known.
+    /// Restores the backup to the revision that the cluster had at the given moment, and checks the result. A revision can occur
+    /// twice in a backup if the cluster was restored in between. The request therefore also selects the part of the backup
+    /// (--history), if that is known.
     /// </summary>
     public Restored? CheckRevision(Moment moment, bool keepsRevision = true)
     {
@@ -81,8 +83,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Restores the last state in the given backup history, and checks that it equals the cluster's current state. Returns false
-    /// if the restore warns that the restored users and roles may be inaccurate.
+    /// Restores the last state in the given part of the backup (--history), and checks that it equals the cluster's current
+    /// state. Returns false if the restore warns that the restored users and roles may be inaccurate.
     /// </summary>
     public bool HasPresent(string history)
     {
@@ -107,8 +109,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Checks that the oldest cluster state within the --keep retention period can still be restored. Does the same for the last
-    /// state in each backup history numbered <c>Accepted</c> or higher.
+    /// Checks that the oldest cluster state within the --keep retention period can still be restored. Also restores the last
+    /// state before each wipe or restore of the cluster, unless "etcdutl backup accept" has allowed that state to expire.
     /// </summary>
     public void CheckRetention()
     {
@@ -126,8 +128,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Repeats an earlier restore by passing the token from its result as --point. Both restores must give the same data, unless
-    /// the needed backup files are gone.
+    /// Every restore prints a token that identifies the restored state. This method restores again with --point set to that
+    /// token. Both restores must give the same data, unless the needed backup files are gone.
     /// </summary>
     public void CheckToken(Restored first)
     {
@@ -177,8 +179,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
             == (restored.Result.GuessedLeases.Contains(id) ? BackupRestore.DefaultLeaseSeconds : moment.State.Leases[id]))),
             "leases");
 
-        // A restore may warn that its point in time, or its users and roles, may be inaccurate. Even then, the restored users and
-        // roles must be ones that the cluster had at some time.
+        // A restore may warn that it could not reproduce the requested time, or the users and roles, exactly. Even then, the
+        // cluster must have had the restored users and roles at some time.
         bool hasDoubts = restored.Result.AreAccountsUncertain || restored.Point!.IsUncertain;
         Require((hasDoubts ? timeline.Moments : ofAccounts ?? matching)
             .Any(moment => moment.State.Accounts.SetEquals(state.Accounts)), "accounts");

@@ -61,8 +61,8 @@ internal sealed class UnreadCalls : IAsyncDisposable
     public ConcurrentQueue<string> Outcomes { get; } = [];
 
     /// <summary>
-    /// The number of calls that have an outcome, plus the number of calls that have sent all but the last byte of their request
-    /// and deliberately hold that byte back.
+    /// The number of calls that will make no further progress. Such a call either has an entry in <c>Outcomes</c>, or is
+    /// deliberately holding back the last byte of its request.
     /// </summary>
     public int Arrived => Outcomes.Count + Volatile.Read(ref _uploaded);
 

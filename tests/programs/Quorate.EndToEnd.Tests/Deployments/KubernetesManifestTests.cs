@@ -78,7 +78,7 @@ public sealed class KubernetesManifestTests : IDisposable
         await ReadyAsync(3, 4);
         await pods.ExecUntilAsync("etcd-0", "can lose 2 more members", status);
 
-        // Kubernetes restarts a removed member until "replicas" is lowered.
+        // Kubernetes keeps restarting the pod of a removed member until the StatefulSet is scaled down.
         await ExecAsync(DeployFolder.Etcdctl("kubectl", "member remove etcd-4"));
         await ExecAsync(DeployFolder.Etcdctl("kubectl", "member remove etcd-3"));
         await pods.DeleteAsync("etcd-4");

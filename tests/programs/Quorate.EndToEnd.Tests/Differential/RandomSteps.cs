@@ -18,8 +18,8 @@ internal sealed class RandomSteps
 
     /// <param name="rules">The version-specific behavior of the Go etcd release under test.</param>
     /// <param name="asksOurs">
-    /// True for a cluster of Go etcd and Quorate members. Some requests are then only for the Quorate member
-    /// (<see cref="Step.IsForOurs"/>), and some leases expire.
+    /// True if Go etcd and Quorate are members of the same cluster. Some requests must then be sent only to the Quorate member
+    /// (<see cref="Step.IsForOurs"/>), and some leases are left to expire.
     /// </param>
     public RandomSteps(int seed, PatchRules rules, bool asksOurs = false)
     {
@@ -226,7 +226,7 @@ internal sealed class RandomSteps
         {
             HashKVResponse response = await side.Calls.Maintenance.HashKVAsync(request, side.As("root"));
 
-            // etcd 3.5 does not return the hashed revision.
+            // Do not compare HashRevision, because etcd 3.5 does not set this field.
             response.HashRevision = 0;
             return Answers.Text(response);
         });

@@ -66,7 +66,8 @@ public sealed class MixedClusterTests
     }
 
     /// <summary>
-    /// Writes enough to compact the Raft log. etcd keeps the last 5,000 entries regardless of --snapshot-count.
+    /// Writes enough entries to make the members compact their Raft logs. That takes more than 5,000 entries, because Go etcd
+    /// keeps the last 5,000 regardless of --snapshot-count.
     /// </summary>
     private static async Task FillLogAsync(ClusterMember member)
     {

@@ -115,13 +115,13 @@ public sealed class OperatorHabitTests
     [Theory]
     [InlineData("gateway", "--endpoints", "127.0.0.1:1", "start", "--help")]
     [InlineData("grpc-proxy", "--endpoints=127.0.0.1:1", "start", "--help")]
-    public async Task Flags_are_accepted_before_the_subcommand(params string[] words) =>
+    public async Task The_gateway_and_the_gRPC_proxy_accept_flags_before_their_start_subcommand(params string[] words) =>
         Assert.Contains($"etcd {words[0]} start [flags]", await Command.OutputAsync(Programs.Etcd, words),
             StringComparison.Ordinal);
 
     [Fact]
     [Long]
-    public async Task The_proxy_logs_the_endpoints_that_auto_sync_discovers()
+    public async Task The_gRPC_proxy_logs_the_member_endpoints_that_it_discovers_by_auto_sync()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
         string place = $"{Host.Loopback().Address}:23790";

@@ -47,7 +47,9 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     public Task SetLinkAsync(Host host, bool up) =>
         IpAsync("-n", Switch, "link", "set", $"p{_namespaces.IndexOf(host.NetworkNamespace!)}", up ? "up" : "down");
 
-    /// <summary>Starts a DNS server on the switch. Programs that start afterwards use it.</summary>
+    /// <summary>
+    /// Starts a DNS server in the network namespace that connects all hosts. Programs that start afterwards use this server.
+    /// </summary>
     /// <param name="dnsmasq">The path of the dnsmasq executable.</param>
     /// <param name="records">The dnsmasq(8) flags that define the DNS records.</param>
     public async Task<RunningProgram> ServeNamesAsync(string dnsmasq, IEnumerable<string> records)

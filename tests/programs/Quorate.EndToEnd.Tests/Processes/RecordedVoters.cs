@@ -32,7 +32,7 @@ public sealed class RecordedVoters : IAsyncDisposable
     {
         using var connections = new Connections();
 
-        // Read the member list once more after the stop was requested, to record the final state.
+        // After this recorder is told to stop, it reads the member list once more to record the final voters.
         for (int turn = 0, triesLeft = 100; triesLeft > 0; turn++)
         {
             bool isLast = _stop.IsCancellationRequested;

@@ -42,7 +42,7 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
             () => $"revision {revision} is not in the backup, which has {string.Join(", ", parts)}:\n{Output}");
     }
 
-    /// <summary>Waits until the newest restorable point of the backup is at or after the given time.</summary>
+    /// <summary>Waits until the backup contains all changes up to the given time.</summary>
     public Task HasAsync(DateTime time) => Eventually.HoldsAsync(async () =>
         JsonDocument.Parse((await RunAsync("list", "--write-out=json")).Output).RootElement.EnumerateArray().Last()
             .GetProperty("to").GetDateTime() >= time, () => $"nothing since {time:O}:\n{Output}");

@@ -126,7 +126,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void Opening_a_backup_for_writing_aborts_only_its_own_abandoned_multipart_uploads()
+    public void Opening_a_backup_for_writing_aborts_abandoned_multipart_uploads_only_if_they_belong_to_that_backup()
     {
         foreach (string key in (string[])["p/history-1/a", "p/other", "p2/history-1/a", "p/inner/history-1/a"])
         {

@@ -16,7 +16,7 @@ public sealed class UndoFromBackupTests : IDisposable
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
-    /// <summary>Changes made after the deletion are kept.</summary>
+    /// <summary>Also checks that the undo keeps the values that were written after the deletion.</summary>
     [Fact]
     public async Task Undo_uses_the_backup_to_revert_a_deletion_that_the_cluster_has_compacted()
     {
@@ -57,7 +57,7 @@ public sealed class UndoFromBackupTests : IDisposable
         Assert.Equal("/p/a=1@7 /p/b=2 /q=later", await etcd.StateAsync());
     }
 
-    /// <summary>With --other-cluster, undo skips keys that had a lease.</summary>
+    /// <summary>Also checks that "etcdutl undo --other-cluster" does not restore keys that were attached to a lease.</summary>
     [Fact]
     public async Task Undo_accepts_a_backup_of_another_cluster_only_with_the_other_cluster_flag()
     {

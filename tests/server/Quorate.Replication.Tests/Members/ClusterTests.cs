@@ -180,7 +180,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void All_members_propose_their_startup_entries_as_v2_requests_if_one_member_emulates_etcd_3_4()
+    public void All_members_publish_their_attributes_as_v2_requests_if_one_member_emulates_etcd_3_4()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[1].CompatVersion = new Version(3, 4);

@@ -7,8 +7,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// Callers share the Raft log fairly: however much one caller sends, only a little of it is queued ahead of another caller's
-/// write.
+/// Tests that callers share the Raft log fairly. Even if one caller floods a member with writes, only a few of them enter the log
+/// before another caller's write.
 /// </summary>
 public sealed class FairLogTests
 {
@@ -113,7 +113,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void A_lost_forwarded_write_does_not_block_the_next_write_for_the_whole_request_timeout()
+    public void A_follower_whose_forwarded_write_is_lost_forwards_the_next_write_without_waiting_for_the_request_timeout()
     {
         int forwarded = 0;
         _cluster.Loses = message => message.Type == MessageType.Prop && forwarded++ == 0;

@@ -10,7 +10,9 @@ namespace Quorate.Replication.Tests.Members;
 /// </summary>
 public sealed class LostDiskTests
 {
-    /// <summary>The wiped member stops as soon as a peer is back.</summary>
+    /// <summary>
+    /// Also checks that the wiped member exits with "has already been bootstrapped" as soon as one of its peers starts.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -87,7 +89,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void All_members_share_a_history_id_that_distinguishes_their_cluster_from_a_recreated_one()
+    public void Members_can_tell_their_cluster_from_one_that_was_recreated_with_the_same_cluster_id()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         History first = Assert.Single(cluster.Machines.Select(machine => machine.Running.History).Distinct())!;
@@ -117,7 +119,10 @@ public sealed class LostDiskTests
         cluster.Until(() => follower.Running.History == cluster.Leader.Running.History);
     }
 
-    /// <summary>The members derive the id only once all of them are running.</summary>
+    /// <summary>
+    /// The history id tells apart clusters that have the same cluster id. The members derive it only when all of them are
+    /// running, because a stopped member might still have the original history id.
+    /// </summary>
     [Fact]
     public void Members_derive_the_history_id_from_the_cluster_id_if_none_of_them_has_a_history_id_file()
     {

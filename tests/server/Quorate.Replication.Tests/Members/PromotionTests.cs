@@ -39,7 +39,7 @@ public sealed class PromotionTests
     }
 
     [Fact]
-    public void Promoting_a_learner_needs_a_reply_from_every_member_if_an_old_etcd_updated_its_peer_URLs()
+    public void After_an_old_etcd_release_updates_the_peer_URLs_of_a_learner_its_promotion_needs_all_members_to_be_reachable()
     {
         UpdateUrlsAsOldEtcd();
         _other.IsConnected = false;

@@ -5,8 +5,8 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// Requests that different patch releases of etcd would apply differently are rejected before they enter the Raft log (spec 04
-/// §7.6). If such a request is already in the log, it is applied by the rules of this server's version.
+/// Patch releases of etcd apply some requests differently. Quorate rejects such requests before they enter the Raft log (spec 04
+/// §7.6). If another member has already put one into the log, Quorate applies it like the etcd version that it emulates.
 /// </summary>
 public sealed class ProposalRulesTests
 {
@@ -75,11 +75,13 @@ public sealed class ProposalRulesTests
     }
 
     /// <summary>
-    /// etcd releases differ in whether they permit a delete of an empty key range. If they would disagree, the request is denied
-    /// before it is proposed. If it is already in the log, the rules of the cluster's version apply.
+    /// etcd releases differ in how they check the permission to delete an empty key range. Quorate does not propose a delete if
+    /// the releases would disagree about it. If such a delete is already in the Raft log, Quorate applies it by the rules of the
+    /// cluster version.
     /// </summary>
     /// <param name="ends">
-    /// One letter per permission to grant, in order. Each permission covers the keys from "m" to that letter.
+    /// The range ends of the permissions that the user is granted, in order. For example, "np" grants the key range from "m" to
+    /// "n" and then the range from "m" to "p".
     /// </param>
     [Theory]
     [InlineData(5, "npo", "done", "done")]
@@ -160,7 +162,7 @@ public sealed class ProposalRulesTests
     /// With auth enabled, Go etcd members reject a LeaseRevoke entry that has no user name, and would keep the lease's keys.
     /// </summary>
     [Fact]
-    public void An_expired_lease_is_revoked_as_root_while_auth_is_enabled()
+    public void The_leader_revokes_an_expired_lease_in_the_name_of_the_root_user_if_auth_is_enabled()
     {
         VirtualCluster cluster = Start(new(3, 7), "a", "b");
         cluster.RunFor(TimeSpan.FromSeconds(12));

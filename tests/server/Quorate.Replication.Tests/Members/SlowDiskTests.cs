@@ -67,7 +67,7 @@ public sealed class SlowDiskTests
     }
 
     [Fact]
-    public void Earlier_downtime_of_a_follower_does_not_delay_the_leadership_transfer_from_a_stalled_leader()
+    public void A_leader_whose_WAL_hangs_transfers_leadership_promptly_even_if_a_follower_was_recently_down()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

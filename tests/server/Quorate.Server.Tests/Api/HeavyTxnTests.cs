@@ -97,7 +97,7 @@ public sealed class HeavyTxnTests
     }
 
     [Fact]
-    public void DeletedKeys_contains_exactly_the_keys_in_the_ranges_that_were_added_to_it()
+    public void The_DeletedKeys_set_contains_a_key_exactly_if_one_of_the_added_key_ranges_covers_it()
     {
         var random = new Random(1);
         ByteString RandomKey() => ByteString.CopyFrom([.. random.GetItems<byte>([0, 1, 2, 3], random.Next(1, 4))]);

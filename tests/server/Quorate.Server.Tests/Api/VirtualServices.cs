@@ -8,7 +8,7 @@ using Quorate.Server.Api.Services;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>Calls the services of a member that runs in virtual time, through the JSON gateway.</summary>
+/// <summary>Calls a member's gRPC services through the JSON gateway. The member runs in virtual time.</summary>
 internal sealed class VirtualServices
 {
     private readonly JsonGateway _gateway;

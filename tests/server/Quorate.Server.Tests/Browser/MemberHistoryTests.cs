@@ -7,11 +7,11 @@ namespace Quorate.Server.Tests.Browser;
 public sealed class MemberHistoryTests
 {
     /// <summary>
-    /// A member stores timestamps for a limited number of revisions. If each query stored one, queries would evict the older
-    /// timestamps.
+    /// For the web UI, a member records which revision was current at which time. It keeps a limited number of these records. If
+    /// every query added a record, frequent queries would evict the older records.
     /// </summary>
     [Fact]
-    public void A_timestamp_query_does_not_store_the_timestamp_that_it_returns_for_the_current_revision()
+    public void Querying_the_times_of_revisions_returns_the_current_revision_without_recording_it()
     {
         var cluster = VirtualCluster.Started("a");
         var history = new MemberHistory(cluster[0].Running);

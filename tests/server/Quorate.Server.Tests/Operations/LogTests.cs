@@ -51,7 +51,7 @@ public sealed class LogTests : IDisposable
     [Fact]
     [System.Runtime.Versioning.UnsupportedOSPlatform("windows")]
     [NotOnWindows]
-    public void A_new_log_file_gets_the_default_permissions_of_the_umask()
+    public void The_umask_determines_the_permissions_of_a_new_log_file()
     {
         string plain = _path + ".plain", rotated = _path + ".rotated";
         try

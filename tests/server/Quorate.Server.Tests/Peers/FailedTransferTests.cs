@@ -55,7 +55,8 @@ public sealed class FailedTransferTests
     }
 
     /// <summary>
-    /// A file system that reports negative free space, so that a member aborts sending its database even if no client is writing.
+    /// A file system that reports negative free space. A member aborts a database transfer when concurrent writes use up too much
+    /// of its free space. With this file system, it aborts even without any writes.
     /// </summary>
     public class OverdrawnDisk : DispatchProxy
     {

@@ -7,7 +7,7 @@ namespace Quorate.Simulation.Clients;
 
 /// <summary>
 /// Watches all keys on one member after another, and resumes each watch where the previous one ended. The events must match the
-/// committed key changes exactly, in order and without gaps or duplicates (spec 08 §20.4, N17).
+/// committed key changes exactly, in order and without gaps or duplicates (invariant N17 of spec 08 §20.4).
 /// </summary>
 internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
 {

@@ -14,7 +14,8 @@ public sealed partial class Machine
     private readonly Dictionary<string, TimeSpan> _heldUntil = [];
 
     /// <summary>
-    /// When the slow disk will finish the current write of each simulated thread ("log-writer" and "committer").
+    /// While the disk is slow: the time at which each pending sync finishes. The key is the name of the simulated thread that
+    /// waits for the sync, "log-writer" or "committer".
     /// </summary>
     private readonly Dictionary<string, TimeSpan> _busyUntil = [];
 
@@ -142,7 +143,9 @@ public sealed partial class Machine
     /// <summary>Makes one of the next disk operations fail.</summary>
     public void FailAfter(int operations) => _disk.FailAfter(operations);
 
-    /// <summary>The number of file system calls that this machine made, across restarts, before the fault phase ended.</summary>
+    /// <summary>
+    /// The number of file system calls that this machine made until fault injection ended. Restarts do not reset the count.
+    /// </summary>
     public long Calls { get; private set; }
 
     /// <summary>The file system call that failed because of <see cref="FailCall"/>.</summary>
@@ -237,8 +240,8 @@ public sealed partial class Machine
     }
 
     /// <summary>
-    /// Simulates a slow disk: returns true once the given simulated thread has waited long enough for its sync. Writes that the
-    /// thread queues while it waits add no further delay.
+    /// Simulates a slow disk. The first call starts a random delay for the next sync of the given simulated thread. Returns true
+    /// once that delay has passed. Further writes during the delay do not extend it.
     /// </summary>
     private bool MaySync(string loop)
     {

@@ -194,7 +194,7 @@ public sealed class BoltShrinkerTests
             s_options with { HasStoredIndex = _ => true });
         for (int step = 1; opened.IsSearching; step++)
         {
-            // Each iteration adds more pages than one SearchStep visits, yet the search for free pages must finish.
+            // The search for free pages must finish within 20 steps, although the file grows by more pages than each step visits.
             Assert.InRange(step, 1, 20);
             Append(opened, step * 10_000, 2000);
             opened.SearchStep(200);
@@ -253,7 +253,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void An_open_read_transaction_can_read_pages_without_checksums_after_the_free_page_search_ends()
+    public void Pages_without_checksums_stay_readable_for_a_transaction_that_began_during_the_search_for_free_pages()
     {
         using var directory = new TemporaryDirectory();
         using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))
