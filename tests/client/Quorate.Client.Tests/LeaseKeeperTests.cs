@@ -88,7 +88,7 @@ public sealed class LeaseKeeperTests
 
     /// <summary>The resumed session still holds its lock.</summary>
     [Fact]
-    public async Task Another_client_can_resume_an_abandoned_session_by_its_lease_id()
+    public async Task Another_client_can_take_over_a_session_by_its_lease_id_after_a_call_to_Abandon()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient one = member.Connect(), other = member.Connect();

@@ -224,8 +224,8 @@ public sealed class LockLossTests : MemberTests
         await Eventually.HoldsAsync(() => !log.Lines.IsEmpty);
         await Etcd.DeleteAsync("me");
 
-        // Give the client time to recreate the key "me", which it would do at once without a back-off. As a measure of that time,
-        // wait five times for another EtcdRegistration to recreate its deleted key.
+        // Without a back-off, the client would recreate the key "me" at once. Allow enough time for that: wait until five other
+        // registrations, one after another, have recreated their deleted keys.
         for (int round = 0; round < 5; round++)
         {
             await using EtcdRegistration other = await Etcd.RegisterAsync("other", "", s_ttl);

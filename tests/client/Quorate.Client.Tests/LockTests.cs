@@ -5,9 +5,9 @@ namespace Quorate.Client.Tests;
 /// <summary>Locks and elections, in particular among tasks that share a session.</summary>
 public sealed class LockTests : MemberTests
 {
-    /// <summary>Releasing the lock does not cancel the token.</summary>
+    /// <summary>Releasing a lock does not cancel its Lost token.</summary>
     [Fact]
-    public async Task The_Lost_token_of_a_lock_in_an_explicit_session_is_cancelled_only_when_the_session_ends()
+    public async Task The_Lost_token_of_a_lock_acquired_through_an_EtcdSession_is_cancelled_only_when_the_session_ends()
     {
         EtcdSession session = await Etcd.OpenSessionAsync();
         EtcdLock held = await session.LockAsync("build");
@@ -171,7 +171,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task Releasing_a_lock_revokes_its_lease_if_the_lock_has_no_explicit_session()
+    public async Task Releasing_a_lock_acquired_with_EtcdClient_LockAsync_revokes_its_lease()
     {
         EtcdLock held = await Etcd.LockAsync("build", TimeSpan.FromSeconds(30));
         Assert.Null(await Etcd.TryLockAsync("build"));

@@ -40,13 +40,12 @@ public sealed class ClusterVerdictTests
         string members, bool hasLeader, string? command) =>
         Assert.Equal(command, new ClusterVerdict([.. members.Select(Member)], hasLeader).Concerns[0].Command);
 
-    /// <summary>A name is unsafe if it is ambiguous or has a special meaning on a command line.</summary>
     [Theory]
     [InlineData("m1")]
     [InlineData("a1")]
     [InlineData("x; reboot")]
     [InlineData("--help")]
-    public void A_suggested_etcdctl_command_uses_the_member_id_if_the_member_name_is_unsafe(string name) =>
+    public void A_suggested_etcdctl_command_uses_the_member_id_if_the_name_is_ambiguous_or_unsafe_in_a_shell(string name) =>
         Assert.Equal("etcdctl member replace a3",
             new ClusterVerdict([Member('R', 0), Member('R', 1), Member('D', 2) with { Name = name }], true).Concerns[0].Command);
 

@@ -54,7 +54,7 @@ public sealed class EndpointCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Endpoint_status_prints_server_notices_to_stderr_unless_the_output_format_is_JSON()
+    public async Task Endpoint_status_prints_a_members_informational_messages_to_stderr_unless_the_output_is_JSON()
     {
         (_, string output, string error) = await RunAsync("endpoint", "status");
         Assert.DoesNotContain(Notice, output, StringComparison.Ordinal);

@@ -14,7 +14,7 @@ namespace Quorate.Mvcc.Tests;
 public class BackendTests
 {
     [Fact]
-    public void A_read_after_the_backend_is_disposed_fails_with_server_stopped()
+    public void Reading_from_a_disposed_backend_fails_with_the_ServerStopped_error()
     {
         SimulatedFileSystem files = new SimulatedDisk(1).Mount();
         var backend = Backend.Open(files, "/db");

@@ -55,7 +55,7 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.Equal(Enumerable.Range(0, Many).Select(id => (long)id), ids.Order());
     }
 
-    /// <summary>The scheduler also runs the removal of the watchers after the stream is disposed.</summary>
+    /// <summary>After the watch stream is disposed, its watchers are also removed on the FairScheduler.</summary>
     [Fact]
     public void The_FairScheduler_runs_the_replay_of_past_events_for_a_stream_with_many_watchers()
     {
@@ -73,9 +73,9 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.Equal((0, 0, 0), (_store.Watches.WatcherCount, _store.Watches.StreamCount, _budget.Used));
     }
 
-    /// <summary>The watchers must still receive every event once the scheduler runs them.</summary>
+    /// <summary>The watchers must still receive every event once delivery resumes.</summary>
     [Fact]
-    public async Task Watchers_use_little_memory_while_they_wait_for_the_scheduler()
+    public async Task Watchers_use_little_memory_while_the_delivery_of_their_events_is_delayed()
     {
         const int Watchers = 200;
         const int Puts = 40;
@@ -108,7 +108,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void Queued_events_that_are_evicted_from_memory_are_read_again_from_the_store()
+    public void Watch_events_that_are_dropped_from_a_send_queue_to_free_memory_are_read_again_from_the_store()
     {
         using WatchStream stream = Open();
         Watch(stream, "a");
@@ -171,7 +171,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void A_watcher_waits_for_a_large_past_revision_until_the_revision_fits_into_the_memory_budget()
+    public void A_large_past_event_is_delivered_only_when_it_fits_into_the_memory_budget()
     {
         const int Size = Budget * 15 / 32;
         _store.Put("a", "small");
@@ -309,8 +309,8 @@ public sealed class WatchFairnessTests : IDisposable
     public void A_range_watch_receives_new_and_past_events_only_for_keys_in_its_range(
         string key, string end, string expected)
     {
-        // The second iteration prepends 300 bytes to all keys. This tests keys that differ only after the first 256 bytes, which
-        // is all that the index of watchers uses.
+        // Watchers are indexed by only the first 256 bytes of their keys. The second iteration prepends 300 bytes to all keys, so
+        // that the keys differ only after the indexed part.
         foreach (string start in end == "\0" ? [""] : (string[])["", new string('x', 300)])
         {
             var request = new WatchCreateRequest

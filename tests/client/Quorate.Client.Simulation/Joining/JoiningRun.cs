@@ -118,8 +118,8 @@ internal sealed class JoiningRun : IRun
             return new Finding("after the faults, a removed host is listed", listed.Name);
         }
 
-        // A removed member must stop once a voter tells it that it was removed. Exception: if none of the peers that it knows is
-        // still a voter, nobody tells it, and it may keep running.
+        // A removed member must stop once a voter tells it about the removal. It may keep running only if it knows none of the
+        // current voters, because then nobody tells it.
         return _site.Leaving.FirstOrDefault(host => host is { IsUp: true, Member: { } member }
             && member.Cluster.Sorted.Any(peer => !peer.IsLearner && _rules.Voters.Contains(peer.Id))) is { } running
             ? new Finding("after the faults, a removed member keeps running", $"{running}")
@@ -163,8 +163,7 @@ internal sealed class JoiningRun : IRun
     }
 
     /// <summary>
-    /// Runs the simulation until <paramref name="check"/> returns null. After a timeout, throws the last failure that it
-    /// returned.
+    /// Runs the simulation until <paramref name="check"/> returns null. On timeout, throws the last result of that check.
     /// </summary>
     private async Task AwaitAsync(Func<Finding?> check)
     {

@@ -33,8 +33,8 @@ internal sealed class Site
     }
 
     /// <summary>
-    /// Raised when a request from a joining member arrives, and again when its response arrives. The arguments are the caller,
-    /// the callee and the request.
+    /// Raised twice for each request of a joining member: when the callee receives the request, and when the caller receives the
+    /// response. The arguments are the caller, the callee and the request.
     /// </summary>
     public event Action<Machine, Machine, string>? Stepped;
 

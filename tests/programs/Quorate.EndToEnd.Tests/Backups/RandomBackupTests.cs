@@ -14,12 +14,12 @@ public sealed class RandomBackupTests : IDisposable
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
-    /// <summary>A restore that is not possible must fail with the reason.</summary>
+    /// <summary>If the requested state cannot be restored, the restore must fail with an error that says why.</summary>
     [Fact]
     public Task A_restore_from_a_backup_folder_yields_the_cluster_state_at_the_requested_time_or_revision() =>
         RunAsync(first: 1, count: 2, steps: 150, seed => new StoreOptions($"{_folder}/backup-{seed}"));
 
-    /// <summary>A restore that is not possible must fail with the reason.</summary>
+    /// <summary>If the requested state cannot be restored, the restore must fail with an error that says why.</summary>
     [Fact]
     [Interop]
     public async Task A_restore_from_S3_yields_the_cluster_state_at_the_requested_time_or_revision()

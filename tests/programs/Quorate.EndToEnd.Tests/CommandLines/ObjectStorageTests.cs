@@ -17,7 +17,7 @@ public sealed class ObjectStorageTests : IDisposable
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
-    /// <summary>Covers paged listings, multipart uploads, dropped connections and wrong settings.</summary>
+    /// <summary>Covers paginated object listings, multipart uploads, dropped connections and wrong S3 settings.</summary>
     [Theory]
     [InlineData("seaweedfs")]
     [InlineData("rclone")]

@@ -63,7 +63,7 @@ public sealed class OfflineCommandTests : IDisposable
         Assert.Contains($"needs the program etcdutl, which is neither in {_folder} nor in PATH", command.Error);
     }
 
-    /// <summary>Copies etcdctl, with its libraries unless it is native, into a folder without etcdutl.</summary>
+    /// <summary>Copies etcdctl and any .NET assemblies that it needs into a folder without etcdutl.</summary>
     private string CopyOfEtcdctl()
     {
         foreach (string file in Directory.GetFiles(Path.GetDirectoryName(Programs.Etcdctl)!)

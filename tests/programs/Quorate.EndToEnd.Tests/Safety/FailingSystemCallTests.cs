@@ -85,7 +85,7 @@ public sealed class FailingSystemCallTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task The_gateway_and_the_backup_metrics_server_still_accept_connections_after_an_epoll_ctl_failure()
+    public async Task The_TCP_gateway_and_the_metrics_endpoint_of_etcdutl_backup_survive_an_epoll_ctl_failure()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string address = $"{Host.Loopback().Address}:23790", endpoints = $"--endpoints={Ctl.EndpointsOf(cluster.Members)}";

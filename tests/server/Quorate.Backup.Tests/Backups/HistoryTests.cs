@@ -11,7 +11,7 @@ public sealed class HistoryTests
 {
     private static readonly TimeSpan s_week = TimeSpan.FromDays(7);
 
-    /// <summary>The operator accepts the wipe with the "backup accept" command.</summary>
+    /// <summary>The operator accepts the loss of the cluster's data with "etcdutl backup accept".</summary>
     [Fact]
     public async Task Backup_data_from_before_a_cluster_wipe_is_kept_until_the_operator_accepts_the_wipe()
     {
@@ -45,7 +45,7 @@ public sealed class HistoryTests
 
     /// <summary>The warning appears whether the restored data is from before or after the wipe.</summary>
     [Fact]
-    public async Task A_restore_prints_a_warning_if_the_backup_spans_an_unconfirmed_cluster_wipe()
+    public async Task A_restore_warns_about_a_cluster_wipe_that_the_operator_has_not_accepted()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.PutAsync("precious", "1");
@@ -143,9 +143,9 @@ public sealed class HistoryTests
         Assert.Contains("has all changes only until", member.Refusal(new() { Time = lost }), StringComparison.Ordinal);
     }
 
-    /// <summary>The token still works after the restored cluster has been backed up.</summary>
+    /// <summary>The printed --point value still works after the restored cluster has been backed up.</summary>
     [Fact]
-    public async Task The_token_printed_by_a_restore_reproduces_that_restore()
+    public async Task A_restore_can_be_repeated_exactly_with_the_point_flag_that_it_printed()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -154,7 +154,7 @@ public sealed class HistoryTests
         BackedUpMember.Restored first = member.Restore(new(), members: 3);
         string identity = IdentityOf(first);
 
-        // The old cluster keeps running and gets a new user, which does not change its revision.
+        // The old cluster keeps running, and a user is added to it. Adding a user does not change the revision.
         await member.Client.AddUserAsync("late", "secret");
         await member.SettleAsync();
         await member.StopBackupAsync();

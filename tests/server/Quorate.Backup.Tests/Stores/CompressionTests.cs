@@ -33,7 +33,9 @@ public sealed class CompressionTests
         }
     }
 
-    /// <summary>The file can also still be deleted, and it still cannot be overwritten.</summary>
+    /// <summary>
+    /// After the compression setting changes, an existing file can still be deleted and still cannot be overwritten.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

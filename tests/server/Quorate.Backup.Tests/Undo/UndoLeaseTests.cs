@@ -54,7 +54,7 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
-    public async Task Undo_reports_the_leased_keys_that_it_will_delete_or_make_permanent()
+    public async Task Undo_reports_the_leased_keys_that_it_will_delete_or_detach_from_their_lease()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         await etcd.Client.GrantLeaseAsync(s_hour, 1);
@@ -73,7 +73,7 @@ public sealed class UndoLeaseTests
 
     /// <summary>Undo still writes the keys that it does not skip.</summary>
     [Fact]
-    public async Task Undo_skips_a_key_that_shares_its_lease_with_a_key_that_the_user_may_not_write()
+    public async Task Undo_skips_a_key_if_the_user_lacks_write_permission_for_another_key_on_the_same_lease()
     {
         await using UndoCluster etcd = await StartAsync();
         await etcd.Client.PutAsync("/q", "theirs", lease: 1);

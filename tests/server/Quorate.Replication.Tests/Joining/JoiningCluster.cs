@@ -24,7 +24,8 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     public bool LosesAnswers { get; set; }
 
     /// <summary>
-    /// Delays the responses to DescribeAsync, which queries a member that is waiting to join, until this task completes.
+    /// Responses to DescribeAsync are held back until this task completes. DescribeAsync queries a member that is waiting to
+    /// join.
     /// </summary>
     public Task Delivery { get; set; } = Task.CompletedTask;
 

@@ -20,7 +20,7 @@ public sealed class HistoryTests
     [InlineData("restored-0-0", "inherited-0-a", true)]
     [InlineData("recovered-a-b", "founded-0-a", true)]
     [InlineData("recovered-a-b", null, false)]
-    public void Comparing_history_ids_treats_a_zero_field_or_a_missing_id_as_a_wildcard(string one, string? other, bool differ)
+    public void History_Differ_treats_null_and_zero_fields_as_wildcards(string one, string? other, bool differ)
     {
         Assert.Equal(one, History.Parse(one)!.ToString());
         Assert.Equal(differ, History.Differ(History.Parse(one), History.Parse(other)));
@@ -33,10 +33,10 @@ public sealed class HistoryTests
     [InlineData("0-0-0")]
     [InlineData("founded-0-g")]
     [InlineData("founded-0-0-0")]
-    public void Parsing_a_malformed_history_id_returns_null(string text) => Assert.Null(History.Parse(text));
+    public void History_Parse_returns_null_for_malformed_text(string text) => Assert.Null(History.Parse(text));
 
     [Fact]
-    public void A_history_id_created_by_force_new_cluster_supersedes_only_its_ancestors()
+    public void A_cluster_recovered_with_force_new_cluster_replaces_only_clusters_that_it_may_descend_from()
     {
         History recovered = History.Recovered(History.Parse("founded-0-a"), new Random(1));
 

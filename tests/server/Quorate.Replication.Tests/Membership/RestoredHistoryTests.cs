@@ -20,7 +20,7 @@ public sealed class RestoredHistoryTests
     private const string Snapshots = "/data/member/snap";
 
     [Fact]
-    public void Restores_from_different_snapshot_files_of_the_same_state_get_the_same_history_id()
+    public void Members_restored_from_different_snapshot_files_with_the_same_data_count_as_one_cluster()
     {
         History history = Restore(WithOldRevisions);
         Assert.Equal(HistoryOrigin.Restored, history.Origin);
@@ -34,7 +34,7 @@ public sealed class RestoredHistoryTests
     }
 
     [Fact]
-    public void Restores_get_different_history_ids_if_their_data_or_options_differ()
+    public void Members_restored_with_different_data_or_options_count_as_different_clusters()
     {
         Action<Backend>[] changes =
         [

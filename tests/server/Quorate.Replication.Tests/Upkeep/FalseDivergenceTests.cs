@@ -42,7 +42,7 @@ public sealed class FalseDivergenceTests
     /// A peer can answer a HashKV request with an old revision if the peer has just installed a snapshot or restarted.
     /// </summary>
     [Fact]
-    public void Intermittent_wrong_hashes_raise_no_alarm_however_often_they_recur()
+    public void Peers_that_report_a_wrong_hash_only_intermittently_never_cause_a_corruption_alarm()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         foreach (VirtualMember go in cluster.Machines.Skip(1))

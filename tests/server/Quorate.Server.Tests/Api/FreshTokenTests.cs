@@ -39,7 +39,7 @@ public sealed class FreshTokenTests
     }
 
     [Fact]
-    public void A_token_whose_Raft_index_is_beyond_the_end_of_the_log_is_rejected_without_waiting()
+    public void An_auth_token_whose_Raft_index_is_beyond_the_end_of_the_log_is_rejected_without_waiting()
     {
         Apply(new InternalRaftRequest { AuthEnable = new AuthEnableRequest() });
 

@@ -61,14 +61,14 @@ public sealed class GatewayTests : IAsyncLifetime
             .Select(pair => Encoding.UTF8.GetString(pair.GetProperty("key").GetBytesFromBase64())));
     }
 
-    /// <summary>Field names may be in camel case or snake case, numbers may be quoted, and enums may be numeric.</summary>
+    /// <summary>Also covers unknown enum names, null values and text after the JSON object.</summary>
     [Theory]
     [InlineData("""{"key":"AA==","rangeEnd":"AA==","limit":1,"sort_order":2,"sort_target":"MOD"}""", "b")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":"1","sortOrder":"ASCEND","sort_target":3,"unknown":{"x":[1,2]}}""",
         "a")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":1,"sort_order":"NO_SUCH_ORDER","revision":null} trailing""", "a")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":"1.0","revision":"-0","max_mod_revision":"1e2"}""", "a")]
-    public async Task The_gateway_accepts_alternative_JSON_forms_of_field_names_and_values(string json, string expected)
+    public async Task The_gateway_accepts_camel_case_field_names_quoted_numbers_and_numeric_enums(string json, string expected)
     {
         await PostAsync("/v3/kv/put", """{"key":"YQ"}""");
         await PostAsync("/v3beta/kv/put", """{"key":"Yg"}""");
@@ -259,7 +259,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Every_path_in_the_route_table_is_served()
+    public async Task The_gateway_recognizes_every_path_in_GatewayRoutes()
     {
         foreach (string path in GatewayRoutes.Paths.Values.SelectMany(paths => paths))
         {

@@ -56,9 +56,9 @@ internal sealed partial class Nemesis
                 return true;
             case FaultKind.ChangesAtOnce when MayChange && cluster.Settings.StrictReconfiguration
                 && Newest!.Members.Values.Count(each => !each.IsLearner) is > 2 and < 7:
-                // This fault adds voters that never start. The cluster needs at least three voters: with only one, adding a
-                // second is always accepted, as in etcd, and loses the quorum. With two, an earlier member removal that timed out
-                // can still commit and leave only one.
+                // This fault adds voters that never start, so it needs a cluster of at least three voters. A cluster with one
+                // voter always accepts a second one, as in etcd, and would lose its quorum. A cluster with two voters can shrink
+                // to one, because a member removal that timed out earlier can still commit.
                 Change(cancellation => AddDeadVotersAsync(random, cancellation), TimeSpan.FromMinutes(10));
                 return true;
             case FaultKind.AddDeadLearner when MayChange && member.Cluster.Members.Count < 7:

@@ -53,8 +53,8 @@ public sealed record Settings
     public Version FirstVersion { get; init; } = s_newest;
 
     /// <summary>
-    /// Whether even-numbered machines pretend to be Go etcd. All members then compare their data with those machines several
-    /// times a second, and must never report a difference.
+    /// Whether even-numbered machines pretend to be Go etcd. All members then compare their data with the data of those machines
+    /// several times a second. No member may ever report a difference.
     /// </summary>
     public bool ComparesKeys { get; init; }
 

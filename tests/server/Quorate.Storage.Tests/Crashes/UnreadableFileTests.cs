@@ -22,7 +22,7 @@ public sealed partial class UnreadableFileTests
     private static readonly BoltOptions s_options = new() { InitialMapSize = 1 << 22, GrowthStep = 1 << 16 };
 
     [Fact]
-    public void A_database_with_an_unreadable_page_opens_only_if_the_page_is_free()
+    public void An_unreadable_database_page_causes_an_error_only_if_the_page_is_in_use()
     {
         SimulatedDisk disk = Fill();
         int refused = 0, pages = (int)(disk.WrittenOf(Path) / PageSize);
