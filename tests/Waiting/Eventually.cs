@@ -3,7 +3,7 @@ namespace Quorate.Tests.Waiting;
 /// <summary>Polls until a condition becomes true, and fails the test if that takes too long.</summary>
 internal static class Eventually
 {
-    /// <summary>Waits for state that other threads change.</summary>
+    /// <summary>Waits until another thread in this process makes the condition true.</summary>
     public static Task HoldsAsync(Func<bool> condition, Func<string>? describe = null) =>
         PollAsync(() => Task.FromResult(condition()), describe, seconds: 60, pause: 5);
 

@@ -4,11 +4,11 @@ namespace Quorate.Client.Tests;
 
 /// <summary>
 /// When etcd's gRPC proxy adds a client to a shared watch, the create response has the current revision plus one. The next
-/// response can have a lower revision, which the client must not mistake for a restore from a backup.
+/// response can have a lower revision. The client must not conclude from this that the cluster was restored from a backup.
 /// </summary>
 public sealed class WatchHistoryTests : MemberTests
 {
-    /// <summary>The response is one revision behind the response that confirmed the creation of the watch.</summary>
+    /// <summary>The watch's create response has revision N + 1, and the next response has revision N.</summary>
     [Fact]
     public async Task A_watch_does_not_assume_a_cluster_restore_if_a_response_is_one_revision_behind()
     {
@@ -17,7 +17,7 @@ public sealed class WatchHistoryTests : MemberTests
         Assert.False(await history.IsReplacedAsync(new ResponseHeader { Revision = now }, default));
     }
 
-    /// <summary>The watch resumes even though the client has never read the key.</summary>
+    /// <summary>The client must find out that the key is unchanged although it has never read the key.</summary>
     [Fact]
     public async Task A_watch_on_one_key_resumes_after_a_compaction_if_the_key_is_unchanged()
     {

@@ -41,7 +41,7 @@ public sealed class HostingTests
 
     /// <summary>Also checks that the registration is deleted when its .NET host stops.</summary>
     [Fact]
-    public async Task A_service_registration_is_restored_after_an_etcd_outage()
+    public async Task A_registered_service_puts_its_service_discovery_key_again_after_an_etcd_outage()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);

@@ -26,7 +26,7 @@ public sealed class AppliedPermissionsTests
 
     /// <summary>etcd 3.5.16 and 3.5.30 let root revoke a lease even if the auth revision in root's JWT is out of date.</summary>
     [Fact]
-    public void Root_may_revoke_a_lease_with_a_token_of_an_old_auth_revision()
+    public void Root_may_revoke_a_lease_even_if_its_token_predates_the_current_auth_revision()
     {
         InternalRaftRequest revoke = RequestFrom("root", _store.Revision - 1);
         revoke.LeaseRevoke = new LeaseRevokeRequest { ID = 7 };
@@ -34,7 +34,9 @@ public sealed class AppliedPermissionsTests
         _store.CheckApplied(revoke, _ => s_keyA);
     }
 
-    /// <summary>etcd 3.5.30 checks the permissions for a put's lease and prev_kv in nested transactions too.</summary>
+    /// <summary>
+    /// Like etcd 3.5.30, Quorate checks the permissions for a put's lease and prev_kv even if the put is in a nested transaction.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(1)]

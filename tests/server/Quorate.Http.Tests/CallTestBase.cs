@@ -19,7 +19,8 @@ public abstract class CallTestBase : IAsyncDisposable
     private protected Calls Service { get; } = new();
 
     /// <summary>
-    /// Tracks each caller's use of memory and processor time. Applies to connections that are opened after it is set.
+    /// Tracks how much of the server's memory and processor time each client uses. A new value affects only connections that are
+    /// opened afterwards.
     /// </summary>
     private protected Accounts Accounts { get; set; } = new(256 << 20);
 
@@ -51,7 +52,9 @@ public abstract class CallTestBase : IAsyncDisposable
 
     private protected Task CancelAsync(uint stream) => SendAsync(FrameType.Reset, 0, stream, 0, 0, 0, 8);
 
-    /// <summary>Makes a small call and expects success. When this returns, the server has processed all earlier frames.</summary>
+    /// <summary>
+    /// Sends an empty Put request and expects success. When this returns, the server has processed all earlier HTTP/2 frames.
+    /// </summary>
     private protected async Task PutAsync(uint stream)
     {
         await CallAsync(stream, Put, new PutRequest());

@@ -32,7 +32,7 @@ public sealed class CompactionStepTests
         Assert.Equal(Rows(sequential), Rows(overlapping));
     }
 
-    /// <summary>Also checks that the step closes its read transaction.</summary>
+    /// <summary>Also checks that the compaction step closes its read transaction.</summary>
     [Fact]
     public void A_compaction_step_reads_only_a_few_revisions_if_values_are_large()
     {

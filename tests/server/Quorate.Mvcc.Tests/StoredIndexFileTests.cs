@@ -146,7 +146,7 @@ public sealed class StoredIndexFileTests
 
         AssertStarts(written, isQuick: false);
 
-        // Case 3: the database file is a copy made for a snapshot. Unlike the original, it lacks the id of the key index file.
+        // Case 3: the database file is a snapshot copy. Unlike the original, it does not record which key index file is its own.
         using (var store = new TestStore(copied.Mount(), Database, Index))
         {
             store.CopyTo("/data/copy");
@@ -209,7 +209,7 @@ public sealed class StoredIndexFileTests
             {
             }
 
-            // This commit still refers to the old key index file, and must not delete the new one.
+            // This commit was prepared before the new key index file was complete. It must not delete that file.
             store.Backend.CommitFrozen();
             store.Backend.Commit();
         }

@@ -57,7 +57,7 @@ public sealed class ElectionTimeoutTests
     }
 
     [Fact]
-    public void Vote_requests_from_a_rival_delay_the_next_campaign_of_a_candidate_only_once_per_term() =>
+    public void Repeated_vote_requests_from_a_rival_delay_a_candidates_next_campaign_no_more_than_one_request_does() =>
         Assert.Equal(TicksToNextCampaign(syncTicks: 6, rivalIndex: 1),
             TicksToNextCampaign(syncTicks: 6, rivalIndex: 1, requests: 4));
 

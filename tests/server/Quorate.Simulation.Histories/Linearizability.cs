@@ -1,9 +1,10 @@
 namespace Quorate.Simulation.Histories;
 
 /// <summary>
-/// Searches for an order of the operations on each key that explains every response and respects real time. It backtracks (Wing
-/// and Gong 1993) and remembers visited states (Lowe 2017). Unlike <see cref="HistoryChecker"/>, it does not trust the revisions
-/// in responses. It uses only the revisions of stored values, to order the writes and to evaluate conditional puts.
+/// For each key, searches for a sequential order of its operations that is consistent with every response and with real time. The
+/// search backtracks (Wing and Gong 1993) and remembers visited states (Lowe 2017). Unlike <see cref="HistoryChecker"/>, it does
+/// not trust the revisions in responses. It uses only the revisions of stored values, to order the writes and to evaluate
+/// conditional puts.
 /// </summary>
 public static class Linearizability
 {

@@ -4,7 +4,7 @@ namespace Quorate.Client.Simulation.Core;
 /// The parameters of a simulation run. The random seed determines which faults occur and how often, so that runs differ widely.
 /// </summary>
 /// <param name="CallFaultRate">
-/// The probability that a message is hit by a fault, such as a delay or a loss. It applies to each enabled fault separately.
+/// The probability that a message is hit by one kind of fault, such as a delay or a loss. Each enabled kind is drawn separately.
 /// </param>
 internal sealed record Plan(int Members, TimeSpan Ttl, TimeSpan Duration, TimeSpan FaultInterval, double CallFaultRate,
     IReadOnlyList<Fault> Faults)

@@ -88,8 +88,8 @@ internal sealed class World
     }
 
     /// <summary>
-    /// Runs a blocking function on a dedicated thread while the simulation continues. The function waits for a thread pool task,
-    /// so it would deadlock on the pool's only thread.
+    /// Runs a blocking function on a dedicated thread while the simulation continues. The simulation's thread pool has only one
+    /// thread, so the function would deadlock there if it waited for a task.
     /// </summary>
     /// <param name="time">The virtual time within which the function must return.</param>
     public async Task<T> RunBlockingAsync<T>(Func<T> function, TimeSpan time)

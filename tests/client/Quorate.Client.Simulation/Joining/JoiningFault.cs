@@ -13,7 +13,8 @@ internal enum JoiningFault
     CrashInWrite,
 
     /// <summary>
-    /// A joining member calls another member. Just before or after the call, one of the two crashes or loses its disk.
+    /// A joining member sends a request to another member. Just before or after that request, one of the two members crashes or
+    /// loses its disk.
     /// </summary>
     CrashAtStep,
 

@@ -190,7 +190,9 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         return _cluster.ReplaceAsync(NextDirectory, ClusterState.Empty);
     }
 
-    /// <summary>Makes the host's clock wrong by seconds or days, or corrects it.</summary>
+    /// <summary>
+    /// Sets the backup's clock ahead or behind by seconds or days. If that clock is already wrong, corrects it.
+    /// </summary>
     private void SetClock()
     {
         long error = _random.Next(2) == 0 ? _random.Next(5, 30) * Tick : _random.Next(1, 20) * Day;

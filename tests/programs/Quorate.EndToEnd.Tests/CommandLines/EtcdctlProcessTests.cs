@@ -62,7 +62,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task Etcdctl_watch_runs_a_command_for_each_event_until_etcdctl_is_interrupted()
+    public async Task Etcdctl_watch_runs_the_given_child_command_for_each_event()
     {
         await member.Ctl.RunAsync("put", "watched", "v\"1 x");
         await member.Ctl.RunAsync("del", "watched");
@@ -77,7 +77,9 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
         Assert.Equal(ByInterrupt, await watch.ExitAsync());
     }
 
-    /// <summary>Also checks that the next waiting etcdctl then runs its command and exits with the command's exit code.</summary>
+    /// <summary>
+    /// Also checks that a second "etcdctl lock" then gets the lock, runs its child command, and exits with the child's exit code.
+    /// </summary>
     [Fact]
     public async Task Etcdctl_lock_releases_the_lock_when_it_receives_SIGTERM()
     {
@@ -101,7 +103,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
         Assert.Contains("Error: signal: user defined signal 2", command.Error, StringComparison.Ordinal);
     }
 
-    /// <summary>The first test case checks something else: that etcdctl accepts huge timeouts.</summary>
+    /// <summary>The first test case has a working endpoint, and checks only that etcdctl accepts huge timeouts.</summary>
     [Theory]
     [InlineData("etcdctl --dial-timeout=9999h --command-timeout=9999h --keepalive-time=9999h --keepalive-timeout=9999h", "OK")]
     [InlineData("ETCDCTL_ENDPOINTS=unix:// etcdctl", "the path of the socket is empty")]
@@ -152,7 +154,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
         Assert.Equal("kept/a\nnot to be touched\n", await destination.RunAsync("get", "", "--prefix"));
     }
 
-    /// <summary>Also checks that the listening etcdctl and the elected etcdctl both exit with code 0 on SIGTERM.</summary>
+    /// <summary>Also checks that both etcdctl processes, the candidate and the listener, exit with code 0 on SIGTERM.</summary>
     [Fact]
     public async Task Etcdctl_elect_prints_the_leader_in_listen_mode()
     {

@@ -31,7 +31,7 @@ public sealed class EtcdutlTests(OneMember member) : IClassFixture<OneMember>
     [InlineData("completion ksh", 1, "Error: invalid argument \"ksh\" for \"etcdutl completion\"\n")]
     [InlineData("bogus", 1, "Error: unknown command \"bogus\" for \"etcdutl\"\nRun 'etcdutl --help' for usage.\n")]
     [InlineData("version --bogus", 1, "Error: unknown flag: --bogus\n")]
-    public async Task Invalid_commands_fail_with_the_expected_message_and_exit_code(string line, int code, string error)
+    public async Task Etcdutl_rejects_invalid_arguments_with_a_message_and_an_exit_code(string line, int code, string error)
     {
         Command command = await Command.RunAsync(Programs.Etcdutl, line.Split(' '));
         Assert.Equal((code, ""), (command.ExitCode, command.Output));

@@ -3,8 +3,9 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Deployments;
 
 /// <summary>
-/// Runs commands as a container engine would: each in its own namespaces, with its volumes, a read-only root and a new address at
-/// each start. Host names are resolved only through a private hosts file, which the test updates explicitly.
+/// Runs commands as a container engine would. Each container has its own Linux namespaces, its volumes and a read-only root file
+/// system, and gets a new IP address at each start. Host names are resolved only through a private hosts file, which the test
+/// updates explicitly.
 /// </summary>
 internal sealed class Containers(NamespaceNetwork network, string folder) : IAsyncDisposable
 {

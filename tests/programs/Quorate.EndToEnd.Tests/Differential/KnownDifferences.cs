@@ -3,10 +3,11 @@ using System.Text.RegularExpressions;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// Lists the responses in which etcd releases differ from each other, or in which Quorate deliberately differs from etcd.
-/// <see cref="PatchRules"/> lists the requests whose effects differ between releases. The following requests are never generated,
-/// because 3.5 and 3.7 handle them differently: an undefined sort order (spec 02 §3); two alarm types at once (03 §4.1); watches
-/// from a negative revision (02 §7.1); and changes to the root role (03 §6.2).
+/// Recognizes the expected differences between responses: those between etcd releases, and those where Quorate deliberately
+/// differs from etcd. <see cref="PatchRules"/> lists the requests whose effects differ between releases. The differential tests
+/// never generate the following requests, because etcd 3.5 and 3.7 handle them differently: an undefined sort order (spec 02 §3);
+/// two alarm types at once (spec 03 §4.1); watches from a negative revision (spec 02 §7.1); and changes to the root role (spec 03
+/// §6.2).
 /// </summary>
 internal static partial class KnownDifferences
 {
@@ -31,15 +32,15 @@ internal static partial class KnownDifferences
         && Lease().Replace(ours, "") == Lease().Replace(theirs, "");
 
     /// <summary>
-    /// Whether both servers rejected a transaction that is invalid in several ways, possibly with different errors. etcd 3.5
-    /// validates all puts before any range (spec 02 §5.1).
+    /// Whether both servers rejected a transaction with a validation error. The errors may differ if several operations are
+    /// invalid, because etcd 3.5 validates all puts before any range (spec 02 §5.1).
     /// </summary>
     private static bool IsOtherFaultOfTxn(Step step, string ours, string theirs) =>
         step.Request.Contains(": TxnRequest", StringComparison.Ordinal) && IsCheck(ours) && IsCheck(theirs);
 
     /// <summary>
-    /// Whether a response is a transaction validation error. Only the start is compared, because the JSON gateway appends an HTTP
-    /// status.
+    /// Whether a response is a transaction validation error. The response only has to start with the error text, because the JSON
+    /// gateway appends an HTTP status.
     /// </summary>
     private static bool IsCheck(string answer) => s_checksOfTxn.Any(check => answer.StartsWith(check, StringComparison.Ordinal));
 

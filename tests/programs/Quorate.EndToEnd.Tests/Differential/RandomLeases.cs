@@ -4,8 +4,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
-/// Generates random lease requests. Some etcd releases do not check lease permissions (spec 03 §6.7). Against those, the requests
-/// are sent as root while auth is enabled.
+/// Generates random lease requests. Some etcd releases do not check lease permissions (spec 03 §6.7). When Quorate is compared
+/// with such a release and auth is enabled, all lease requests are sent as root.
 /// </summary>
 internal static class RandomLeases
 {

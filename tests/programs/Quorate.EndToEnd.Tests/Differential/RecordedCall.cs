@@ -7,7 +7,9 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
-/// <summary>A unary gRPC request and its response, stored as one line of a file. README.md here describes the format.</summary>
+/// <summary>
+/// A unary gRPC request and its response, stored as one line of a file. README.md in this folder describes the format.
+/// </summary>
 /// <param name="Method">The gRPC path, such as "/etcdserverpb.KV/Put".</param>
 /// <param name="User">The user who sent the request, or null for none.</param>
 /// <param name="Answer">The comparable part of the response, or "error" followed by the code and message.</param>

@@ -9,8 +9,8 @@ namespace Quorate.EndToEnd.Tests.Differential;
 internal sealed record Step(string Request, Func<Side, Task<string>> AskAsync)
 {
     /// <summary>
-    /// Whether, in a mixed cluster, this request must be sent only to the Quorate member, which does not propose it to Raft. The
-    /// Go etcd member would propose it, and the two members would then apply it differently.
+    /// Whether this request must be sent to the Quorate member in a cluster of Go etcd and Quorate members. Quorate answers it
+    /// without proposing it to Raft. Go etcd would propose it, and the two members would then apply it differently.
     /// </summary>
     public bool IsForOurs { get; init; }
 

@@ -56,7 +56,7 @@ public sealed partial class DataDirectories
             StoreIndex(member, program);
         }
 
-        // The test added five users and five leases, and removed five members. The sixth user is root.
+        // The test added five users besides root, granted five leases, and removed five members.
         Assert.Equal(6, left.Count(line => line.StartsWith("authUsers/", StringComparison.Ordinal)));
         Assert.Equal(5, left.Count(line => line.StartsWith("lease/", StringComparison.Ordinal)));
         Assert.Equal(5, left.Count(line => line.StartsWith("members_removed/", StringComparison.Ordinal)));

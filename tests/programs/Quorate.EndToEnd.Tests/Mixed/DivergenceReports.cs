@@ -9,7 +9,8 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 internal static class DivergenceReports
 {
     /// <summary>
-    /// Runs the divergence check 200 times as often as by default, so that even a short test would reveal false alarms.
+    /// Makes a Quorate member compare its keys with those of Go etcd members 200 times as often as by default. Even a short test
+    /// then reveals false reports of a difference.
     /// </summary>
     public const string FrequentChecks = "--divergence-check-time=50ms";
 
@@ -17,9 +18,9 @@ internal static class DivergenceReports
     private const string Mismatches = "quorate_divergence_hash_mismatches_total ";
 
     /// <summary>
-    /// Waits until the member next compares its key-value hash with those of its peers. Then asserts that the member has never
-    /// logged a divergence or counted a hash mismatch. Even one mismatch fails the test, because the member would have reported
-    /// it as a divergence if writes had stopped.
+    /// Waits until the member next compares its key-value hash with those of its peers. Then asserts that no comparison so far
+    /// has found a difference. The member logs a mismatch as a divergence only once writes stop, so the mismatch metric is
+    /// checked as well as the log.
     /// </summary>
     /// <returns>The number of comparisons so far.</returns>
     public static async Task<long> AssertNoneAsync(ClusterMember member)

@@ -6,7 +6,10 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 [Interop]
 public sealed class ForeignNameTests
 {
-    /// <summary>A Latin-1 terminal sends user and role names that are not valid UTF-8, and etcd up to 3.6 accepts them.</summary>
+    /// <summary>
+    /// A terminal with Latin-1 encoding can produce user and role names that are not valid UTF-8. etcd up to 3.6 accepts such
+    /// names.
+    /// </summary>
     [Fact]
     public async Task Quorate_and_Go_etcd_store_user_and_role_names_with_invalid_UTF8_identically()
     {

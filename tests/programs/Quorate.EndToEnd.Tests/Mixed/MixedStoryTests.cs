@@ -4,8 +4,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// Adds and removes a member in a mixed cluster with mutual TLS and auth: a Quorate member with Go's etcdctl, and a Go etcd
-/// member with Quorate's etcdctl.
+/// Adds and removes a member in a cluster of Go etcd and Quorate members, with mutual TLS and auth. Go's etcdctl adds and removes
+/// a Quorate member, and Quorate's etcdctl does the same with a Go etcd member.
 /// </summary>
 [Interop]
 public sealed partial class MixedStoryTests : IDisposable

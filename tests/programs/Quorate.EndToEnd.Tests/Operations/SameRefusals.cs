@@ -53,7 +53,7 @@ public sealed class SameRefusals
             .. Unless("--listen-peer-urls", $"--listen-peer-urls={host.PeerUrl}"),
             .. Unless("--initial-advertise-peer-urls", $"--initial-advertise-peer-urls={host.PeerUrl}"),
 
-            // Use free addresses, because some settings are rejected only after the listeners are open.
+            // Listen on unused addresses, because some invalid settings are rejected only after the server has bound its ports.
             .. Unless("--listen-client-urls", $"--listen-client-urls={host.ClientUrl}",
             $"--advertise-client-urls={host.ClientUrl}"),
         ];

@@ -38,7 +38,10 @@ public sealed class LiveLeases : IAsyncDisposable
         return leases;
     }
 
-    /// <summary>Asserts that every member has every lease, and that no renewal has reported a missing lease.</summary>
+    /// <summary>
+    /// Asserts that every member still has all leases that this object granted, and that no keep-alive has reported a lease as
+    /// missing.
+    /// </summary>
     public async Task AssertNoneLostAsync()
     {
         await DisposeAsync();

@@ -65,7 +65,7 @@ public sealed class RandomWriters : IAsyncDisposable
             }
             catch (RpcException)
             {
-                // The write may or may not have taken effect. The store's history, which is read later, shows which.
+                // The write may or may not have taken effect. The test finds out later, from the revision history of the keys.
                 await Task.Delay(5);
             }
         }

@@ -45,7 +45,8 @@ public sealed class RecordedClients : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops the clients, and compares their responses with the history that a member has stored.
+    /// Stops the clients, and checks the responses that they received against the revision history of the keys on the given
+    /// member.
     /// </summary>
     public async Task AssertLinearizableAsync(ClusterMember member)
     {
@@ -74,7 +75,8 @@ public sealed class RecordedClients : IAsyncDisposable
     }
 
     /// <summary>
-    /// Puts a marker key, and then uses a watch to read all changes of the clients' keys, from the first revision up to that put.
+    /// Reads all changes of the clients' keys with a watch from revision 1. First puts a marker key, whose event shows that the
+    /// watch has delivered everything.
     /// </summary>
     private static async Task<List<StoredChange>> ChangesAsync(ClusterMember member)
     {

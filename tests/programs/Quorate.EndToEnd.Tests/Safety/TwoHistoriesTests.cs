@@ -16,7 +16,9 @@ public sealed class TwoHistoriesTests
     /// </summary>
     private const string LongTimeout = "--command-timeout=60s";
 
-    /// <summary>The wiped member logs the commands that let it rejoin the cluster.</summary>
+    /// <summary>
+    /// Also checks that the wiped member logs the commands with which an operator can add it to the cluster again.
+    /// </summary>
     [Fact]
     public async Task A_wiped_initial_member_exits_when_its_old_cluster_contacts_it()
     {
@@ -43,7 +45,7 @@ public sealed class TwoHistoriesTests
     }
 
     [Fact]
-    public async Task A_recreated_cluster_with_new_data_keeps_running_when_a_member_of_the_old_cluster_returns()
+    public async Task A_cluster_recreated_from_scratch_keeps_running_when_a_member_of_the_old_cluster_returns()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember founder = cluster.Members[0];
@@ -61,7 +63,7 @@ public sealed class TwoHistoriesTests
         await Ctl.To(founder).RunAsync("put", "key", "value");
     }
 
-    /// <summary>Both the old member and the new cluster keep their own data.</summary>
+    /// <summary>Also checks that the member's old data and the new cluster's data both stay intact.</summary>
     [Fact]
     public async Task A_member_with_old_data_cannot_join_the_new_cluster_that_its_wiped_peers_have_formed()
     {
@@ -81,7 +83,7 @@ public sealed class TwoHistoriesTests
         Assert.DoesNotContain("ready to serve", survivor.Program!.Output, StringComparison.Ordinal);
         Assert.Equal("key\nsecond\n", await Ctl.To(cluster.Members[1]).RunAsync("get", "key"));
 
-        // Simulate an operator who keeps the data of the member that was not wiped.
+        // Simulate an operator who goes back to the old data, by running --force-new-cluster on the member that was not wiped.
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
         survivor.ExtraArguments.Add("--force-new-cluster");
         survivor.Restart();
@@ -142,13 +144,14 @@ public sealed class TwoHistoriesTests
     }
 
     /// <summary>
-    /// The survivor is the member that is restarted with --force-new-cluster. In one case, its history ID file is deleted before
-    /// that restart. In the other, it is later removed, wiped and added again.
+    /// The surviving member is the one that is restarted with --force-new-cluster. In one test case, it has lost the file
+    /// member/history, which tells apart clusters with the same cluster ID. In the other, it is later removed from the cluster,
+    /// wiped and added again.
     /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Members_dropped_by_force_new_cluster_exit_even_if_the_survivor_has_lost_files(bool isReplaced)
+    public async Task Members_dropped_by_force_new_cluster_exit_even_if_the_surviving_member_has_lost_data_files(bool isReplaced)
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember first = cluster.Members[0];
@@ -186,12 +189,13 @@ public sealed class TwoHistoriesTests
     }
 
     /// <summary>
-    /// Restores a snapshot, runs etcd 3.5 on it, and then switches each member to Quorate. Quorate then finds two oddities in the
-    /// database: the members have no client URLs, and the storage version that the restore wrote is newer than 3.5.
+    /// The file member/history tells apart clusters with the same cluster ID, so it must be equal on all members of one cluster.
+    /// This test restores a snapshot, runs etcd 3.5 on it, and then switches each member to Quorate. Quorate finds two oddities
+    /// in the database: the members have no client URLs, and the restore has written a storage version newer than 3.5.
     /// </summary>
     [Fact]
     [Interop]
-    public async Task A_restored_cluster_keeps_one_history_ID_through_a_rolling_upgrade_from_etcd_3_5()
+    public async Task All_members_of_a_restored_cluster_get_the_same_history_file_in_a_rolling_upgrade_from_etcd_3_5()
     {
         string go = Programs.Go("3.5", "etcd");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
@@ -215,7 +219,10 @@ public sealed class TwoHistoriesTests
         Assert.Single(cluster.Members.Select(member => File.ReadAllText($"{member.DataDirectory}/member/history")).Distinct());
     }
 
-    /// <summary>A restore by etcdctl 3.4 leaves the old members in the database, where they look like started members.</summary>
+    /// <summary>
+    /// A restore by etcdctl 3.4 leaves the members of the snapshot's original cluster in the database. They must not be mistaken
+    /// for running members of the restored cluster.
+    /// </summary>
     [Fact]
     [Interop]
     public async Task A_cluster_starts_from_a_snapshot_restored_by_etcdctl_3_4()

@@ -127,7 +127,7 @@ public sealed class EncryptionTests
     [InlineData("efbbbf", "")]
     [InlineData("20", "0a")]
     [InlineData("", "0d0a")]
-    public void A_binary_key_file_is_not_trimmed_if_its_ends_look_like_whitespace_or_a_BOM(string start, string end)
+    public void Whitespace_and_BOM_bytes_are_not_trimmed_from_a_binary_encryption_key_file(string start, string end)
     {
         byte[] content = Convert.FromHexString(start + new string('9', 64 - start.Length - end.Length) + end);
         Assert.Equal(Key(content).Id, Key([.. content, .. "\n"u8]).Id);

@@ -15,7 +15,7 @@ public sealed class FolderStoreTests : IDisposable
     [InlineData(true, false)]
     [InlineData(false, true)]
     [InlineData(true, true)]
-    public void A_folder_store_passes_the_checks_common_to_all_stores(bool compresses, bool encrypts)
+    public void FolderStore_fulfills_the_IBackupStore_contract(bool compresses, bool encrypts)
     {
         File.WriteAllText($"{_root}/key", new string('k', 32));
         var options = new StoreOptions(Folder) { Compresses = compresses, KeyFile = encrypts ? $"{_root}/key" : null };
@@ -27,7 +27,7 @@ public sealed class FolderStoreTests : IDisposable
     }
 
     [Fact]
-    public void The_in_memory_store_passes_the_checks_common_to_all_stores() =>
+    public void MemoryStore_fulfills_the_IBackupStore_contract() =>
         StoreContract.Check(new MemoryStore(), largeLength: 1000);
 
     [Fact]
@@ -61,7 +61,7 @@ public sealed class FolderStoreTests : IDisposable
     [InlineData(true)]
     [InlineData(false)]
     [NotOnWindows]
-    public void A_folder_store_does_not_recreate_an_unmounted_backup_folder(bool leavesMountPoint)
+    public void A_FolderStore_does_not_recreate_its_backup_folder_after_the_folder_is_unmounted(bool leavesMountPoint)
     {
         using var store = new FolderStore(Folder);
         using IDisposable claim = store.Claim();

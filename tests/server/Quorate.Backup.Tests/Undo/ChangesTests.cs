@@ -64,7 +64,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public void A_revision_gets_its_timestamp_from_the_other_members_if_one_member_applied_it_late()
+    public void A_revision_is_dated_by_the_member_that_applied_it_first()
     {
         var times = new RevisionTimes([(100, 10), (900, 50)], [(110, 10), (200, 30), (800, 50)], [(700, 30), (801, 50)], []);
         var time = DateTimeOffset.FromUnixTimeSeconds(500);

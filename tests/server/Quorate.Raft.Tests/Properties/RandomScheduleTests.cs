@@ -3,7 +3,7 @@ namespace Quorate.Raft.Tests.Properties;
 /// <summary>Runs clusters of Raft nodes under random schedules of faults.</summary>
 public sealed class RandomScheduleTests
 {
-    /// <summary>Also checks that most clusters converge after the faults end.</summary>
+    /// <summary>Also checks that the nodes of most clusters agree on the Raft log again after the faults end.</summary>
     [Fact]
     public void Raft_invariants_hold_under_random_faults()
     {

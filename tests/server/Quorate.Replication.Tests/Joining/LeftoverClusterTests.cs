@@ -3,13 +3,13 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Joining;
 
-/// <summary>Tests starting with --join on hosts that still have the data of a single-member cluster.</summary>
+/// <summary>Tests starting etcd with --join on a data directory that is left over from a single-member cluster.</summary>
 public sealed class LeftoverClusterTests
 {
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void At_most_one_standalone_member_keeps_running_if_several_try_to_join_each_other_at_once(bool haveSameIds)
+    public void At_most_one_single_member_cluster_keeps_running_if_several_try_to_join_each_other_at_once(bool haveSameIds)
     {
         var cluster = new VirtualCluster("a", "b", "c");
         foreach (VirtualMember machine in cluster.Machines)

@@ -7,7 +7,9 @@ namespace Quorate.Replication.Tests.Members;
 /// <summary>A leader whose process exits is replaced at once, and the calls that were waiting for it complete.</summary>
 public sealed class FailoverTests
 {
-    /// <summary>The followers must need only one term, and must not wait for the election timeout.</summary>
+    /// <summary>
+    /// The followers must elect the new leader in the very next term, without waiting for the election timeout.
+    /// </summary>
     /// <param name="order">
     /// One digit per follower, in the order in which the followers notice that the leader has stopped. A space lets the cluster
     /// run until it is idle before the next follower notices.
@@ -103,7 +105,9 @@ public sealed class FailoverTests
         Assert.Equal("value", VirtualCluster.Peek(followers[1 - longer], "last"));
     }
 
-    /// <summary>In each case, either only a minority of the members wrongly suspects the leader, or pre-vote is off.</summary>
+    /// <summary>
+    /// In each test case, either pre-vote is off, or only a minority of the members believes that the leader has stopped.
+    /// </summary>
     [Theory]
     [InlineData(3, 1, true)]
     [InlineData(5, 2, true)]
@@ -126,9 +130,9 @@ public sealed class FailoverTests
     }
 
     /// <summary>
-    /// A follower that notices that the leader has stopped campaigns early, before its election timeout. Once that timeout has
-    /// passed, the follower must grant pre-votes to other candidates. Their election timers have fired by then, so they keep
-    /// campaigning, and competing with them could split the vote.
+    /// When a follower notices that the leader has stopped, it campaigns without waiting for its election timeout. After that
+    /// timeout, the other followers campaign too. The first follower must then grant their pre-vote requests, because competing
+    /// with them could split the vote.
     /// </summary>
     [Theory]
     [InlineData(3)]

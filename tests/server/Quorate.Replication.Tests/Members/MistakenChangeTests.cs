@@ -7,7 +7,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class MistakenChangeTests
 {
     [Fact]
-    public void A_read_on_the_only_remaining_member_sees_a_write_that_the_removed_member_acknowledged()
+    public void A_read_sees_a_write_that_a_member_acknowledged_during_its_own_removal()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.RunFor(TimeSpan.FromSeconds(6));

@@ -13,7 +13,7 @@ public sealed class RefusalTests
         VirtualCluster cluster = VirtualCluster.Started("a");
         ulong id = cluster[0].Running.NextRequestId();
 
-        // The Raft entry has a header with the request id. An empty message follows in protobuf field 2000, which is undefined.
+        // Build a request of an unknown type: a normal header, followed by an empty message in the undefined protobuf field 2000.
         byte[] entry = [.. new InternalRaftRequest { Header = new RequestHeader { ID = id } }.ToByteArray(), 0x82, 0x7d, 0x00];
         _ = cluster[0].Running.ProposeRaw(id, entry, CancellationToken.None).AsTask();
         for (int start = 0; start < 2; start++)

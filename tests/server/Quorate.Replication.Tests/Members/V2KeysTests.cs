@@ -23,7 +23,7 @@ public sealed class V2KeysTests
         new Snapshot(new SnapshotMetadata(1, 1, ConfState.Empty),
             Encoding.UTF8.GetBytes($$$"""{"Root":{"Children":{{{children}}} }}"""))));
 
-    /// <summary>The ignored write must not prevent a restart.</summary>
+    /// <summary>Also checks that the member can restart with the ignored v2 write in its Raft log.</summary>
     [Theory]
     [InlineData("PUT", "/1/key", true)]
     [InlineData("POST", "/1/queue", true)]
@@ -88,7 +88,7 @@ public sealed class V2KeysTests
         Assert.Contains($"{Refusal}: the leader's snapshot", $"{joiner.Running.Failure}", StringComparison.Ordinal);
     }
 
-    /// <summary>The ignored keys must not prevent a restart.</summary>
+    /// <summary>Also checks that the member can restart from the snapshot that contains the v2 keys.</summary>
     [Fact]
     public void A_lagging_member_logs_that_it_ignored_the_v2_keys_in_a_received_snapshot()
     {

@@ -31,7 +31,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_range_returns_the_expected_pairs_count_and_header()
+    public void A_range_response_has_the_keys_in_the_range_their_count_and_a_complete_header()
     {
         Put("a", "1");
         Put("b", new string('x', 200_000), prevKv: true);
@@ -280,7 +280,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task RangeStream_returns_the_range_in_growing_chunks()
+    public async Task RangeStream_returns_the_keys_in_chunks_of_increasing_size()
     {
         for (int number = 0; number < 100; number++)
         {

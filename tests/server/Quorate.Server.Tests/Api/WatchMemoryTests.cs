@@ -41,7 +41,7 @@ public sealed class WatchMemoryTests
     [InlineData(false, true)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public async Task Many_watchers_on_separate_connections_receive_a_large_value_despite_a_small_memory_budget(
+    public async Task Many_watchers_on_separate_connections_receive_a_large_value_despite_a_small_server_memory_limit(
         bool isPast, bool withPrevious)
     {
         await using TestServer server = await TestServer.StartAsync(api: new ApiOptions { Accounts = new(8_000_000) });
@@ -80,7 +80,7 @@ public sealed class WatchMemoryTests
     }
 
     [Fact]
-    public async Task Many_JSON_watchers_receive_a_large_value_despite_a_small_memory_budget()
+    public async Task Many_watchers_on_the_JSON_gateway_receive_a_large_value_despite_a_small_server_memory_limit()
     {
         await using TestServer server = await TestServer.StartAsync(api: new ApiOptions { Accounts = new(8_000_000) });
         byte[] value = new byte[300_000];

@@ -9,7 +9,7 @@ namespace Quorate.Server.Tests.Hosting;
 /// <summary>Members of a new cluster find each other through DNS or a discovery service (spec 04 §8.10, §8.11).</summary>
 public sealed class DiscoveryTests
 {
-    /// <summary>Discovery fails if the local member has no SRV record.</summary>
+    /// <summary>Also checks that discovery fails if the local member has no SRV record.</summary>
     [Fact]
     public async Task DNS_discovery_builds_the_initial_cluster_from_SRV_records()
     {
@@ -101,7 +101,7 @@ public sealed class DiscoveryTests
         Assert.DoesNotContain("failed to", log.Text);
     }
 
-    /// <summary>A zero or huge duration disables keepalive instead.</summary>
+    /// <summary>Also checks that a zero or huge duration disables keepalive.</summary>
     [Theory]
     [InlineData("2s", "6s", 10, 6)]
     [InlineData("30s", "1ms", 30, 1)]

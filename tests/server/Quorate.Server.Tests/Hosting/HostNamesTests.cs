@@ -33,7 +33,7 @@ public sealed class HostNamesTests
     }
 
     [Fact]
-    public async Task Retries_for_all_host_names_share_one_timeout_of_30_seconds()
+    public async Task DNS_retries_for_all_host_names_share_one_timeout_of_30_seconds()
     {
         HostNames names = Names(_ => ++_lookups > 0 ? throw HostNotFound() : []);
         Task<string> first = names.ResolveAsync("http://never:1", CancellationToken.None);

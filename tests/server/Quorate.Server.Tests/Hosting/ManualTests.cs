@@ -5,7 +5,7 @@ using Quorate.Server.Hosting.Flags;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>The tables in docs/etcd.md are generated from the definitions of the flags.</summary>
+/// <summary>Checks that the flag tables in docs/etcd.md match the flag definitions in the code.</summary>
 public sealed class ManualTests
 {
     [Fact]

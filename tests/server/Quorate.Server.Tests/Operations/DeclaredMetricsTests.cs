@@ -36,7 +36,8 @@ public sealed class DeclaredMetricsTests
     }
 
     /// <summary>
-    /// Whether the given field or method yields a metric, or is a public Count method of a class whose name ends in "Metrics".
+    /// Whether the member is a field or method of a metric type, such as Counter. Public Count* methods of classes named *Metrics
+    /// are treated as metrics too.
     /// </summary>
     private static bool IsMetric(MemberInfo member) => !member.DeclaringType!.IsDefined(typeof(CompilerGeneratedAttribute))
         && member switch

@@ -7,9 +7,12 @@ namespace Quorate.Server.Tests.Peers;
 
 public sealed class BoundProposalsTests
 {
-    /// <summary>The peer endpoint converts the Quorate-specific message type to one that Raft accepts.</summary>
+    /// <summary>
+    /// Quorate forwards some proposals with a message type that Raft does not know, so that Go etcd members ignore them. A
+    /// Quorate member's peer HTTP handler converts that type back to a normal proposal.
+    /// </summary>
     [Fact]
-    public async Task Raft_ignores_a_Quorate_specific_proposal_message_that_bypasses_the_peer_endpoint()
+    public async Task A_proposal_with_Quorates_own_message_type_is_ignored_if_passed_directly_to_Raft()
     {
         var cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

@@ -5,8 +5,8 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class StopEvidenceTests
 {
     /// <param name="events">
-    /// The sequence of events: "+" opens a stream, "-" closes a stream, and "a" or "b" means that the peer's URL of that name
-    /// refuses a connection.
+    /// The sequence of events: "+" opens a stream to the peer, and "-" closes one. The peer has two URLs, and "a" or "b" means
+    /// that the first or the second URL refuses a connection.
     /// </param>
     /// <param name="reports">How often the peer is reported as stopped.</param>
     [Theory]
@@ -17,7 +17,7 @@ public sealed class StopEvidenceTests
     [InlineData("++-ab", 0)]
     [InlineData("+-bb+-b", 0)]
     [InlineData("+-b+-a", 0)]
-    public void A_peer_counts_as_stopped_if_all_its_URLs_refuse_connections_after_its_last_stream_closed(
+    public void A_peer_counts_as_stopped_once_it_has_no_open_streams_and_all_its_URLs_refuse_connections(
         string events, int reports)
     {
         var evidence = new StopEvidence();

@@ -146,7 +146,8 @@ public sealed class ClusterOfMachines
     public void Saw(string key, long revision) => _seen[key] = revision;
 
     /// <summary>
-    /// Returns a revision for a comparison in a transaction: usually the key's latest revision that a client saw.
+    /// Returns a revision for a transaction to compare the key with. Usually this is the revision at which a client last saw the
+    /// key; sometimes it is 0.
     /// </summary>
     public long LastSeen(string key, Random random) => random.Next(5) == 0 ? 0 : _seen.GetValueOrDefault(key);
 

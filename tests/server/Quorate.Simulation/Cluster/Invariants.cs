@@ -22,7 +22,9 @@ public sealed class Invariants(ClusterOfMachines cluster)
     private readonly Dictionary<int, PreviousState> _previousStates = [];
     private readonly List<RaftNode> _lostCores = [];
 
-    /// <summary>Raised after each step of a member, so that further checks can run.</summary>
+    /// <summary>
+    /// Raised each time a member's Raft node has been checked, so that subscribers can run their own checks on it.
+    /// </summary>
     public event Action<Machine, RaftNode>? Checked;
 
     public int Elections => _leaders.Count;
@@ -38,16 +40,16 @@ public sealed class Invariants(ClusterOfMachines cluster)
         _removed.Contains(id) || cluster.Machines.Any(machine => machine.Member?.Cluster.Removed.Contains(id) == true);
 
     /// <summary>
-    /// Fails the run if a member that has lost its disk sends a vote or an acknowledgement. Such a member has forgotten what it
-    /// promised earlier.
+    /// Fails the simulation if a member sends a vote or acknowledges log entries after losing its disk. Such a member no longer
+    /// knows its earlier votes and log entries.
     /// </summary>
     public static void SentWithoutData(Message message) =>
         Require(message.Reject || message.Type is not (MessageType.VoteResp or MessageType.AppResp),
             $"{message.From:x} has lost its disk, and sends {message.Type} under its old id");
 
     /// <summary>
-    /// Checks that a member votes only once per term, even across crashes (N8). Also records which log entries the member has
-    /// acknowledged, to check after a restart that it still has them.
+    /// Checks that a member votes only once per term, even across crashes (invariant N8 of spec 08). Also records which log
+    /// entries the member has acknowledged, to check after a restart that it still has them.
     /// </summary>
     public void Sent(Message message)
     {
@@ -116,7 +118,10 @@ public sealed class Invariants(ClusterOfMachines cluster)
         }
     }
 
-    /// <summary>Checks that after a restart, a member still has the term and the entries that it acknowledged (N9).</summary>
+    /// <summary>
+    /// Checks that after a restart, a member still has the term and the log entries that it acknowledged (invariant N9 of spec
+    /// 08).
+    /// </summary>
     private void CheckAcknowledged(RaftNode core)
     {
         (ulong term, ulong index) = _acknowledged.GetValueOrDefault(core.Id);
@@ -126,8 +131,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
     }
 
     /// <summary>
-    /// Checks log matching (N3). If two logs have an entry with the same index and term, the two entries must be equal, and the
-    /// entries at the previous index must have the same term.
+    /// Checks Raft's log matching property (invariant N3 of spec 08). If two logs have an entry with the same index and term, the
+    /// two entries must be equal, and the entries at the previous index must have the same term.
     /// </summary>
     private void CheckEntries(RaftNode core, PreviousState last)
     {
@@ -149,8 +154,8 @@ public sealed class Invariants(ClusterOfMachines cluster)
     }
 
     /// <summary>
-    /// Checks that all members commit the same entries (N5), that no request is committed twice, and that a leader commits only
-    /// entries that a majority has on disk (N7).
+    /// Checks that all members commit the same entries (invariant N5 of spec 08), and that no request is committed twice. Also
+    /// checks that a leader commits an entry only when a majority has it on disk (invariant N7).
     /// </summary>
     private void CheckCommitted(RaftNode core, PreviousState last)
     {
@@ -204,7 +209,9 @@ public sealed class Invariants(ClusterOfMachines cluster)
         return Agrees(configuration.Voters) && Agrees(configuration.VotersOutgoing);
     }
 
-    /// <summary>Checks that members that have applied the same entries have the same configuration (N10).</summary>
+    /// <summary>
+    /// Checks that members with the same applied index have the same Raft configuration (invariant N10 of spec 08).
+    /// </summary>
     private void CheckConfiguration(RaftNode core, PreviousState last)
     {
         ulong applied = core.LogEntries.Applied;
@@ -217,8 +224,9 @@ public sealed class Invariants(ClusterOfMachines cluster)
     }
 
     /// <summary>
-    /// Checks that a leader is the only one in its term (N1), only appends to its log (N2), has all committed entries (N4), has
-    /// at most one pending configuration change (N10), and keeps each follower's match index below its next index (N12).
+    /// Checks invariants N1, N2, N4, N10 and N12 of spec 08, in this order: a leader is the only one in its term, only appends to
+    /// its log, has all committed entries, has at most one pending configuration change, and keeps each follower's match index
+    /// below that follower's next index.
     /// </summary>
     private void CheckLeader(RaftNode core, PreviousState last)
     {
@@ -281,7 +289,7 @@ public sealed class Invariants(ClusterOfMachines cluster)
     {
         public RaftNode Core => core;
 
-        /// <summary>The terms of the entries that were already checked, by index.</summary>
+        /// <summary>Maps the index of each Raft log entry that was already checked to the entry's term.</summary>
         public Dictionary<ulong, ulong> Terms { get; } = [];
 
         public ulong Term { get; private set; }

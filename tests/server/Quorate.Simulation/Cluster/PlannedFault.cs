@@ -1,7 +1,8 @@
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// One fault of a simulation run. It has its own random seed, so it stays the same if the run is repeated without other faults.
+/// One fault that is injected into a simulation run. Each fault has its own random seed, so it behaves the same when the run is
+/// repeated with other faults left out.
 /// </summary>
 /// <param name="Number">The fault's position in the run's list of faults. It identifies the fault on the command line.</param>
 /// <param name="At">When the fault is injected, in virtual time since the clients started.</param>

@@ -4,7 +4,7 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>A file system call that is made to fail.</summary>
-/// <param name="Number">The call's sequence number on its machine, counted across restarts; 0 if no call fails.</param>
+/// <param name="Number">Which of a machine's file system calls fails, counted across restarts; 0 for none.</param>
 public sealed record FailingCall(long Number, CallFailure Failure)
 {
     /// <summary>Reads "NUMBER,FAILURE", as <see cref="ToString"/> writes it.</summary>

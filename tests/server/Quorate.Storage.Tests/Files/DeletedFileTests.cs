@@ -6,8 +6,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Storage.Tests.Files;
 
 /// <summary>
-/// Quorate frees the space of a deleted file gradually, by truncating it in steps. It may do so only if it has deleted the file
-/// itself, and the file has no other hard link or open handle.
+/// Quorate frees the space of a deleted file gradually, by truncating the file in steps. This is allowed only if Quorate itself
+/// deleted the file, and the file has no other hard link or open handle.
 /// </summary>
 [LinuxOnly]
 public sealed class DeletedFileTests : IDisposable
@@ -17,7 +17,9 @@ public sealed class DeletedFileTests : IDisposable
     private readonly TemporaryDirectory _directory = new();
     private readonly string _path;
 
-    /// <summary>An O_PATH handle: it lets the test read the file's length, but does not count as having the file open.</summary>
+    /// <summary>
+    /// An O_PATH handle, through which the test reads the file's length. Quorate's check for other open handles does not see it.
+    /// </summary>
     private readonly SafeFileHandle _observer;
 
     public DeletedFileTests()

@@ -52,7 +52,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
         Assert.False(late.TryLock(LockKind.Whole));
     }
 
-    /// <summary>The lock does not prevent reading through another handle.</summary>
+    /// <summary>Also checks that a locked file can still be read through another handle.</summary>
     [Theory]
     [InlineData(LockKind.Whole)]
     [InlineData(LockKind.Record)]
@@ -71,7 +71,10 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
         Assert.True(other.TryLock(kind));
     }
 
-    /// <summary>ReadWrite requires an existing file, CreateNew rejects one, and Create keeps its contents.</summary>
+    /// <summary>
+    /// With an existing file, OpenMode.CreateNew fails and OpenMode.Create keeps the contents. With a missing file,
+    /// OpenMode.ReadWrite fails.
+    /// </summary>
     [Fact]
     public void The_OpenMode_decides_whether_a_file_must_already_exist()
     {
@@ -112,7 +115,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
         Assert.EndsWith("sync /dev/null: Invalid argument", Assert.Throws<IOException>(file.Sync).Message);
     }
 
-    /// <summary>Also checks that no extra file is left behind.</summary>
+    /// <summary>Also checks that the database's directory contains only the database file in the end.</summary>
     [Fact]
     public void Growing_or_replacing_the_database_file_does_not_affect_an_open_read_transaction()
     {

@@ -80,7 +80,9 @@ public sealed class SimulatedDiskTests
         Assert.Empty(ReadAll(disk));
     }
 
-    /// <summary>Data that a failed sync dropped stays readable until the simulated disk crashes.</summary>
+    /// <summary>
+    /// After a failed sync, the unsynced data stays readable, as from a page cache, until the simulated disk crashes.
+    /// </summary>
     [Fact]
     public void A_later_sync_does_not_persist_data_that_a_failed_sync_dropped()
     {

@@ -136,7 +136,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     }
 
     [Fact]
-    public void Streams_that_the_client_resets_do_not_block_later_ones()
+    public void New_HTTP2_streams_still_work_after_the_client_has_reset_many_streams()
     {
         using FrameClient client = Connect((InitialWindow, 0));
         for (uint stream = 1; stream < 200; stream += 2)
