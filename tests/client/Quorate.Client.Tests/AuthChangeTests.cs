@@ -3,7 +3,10 @@ using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>A member refuses a write if users or roles change before it is applied (spec 03 §6.5).</summary>
+/// <summary>
+/// Tests the client's retries after AuthOldRevision. A member returns this error for a write if the auth revision has changed
+/// between accepting and applying the write (spec 03 §6.5).
+/// </summary>
 public sealed class AuthChangeTests
 {
     [Fact]

@@ -3,7 +3,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
 
-/// <summary>Grants every lease with the id 7. Leases never expire.</summary>
+/// <summary>A fake Lease service. Every lease that it grants has the id 7 and never expires.</summary>
 internal sealed class FakeLeases : Lease.LeaseBase
 {
     public override Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context) =>

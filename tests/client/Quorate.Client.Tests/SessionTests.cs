@@ -99,7 +99,7 @@ public sealed class SessionTests : MemberTests
     }
 
     [Fact]
-    public async Task A_session_whose_lease_is_revoked_is_lost()
+    public async Task Revoking_the_lease_of_a_session_cancels_its_Lost_token()
     {
         await using EtcdSession session = await Etcd.OpenSessionAsync(TimeSpan.FromSeconds(2));
         var lost = new TaskCompletionSource();

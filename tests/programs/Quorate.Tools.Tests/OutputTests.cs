@@ -291,7 +291,7 @@ public sealed class OutputTests : IAsyncLifetime
         +----------+--------+------+-----+----------+
 
         """)]
-    public async Task Tenant_limits_are_printed_in_each_output_format(string line, string expected) =>
+    public async Task Etcdctl_prints_the_limits_of_users_and_key_prefixes_in_each_output_format(string line, string expected) =>
         Assert.Equal((0, expected, ""), await RunAsync(line));
 
     [Theory]
@@ -302,7 +302,7 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("limit set prefix /a/ --bytes=x", 128, "--bytes needs a size such as 4096, 500kB, 1.5GB or 64MiB, not \"x\"")]
     [InlineData("limit delete user u watcher", 128, "a user has no limit \"watcher\", only writes-per-second, watchers, leases")]
     [InlineData("limit list", 1, "this server has no limits: use --endpoints with members that run a current version of Quorate")]
-    public async Task Etcdctl_prints_the_reason_when_a_command_for_tenant_limits_fails(string line, int code, string error) =>
+    public async Task Etcdctl_prints_the_reason_when_its_limit_command_fails(string line, int code, string error) =>
         Assert.Equal((code, "", $"Error: {error}\n"), await RunAsync(line));
 
     private Task<(int Code, string Output, string Error)> RunAsync(string line, string input = "", bool asHex = false,

@@ -13,8 +13,8 @@ public sealed class PasswordTests
     [InlineData(true, "one", true, true)]
     [InlineData(true, "", true, true)]
     [InlineData(true, "", false, true)]
-    public void Whether_a_password_change_stores_a_hash_depends_on_the_etcd_version(bool is34, string password, bool hadNone,
-        bool hasHash)
+    public void Only_an_etcd_3_4_cluster_stores_a_hash_for_an_empty_password_or_a_passwordless_user(
+        bool is34, string password, bool hadNone, bool hasHash)
     {
         AuthStore store = TestStore.Create();
         store.UserAdd(new AuthUserAddRequest

@@ -9,8 +9,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// Tests how much memory a pending response uses, and whether it keeps a read transaction open. A response is pending while it
-/// waits for its turn in the FairScheduler, or for the client to read it.
+/// Tests how much memory a pending response uses, and whether it keeps a read transaction open. A response is pending while it is
+/// queued in the FairScheduler, and while the client has not yet read it.
 /// </summary>
 public sealed class LazyResponseTests : IDisposable
 {
@@ -82,7 +82,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task A_sort_that_needs_more_than_the_memory_budget_is_refused()
+    public async Task A_range_request_is_refused_if_sorting_its_result_would_exceed_the_memory_budget()
     {
         RangeRequest sorted = All;
         sorted.SortOrder = RangeRequest.Types.SortOrder.Descend;
@@ -93,7 +93,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task An_applied_write_is_reported_as_applied_even_if_its_response_exceeds_the_memory_budget()
+    public async Task If_the_response_to_a_write_exceeds_the_memory_budget_the_error_says_that_the_write_was_applied()
     {
         Assert.True(_accounts.Of("a").Reserve(evict: null).TryAdd(_accounts.Budget.Limit));
         using var response = (LazyResponse)_store.Keyspace.Write(PutAndFiftyLists, hasCaller: true);

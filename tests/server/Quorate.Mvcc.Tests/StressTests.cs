@@ -252,8 +252,8 @@ public sealed class StressTests : IDisposable
     }
 
     /// <summary>
-    /// Watches a prefix repeatedly, each time from where the previous watch ended. After the last write, returns the first
-    /// revision that was not received.
+    /// Watches a prefix repeatedly, each time from where the previous watch ended. Stops after the test's last write, and returns
+    /// the revision at which the next watch would start.
     /// </summary>
     private async Task<long> WatchAsync(string prefix, Random random, CancellationToken done)
     {

@@ -117,7 +117,9 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await ExpectProgressAsync(await JoinAsync(nextId));
     }
 
-    /// <summary>An etcd server also keeps the id of such a watch reserved (spec 02 §7.4).</summary>
+    /// <summary>
+    /// An etcd server also keeps the watch id reserved after it cancels a watch because of a compaction (spec 02 §7.4).
+    /// </summary>
     [Fact]
     public async Task The_id_of_a_compacted_watch_stays_reserved_until_the_client_cancels_the_watch()
     {
@@ -144,7 +146,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_proxy_cancels_the_watcher_of_an_unshared_watch_after_a_malformed_response()
+    public async Task The_proxy_cancels_a_clients_watch_if_the_member_sends_a_malformed_response_on_an_unshared_watch()
     {
         Create(id: 1, startRevision: 1);
         MemberStream own = await AcceptAsync(startRevision: 1);

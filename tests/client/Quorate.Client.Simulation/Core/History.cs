@@ -52,9 +52,7 @@ internal sealed class History
 
     public KeyValue? Find(string key) => _versions.GetValueOrDefault(key)?[^1].Pair;
 
-    /// <summary>
-    /// Returns the last version of a key that has the given creation revision; null if there is no such version.
-    /// </summary>
+    /// <summary>Returns the latest key-value pair with the given key and create revision; null if there is none.</summary>
     public KeyValue? Find(string key, long created) =>
         _versions.GetValueOrDefault(key)?.LastOrDefault(version => version.Pair?.CreateRevision == created).Pair;
 

@@ -3,8 +3,8 @@ using Quorate.Client.Simulation.Core;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// A client program that acquires each lock once after the faults have ended, to detect lock keys that a live session has left
-/// behind.
+/// A simulated client that acquires each lock once after fault injection has ended. This detects locks that stay blocked because
+/// a live session has failed to delete its lock key.
 /// </summary>
 internal sealed class Latecomer(Scene scene) : ClientProgram(scene, "latecomer")
 {

@@ -80,8 +80,8 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Pairs every user with every request. The AuthDisable requests come last. Only the final one, which is sent by root,
-    /// succeeds.
+    /// Pairs every user with every request. The AuthDisable requests come last, and root sends the very last one, because only
+    /// root may disable auth.
     /// </summary>
     private static IEnumerable<(string Caller, (string Method, IMessage Request, Right Right) Row)> Calls() =>
         s_callers.SelectMany(caller => RightsTable.Rows.Select(row => (caller, row)))

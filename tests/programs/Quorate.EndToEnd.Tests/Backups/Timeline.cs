@@ -45,15 +45,15 @@ internal sealed class Timeline(HostClock clock)
 
     /// <summary>
     /// Returns the backup folder (such as "history-0001") from which the given cluster state must be restorable; null if there is
-    /// none. A folder must cover all states of a cluster between the first and the last one that were reported as saved in it.
+    /// none. If the backup has reported two states as saved in a folder, that folder must also cover every state between them.
     /// </summary>
     public string? HistoryOf(Moment moment) => _promises.Where(promise => promise.Moment.Cluster == moment.Cluster)
         .GroupBy(promise => promise.History)
         .FirstOrDefault(group => group.First().Moment.Index <= moment.Index && moment.Index <= group.Last().Moment.Index)?.Key;
 
     /// <summary>
-    /// Whether the given time is so close to an adjustment of the host's clock that a restore to that time is ambiguous. The
-    /// backup cannot tell exactly when the clock was adjusted, only between which two saves.
+    /// Whether a restore to the given time is ambiguous because the backup host's clock was adjusted near that time. The backup
+    /// knows only that the adjustment happened between two of its saves.
     /// </summary>
     public bool IsNearClockStep(long shown) => _moments.Zip(_moments.Skip(1)).Any(step => step.First.Offset != step.Second.Offset
         && shown >= (_promises.LastOrDefault(each => each.Moment.Index < step.Second.Index)?.Moment ?? _moments[0]).Start

@@ -146,7 +146,7 @@ public sealed class CertificateTableTests : IDisposable
     /// </summary>
     [Fact]
     [Interop]
-    public async Task A_member_logs_that_a_peer_rejected_its_certificate()
+    public async Task A_member_whose_certificate_is_rejected_by_a_peer_logs_the_rejection()
     {
         string cluster = $"one=https://{_host.Address}:2380", second = $"https://{_host.Address}:3380",
             client = $"https://{_host.Address}:3379";

@@ -18,7 +18,8 @@ public sealed class ConsoleTests
         string[] programs = [Programs.Etcd, Programs.Etcd, Programs.Etcd];
         await using TestCluster cluster = await TestCluster.StartAsync(programs, NoOtherSite);
 
-        // The new voting member listens on another port of the first member's IP address. No other test uses that address.
+        // The scenario "add m-voter" starts a member on port 2381 of the first member's IP address. The port is free, because no
+        // other test uses that address.
         await RunAsync(cluster, "otherSite", "startCommands", "joinLine",
             $"add m-voter http://{cluster.Members[0].Host.Address}:2381 voter {NoOtherSite}", "remove m-voter",
             $"add m-learner {Host.Loopback().PeerUrl} learner --quota-backend-bytes=104857600", "lowestQuota m-learner",

@@ -22,8 +22,8 @@ internal static class DeployFolder
         .Where((part, index) => index % 2 == 1 && part.Contains(text, StringComparison.Ordinal)).Single();
 
     /// <summary>
-    /// Finds the README line that runs the given etcdctl command through a tool such as kubectl. Returns its words from "etcdctl"
-    /// on.
+    /// Finds the line of deploy/README.md that runs the given etcdctl command through a tool such as kubectl. Returns "etcdctl"
+    /// and its arguments.
     /// </summary>
     public static string[] Etcdctl(string tool, string command) =>
     [

@@ -10,7 +10,8 @@ internal sealed record PatchRules(Version Version, Version Go)
     private const int Never = int.MaxValue;
 
     /// <summary>
-    /// Returns the rules for the Go etcd binary in the given subdirectory of $QUORATE_GO_ETCD: "3.4", "3.5" or "next".
+    /// Returns the version-dependent behaviour of a Go etcd binary. The directory ("3.4", "3.5" or "next") is relative to
+    /// $QUORATE_GO_ETCD.
     /// </summary>
     public static Task<PatchRules> OfAsync(string directory) => OfProgramAsync(Programs.Go(directory, "etcd"));
 

@@ -95,7 +95,7 @@ public sealed class MemberMistakeTests
     [Theory]
     [InlineData("new")]
     [InlineData("existing")]
-    public async Task A_member_logs_how_to_replace_it_if_it_starts_with_a_wiped_data_directory(string state)
+    public async Task A_member_that_starts_with_a_wiped_data_directory_logs_the_steps_to_rejoin_the_cluster(string state)
     {
         await using TestCluster cluster = await StartThreeAsync();
         ClusterMember wiped = cluster.Members[2];

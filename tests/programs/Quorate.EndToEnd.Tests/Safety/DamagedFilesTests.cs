@@ -83,7 +83,7 @@ public sealed class DamagedFilesTests
     }
 
     [Fact]
-    public async Task A_corrupt_member_fetches_the_database_from_another_peer_if_the_first_one_hangs()
+    public async Task A_member_with_a_corrupt_database_fetches_a_copy_from_a_second_peer_if_the_first_peer_hangs()
     {
         const int Stop = 19, Continue = 18;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
@@ -126,8 +126,8 @@ public sealed class DamagedFilesTests
         Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database", other));
         Assert.Equal((404, "member not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database/request", "1234"));
 
-        // This request for the database carries the ID of another, healthy member as its sender. The server sends the database to
-        // that member, not in the HTTP response. That member has not asked for the database, and declines it.
+        // Request the database in the name of another, healthy member. The server sends the database to that member, not in the
+        // HTTP response. That member declines the transfer, because it never asked for one.
         Assert.Equal((202, ""), await AskAsync(HttpMethod.Post, "/quorate/database/request", other));
         await Eventually.HoldsAsync(() => Task.FromResult(cluster.Members[0].Program!.Output.Contains("the member answered 404",
             StringComparison.Ordinal)),
@@ -186,8 +186,8 @@ public sealed class DamagedFilesTests
     }
 
     /// <summary>
-    /// Finds every occurrence of the test value <c>Mark</c> in the database file, and flips one bit in it. Uses cp and dd, which
-    /// ignore the file lock.
+    /// Flips one bit in every occurrence of the test value <c>Mark</c> in the database file. Uses cp and dd, which ignore the
+    /// file lock.
     /// </summary>
     private static async Task FlipMarksAsync(string path)
     {

@@ -47,8 +47,8 @@ public sealed class FailoverTests
         await load.AssertAllThereAsync(cluster.Members[0]);
         await cluster.AssertEqualHashesAsync();
 
-        // Each key is put once, so the number of keys must equal the number of revisions after the first. A duplicated write
-        // would break this.
+        // Each key is put once and an empty store has revision 1, so the key count must equal the revision minus 1. A duplicated
+        // write would add a revision but no key.
         using var connection = new Connection(cluster.Members[0]);
         var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0), CountOnly = true };
         RangeResponse keys = await connection.Kv.RangeAsync(all, deadline: Connection.Within(30));

@@ -12,7 +12,7 @@ public sealed class LostQuorumTests
     private const string LongTimeout = "--command-timeout=60s";
 
     [Fact]
-    public async Task Recover_builds_a_new_cluster_with_all_keys_from_one_of_three_data_directories()
+    public async Task Etcdutl_recover_rebuilds_a_cluster_with_all_its_keys_when_only_one_of_three_data_directories_survives()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember[] members = [.. cluster.Members];
@@ -66,7 +66,7 @@ public sealed class LostQuorumTests
         Assert.Equal(before, await FilesOfAsync(paths[0]));
         await CheckAsync(Programs.Etcd, members[0], output);
 
-        // "etcdutl recover" refuses to combine a directory that was already recovered with one of the original cluster.
+        // "etcdutl recover" refuses to combine a recovered data directory with a data directory of the original cluster.
         Command mixed = await RecoverAsync(output, paths[1]);
         Assert.Equal(1, mixed.ExitCode);
         Assert.Contains($"{output}: history recovered-", mixed.Error, StringComparison.Ordinal);
@@ -112,7 +112,7 @@ public sealed class LostQuorumTests
     /// --wal-dir.
     /// </summary>
     [Fact]
-    public async Task Recover_builds_a_cluster_from_a_learner_when_the_only_voter_is_damaged()
+    public async Task Etcdutl_recover_builds_a_cluster_from_a_learner_when_the_only_voter_has_lost_its_database()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember voter = cluster.Members[0];

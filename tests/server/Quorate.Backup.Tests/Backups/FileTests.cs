@@ -166,8 +166,8 @@ public sealed class FileTests
         retention.Apply();
         Assert.Subset(member.Store.Files.Keys.ToHashSet(), listed.ToHashSet());
 
-        // If a job copies the backup while expired files are being deleted, the copy gets only some of the expired files. Such a
-        // copy must still be valid.
+        // Simulate a job that copies the backup while expired files are being deleted, and so copies only some of those files.
+        // The copy must still be valid.
         Dictionary<string, byte[]> before = new(member.Store.Files);
         member.Clock.Pass(TimeSpan.FromHours(6));
         retention.Apply();

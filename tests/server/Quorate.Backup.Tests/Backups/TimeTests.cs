@@ -9,7 +9,10 @@ public sealed class TimeTests
 {
     private static readonly TimeSpan s_day = TimeSpan.FromDays(1);
 
-    /// <summary>A restore to a time when the storage hung must warn that later revisions need --revision.</summary>
+    /// <summary>
+    /// Also restores to a time at which the backup storage was hanging. That restore must warn that later revisions exist and can
+    /// be restored with --revision.
+    /// </summary>
     [Fact]
     public async Task The_saved_timestamp_metric_does_not_advance_while_the_backup_storage_hangs()
     {
@@ -43,7 +46,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public void A_lagging_backup_covers_a_point_in_time_only_after_receiving_all_earlier_revisions()
+    public void A_lagging_backup_counts_as_complete_up_to_a_time_only_once_it_has_all_revisions_up_to_that_time()
     {
         var backlog = new Backlog(At(0), first: 1, TimeSpan.FromSeconds(1));
         backlog.Check(At(1), revision: 1, received: 1);

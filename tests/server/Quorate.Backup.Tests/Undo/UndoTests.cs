@@ -63,7 +63,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task The_command_that_a_dry_run_prints_does_not_overwrite_changes_made_after_the_dry_run()
+    public async Task The_undo_command_suggested_by_a_dry_run_skips_keys_that_were_modified_after_the_dry_run()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         string[] command = UndoCluster.CommandsIn(await etcd.OutputAsync("undo", "/p/", "--revision=5", "--dry-run")).Single();
@@ -130,7 +130,7 @@ public sealed class UndoTests
         Assert.Equal("/p/small=2", await etcd.StateAsync());
     }
 
-    /// <summary>A compaction after planning does not make the undo fail.</summary>
+    /// <summary>The second test case compacts after undo has planned its writes. That undo must succeed.</summary>
     [Theory]
     [InlineData("create  \"/p/0000\"", 1, 0)]
     [InlineData("Keys: 40", 0, 40)]
@@ -162,7 +162,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task A_dry_run_prints_only_the_part_of_a_long_value_that_undo_would_change()
+    public async Task An_undo_dry_run_shortens_long_values_to_the_part_that_would_change()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         string same = new('x', 100);
@@ -233,7 +233,7 @@ public sealed class UndoTests
         Assert.Equal("/p/b=bad /p/c=3 /p/d=new /q=later", await etcd.StateAsync());
     }
 
-    /// <summary>Revision 5 is the last revision before the unwanted changes that the tests undo.</summary>
+    /// <summary>Starts a cluster, writes good data up to revision 5, then makes unwanted changes for a test to undo.</summary>
     private static async Task<UndoCluster> StartWithMistakeAsync()
     {
         UndoCluster etcd = await UndoCluster.StartAsync();

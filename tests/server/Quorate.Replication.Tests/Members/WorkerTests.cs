@@ -59,7 +59,7 @@ public sealed class WorkerTests
 
         loop.Enqueue(() => loop.DueAt = Environment.TickCount64 + 5);
 
-        // The worker is not woken again, so only its timer can run it.
+        // No more work is queued, so the worker must wake up by itself when its timer is due.
         loop.TimerFired.Wait(TestContext.Current.CancellationToken);
         loop.Stop();
     }

@@ -10,8 +10,8 @@ using Quorate.Storage.Schema;
 namespace Quorate.Replication.Tests.Membership;
 
 /// <summary>
-/// When the URLs of a learner are updated, old patch releases of etcd store it as a voter in the database, but it remains a
-/// learner in Raft. These tests read the data of such a release, in which member 1 is a voter and member 2 is a learner.
+/// Old patch releases of etcd have a bug: updating a learner's URLs marks it as a voter in the database, although it remains a
+/// learner in Raft. These tests load data with that defect. In Raft, member 1 is a voter and member 2 is a learner.
 /// </summary>
 public sealed class UpdatedLearnerTests : IDisposable
 {
@@ -100,7 +100,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Log_replay_adds_a_learner_beyond_max_learners_only_if_the_database_lists_that_learner(bool wasAdded)
+    public void A_replayed_member_add_that_exceeds_max_learners_applies_only_if_the_database_lists_the_learner(bool wasAdded)
     {
         ClusterStore cluster = Fill(_backend, null, SnapshotIndex + 1);
         var second = new ClusterMember(3, ["http://c:2380"], "", [], IsLearner: true);

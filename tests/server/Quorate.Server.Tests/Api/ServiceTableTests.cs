@@ -25,7 +25,8 @@ public sealed partial class ServiceTableTests : IAsyncLifetime
 
     /// <summary>
     /// Each row has a method, a request, and a substring of the expected response or error. Bytes are base64: YQ== is "a", bA==
-    /// is "l", MQ== is "1". {own} and {other} stand for the ids of this member and of the added one.
+    /// is "l", MQ== is "1". {own} stands for the id of the member under test, and {other} for the id of the member that the
+    /// MemberAdd row adds.
     /// </summary>
     private static readonly (string Method, string Request, string Expected)[] s_calls =
     [

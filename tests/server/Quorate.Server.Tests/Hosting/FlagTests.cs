@@ -196,7 +196,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Environment_variables_are_logged_whether_they_are_used_unknown_or_reserved()
+    public void Each_ETCD_environment_variable_is_logged_as_used_or_unrecognized_or_reserved()
     {
         var environment = new Dictionary<string, string>
         {
@@ -284,7 +284,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void A_config_file_may_use_anchors_inline_collections_and_YAML_literals()
+    public void A_config_file_may_use_YAML_anchors_flow_collections_and_scalars_such_as_off_or_0x10()
     {
         File.WriteAllText(_file, """
             Name: &me m1

@@ -66,7 +66,7 @@ public sealed unsafe partial class JournalTests : IDisposable
 
         if (received == 0)
         {
-            // A large entry arrives as a file descriptor. In the control message, it comes after the length, level and type.
+            // A large entry arrives as a file descriptor, which follows the cmsghdr fields (length, level and type).
             using var file = new SafeFileHandle(control[4], ownsHandle: true);
             data = new byte[RandomAccess.GetLength(file)];
             received = RandomAccess.Read(file, data, 0);

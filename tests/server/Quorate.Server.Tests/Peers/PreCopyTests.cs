@@ -30,7 +30,7 @@ public sealed class PreCopyTests
 
     /// <summary>The file grows because the copy's read transaction prevents the reuse of freed pages.</summary>
     [Fact]
-    public async Task A_database_copy_is_aborted_when_it_makes_the_source_file_grow_too_much()
+    public async Task Copying_the_database_to_a_peer_is_aborted_if_the_senders_database_file_grows_too_much()
     {
         IOException error = await Assert.ThrowsAsync<IOException>(() =>
             CopyUnderWritesAsync(new SimulatedDisk(1).Mount(), capacity: 6 << 20, Stream.Null));
@@ -40,7 +40,7 @@ public sealed class PreCopyTests
 
     /// <summary>Also checks that the copy holds no read transaction while it sends data.</summary>
     [Fact]
-    public async Task A_database_copy_includes_concurrent_writes()
+    public async Task A_database_copy_includes_the_writes_made_while_it_is_being_sent()
     {
         IFileSystem files = new SimulatedDisk(1).Mount();
         using var source = Backend.Open(files, "/source", new BoltOptions { InitialMapSize = 1 << 25 });

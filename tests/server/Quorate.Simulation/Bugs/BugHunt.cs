@@ -15,8 +15,8 @@ internal sealed class BugHunt(int seeds, int first)
     private readonly Dictionary<Bug, (int After, string By)> _found = [];
 
     /// <summary>
-    /// Runs the simulation with each named bug planted, and prints the results as a table for planted-bugs.md. Returns false if
-    /// the simulation missed a bug.
+    /// Runs the simulation for each of the named deliberate bugs, with that bug switched on. Prints the results as a table for
+    /// planted-bugs.md. Returns false if the simulation missed a bug.
     /// </summary>
     public async Task<bool> RunAsync(IReadOnlyList<string> names)
     {
@@ -34,8 +34,8 @@ internal sealed class BugHunt(int seeds, int first)
     }
 
     /// <summary>
-    /// Runs the simulation with one planted bug after another in a child process, until that process exits or hangs. Records for
-    /// at least one bug whether the simulation found it.
+    /// Starts a child process that runs the simulation with each deliberate bug in turn, and records which bugs it finds. If the
+    /// process crashes or hangs, the remaining bugs are left for the next call.
     /// </summary>
     private async Task HuntAsync(List<KnownBug> bugs)
     {

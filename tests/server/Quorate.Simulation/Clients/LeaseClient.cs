@@ -7,7 +7,7 @@ namespace Quorate.Simulation.Clients;
 
 /// <summary>
 /// Grants a lease, attaches a key, renews the lease for a while and then lets it expire. The key must exist as long as the lease
-/// is renewed, and must be deleted afterwards (spec 08 §20.4, N18).
+/// is renewed, and must be deleted afterwards (invariant N18 in spec 08 §20.4).
 /// </summary>
 internal sealed class LeaseClient(ClusterOfMachines cluster, int number, Random random)
 {

@@ -133,7 +133,8 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
     }
 
     /// <summary>
-    /// Whether the cluster would keep its quorum if one machine failed. This must hold for the member list that each member has.
+    /// Whether the cluster would keep its quorum if one machine failed. Members may have different member lists, so each list is
+    /// checked.
     /// </summary>
     private bool CanSpareOne() => !IsChanging && cluster.Machines.Where(each => !each.IsGone && each.IsKnown).All(each =>
         each.IsServing && !each.Core!.IsChangingConfiguration

@@ -7,8 +7,8 @@ using Quorate.Simulation.Time;
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>
-/// The reference history of the key-value store: the changes of each revision, as the first machine applied them. All other
-/// machines, and every WAL replay after a crash, must produce the same changes (spec 08 §20.4, N5 and N16).
+/// The reference history of the key-value store. The first machine that applies a revision records its changes here. All other
+/// machines, and every WAL replay after a crash, must produce the same changes (invariants N5 and N16 in spec 08 §20.4).
 /// </summary>
 public sealed class Truth(Scheduler scheduler)
 {

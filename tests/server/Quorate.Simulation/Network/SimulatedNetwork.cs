@@ -102,7 +102,8 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         IsCut(from, to) || IsCut(to, from) ? null : _endpoints.GetValueOrDefault(to);
 
     /// <param name="history">
-    /// Identifies the origin of the sender's data. Creating, restoring or force-recovering a cluster starts a new history.
+    /// Identifies the incarnation of the cluster that the sender's data comes from. Creating or restoring a cluster, or
+    /// recovering it from quorum loss, starts a new incarnation.
     /// </param>
     /// <param name="mayDouble">
     /// Whether the message may be duplicated. False for a proposal, which a real connection never delivers twice.

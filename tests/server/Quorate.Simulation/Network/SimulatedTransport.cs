@@ -36,8 +36,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// Connects to all peers once a second, as a real server does. A peer that does not know this member learns its address. A
-    /// peer that knows that this member was removed rejects the connection.
+    /// Connects to all peers once a second, as a real server does. The connection tells a peer the address of this member, in
+    /// case the peer does not know it yet. A peer rejects the connection if it knows that this member was removed.
     /// </summary>
     private void Connect()
     {
@@ -69,8 +69,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     /// <summary>
-    /// Records when a peer was last reachable or unreachable, so that dead members can be detected. Also tells the peer's machine
-    /// its member id, which that machine does not know while it is still joining.
+    /// Records when a peer was last reachable or unreachable, so that dead members can be detected. If the peer is still joining,
+    /// it also learns its own member id from this contact.
     /// </summary>
     private void TrackContact(ulong id, int to)
     {
@@ -171,8 +171,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         _lastContact.TryGetValue(id, out long last) ? machine.Clock.GetElapsedTime(last) : null;
 
     /// <summary>
-    /// Returns false for every fourth machine. Those machines imitate Go etcd, so proposals forwarded to them must not carry a
-    /// Raft term.
+    /// Returns false for every fourth machine, to imitate Go etcd. Quorate sets the Raft term in a proposal that it forwards to
+    /// the leader, but must omit the term if the leader is Go etcd.
     /// </summary>
     bool IPeerTransport.HonoursProposalTerms(ulong id) => _peers.TryGetValue(id, out int to) && to % 4 != 2;
 

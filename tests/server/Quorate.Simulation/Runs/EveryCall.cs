@@ -4,8 +4,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>
-/// Repeats a simulation once for each file system call of one member and each kind of error, and makes that call fail. No
-/// acknowledged write may be lost, no response may be wrong, and the other members must keep working.
+/// Runs a simulation many times. Each run makes one file system call of one member fail, until every call has failed with every
+/// kind of error. No acknowledged write may be lost, no response may be wrong, and the other members must keep working.
 /// </summary>
 /// <param name="seed">Selects which file system calls are made to fail, if there is not enough time to try all.</param>
 internal sealed class EveryCall(int seed, TimeSpan time)

@@ -109,10 +109,10 @@ internal static class ErrorRows
     }.SelectMany(test => test.Texts, (test, text) => (text, test.Test)).ToDictionary();
 
     /// <summary>
-    /// Errors that etcd's client library defines but a member never sends over gRPC. A cluster ID mismatch is reported only
-    /// between peers, over HTTP. A read is retried instead of failing with "leader changed". A cancelled or expired call gets
-    /// gRPC's own error. "Cluster version not found" cannot occur, because without that version every call fails with "not
-    /// capable".
+    /// Errors that etcd's client library defines but a member never sends over gRPC. "Cluster ID mismatch" is sent only between
+    /// peers, over HTTP. "Leader changed" is not sent because the member retries the read. A cancelled or expired call gets
+    /// gRPC's own error. "Cluster version not found" cannot occur: while the cluster version is unknown, every call fails with
+    /// "not capable".
     /// </summary>
     public static readonly string[] Unsent =
     [
