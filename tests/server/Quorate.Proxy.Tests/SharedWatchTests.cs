@@ -157,6 +157,24 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await ExpectProgressAsync(await JoinAsync(id: 1));
     }
 
+    /// <summary>The order is all that tells a client which answer belongs to which request.</summary>
+    [Fact]
+    public async Task The_proxy_answers_watch_requests_in_their_order_when_the_member_does_not()
+    {
+        Create(id: 1, startRevision: 1);
+        MemberStream first = await _member.Streams.Reader.ReadAsync(_ending.Token);
+        Create(id: 2, startRevision: 1);
+        Create(id: 1, startRevision: 1);
+        Send(new WatchRequest { CancelRequest = new() { WatchId = 2 } });
+        await AcceptAsync(startRevision: 1);
+        await first.Responses.WriteAsync(new WatchResponse { Header = new() { Revision = 1 }, Created = true });
+
+        Assert.True(await NextAsync() is { WatchId: 1, Created: true, Canceled: false });
+        Assert.True(await NextAsync() is { WatchId: 2, Created: true, Canceled: false });
+        Assert.True(await NextAsync() is { WatchId: NoId, Created: true, Canceled: true });
+        Assert.True(await NextAsync() is { WatchId: 2, Created: false, Canceled: true });
+    }
+
     private static WatchResponse Progress(long revision) => new() { Header = new() { Revision = revision }, WatchId = NoId };
 
     private static WatchResponse Change(long revision, int size = 0) => new()

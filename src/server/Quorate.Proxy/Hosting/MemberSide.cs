@@ -22,6 +22,11 @@ internal sealed record MemberSide(EtcdClientOptions Options)
     {
         IReadOnlyList<ServiceTarget> found = await MemberDiscovery.FindAsync(discovery).ConfigureAwait(false);
         IReadOnlyList<string> endpoints = found.Count > 0 ? [.. found.Select(target => target.Url)] : options.Endpoints.Value;
+        if (endpoints.All(string.IsNullOrWhiteSpace))
+        {
+            throw new CommandException(ExitCodes.Error, "etcdclient: no available endpoints");
+        }
+
         TimeSpan sync = options.SyncInterval;
         TimeSpan ping = options.PingInterval;
         TimeSpan pingTimeout = options.PingTimeout;

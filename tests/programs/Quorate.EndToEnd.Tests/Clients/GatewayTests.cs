@@ -47,6 +47,7 @@ public sealed class GatewayTests
     [InlineData("grpc-proxy start --listen-addr foo")]
     [InlineData("grpc-proxy start --cert x --listen-addr 127.77.9.9:0")]
     [InlineData("grpc-proxy start --nosuch")]
+    [InlineData("grpc-proxy start --endpoints= --listen-addr 127.77.9.9:0")]
     public async Task Invalid_arguments_of_gateway_and_grpc_proxy_cause_the_same_errors_as_in_Go_etcd(string line)
     {
         string[] arguments = line.Split(' ');
