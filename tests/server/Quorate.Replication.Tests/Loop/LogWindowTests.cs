@@ -57,6 +57,18 @@ public sealed class LogWindowTests
     }
 
     [Fact]
+    public void The_limit_on_pending_proposals_recovers_quickly_after_each_disk_stall()
+    {
+        LogWindow[] windows = Windows(1, idleLatency: 10);
+        Flood(windows, fixedTime: 10, rounds: 20);
+        for (int stall = 0; stall < 20; stall++)
+        {
+            Flood(windows, fixedTime: 100, rounds: 1);
+            Assert.InRange(Flood(windows, fixedTime: 10, rounds: 3)[^1].Cost, 20 * Rate, 25 * Rate);
+        }
+    }
+
+    [Fact]
     public void A_few_slow_writes_in_a_row_are_not_mistaken_for_a_slow_disk()
     {
         // Write latencies in milliseconds, as they occur with large values on an overloaded processor.
