@@ -22,47 +22,6 @@ public sealed partial class RaftNode
     /// </summary>
     public Func<ulong, bool> MaySendSnapshot { get; set; } = _ => true;
 
-    private bool HandleProposal(Message message)
-    {
-        if (!TakesProposals)
-        {
-            return false;
-        }
-
-        ulong size = 0;
-        foreach (Entry entry in message.Entries)
-        {
-            size += (ulong)entry.Data.Length;
-        }
-
-        if (_options.MaxUncommittedSize > 0 && _uncommittedSize > 0 && size > 0
-            && _uncommittedSize + size > _options.MaxUncommittedSize)
-        {
-            return false;
-        }
-
-        _uncommittedSize += size;
-        foreach (Entry proposed in message.Entries)
-        {
-            Entry entry = proposed.Type == EntryType.Normal || MayProposeConfChange(proposed)
-                ? proposed
-                : new Entry(0, 0, EntryType.Normal, default);
-            _log.Append(entry with { Term = _term, Index = _log.LastIndex + 1 });
-            if (entry.Type == EntryType.ConfChange && IsPlanted(Bug.ChangeCountsAtAppend))
-            {
-                ApplyConfChange(RaftWire.DecodeConfChange(entry.Data).ToV2());
-            }
-        }
-
-        if (IsPlanted(Bug.OwnCopyCountsAtOnce))
-        {
-            MaybeCommit();
-        }
-
-        BroadcastAppend();
-        return true;
-    }
-
     private void BroadcastAppend()
     {
         foreach ((ulong member, Progress progress) in _others)

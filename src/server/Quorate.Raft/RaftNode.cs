@@ -97,11 +97,6 @@ public sealed partial class RaftNode
     /// <summary>The id of the member to which leadership is being transferred; 0 if there is none.</summary>
     public ulong Transferee => _transferee;
 
-    /// <summary>Whether a proposal would be appended or forwarded to the leader, rather than dropped.</summary>
-    public bool TakesProposals => Role == RaftRole.Leader
-        ? _transferee == 0 && _progress.ContainsKey(Id) && !IsLeaving
-        : _leader != 0;
-
     /// <summary>
     /// Whether this leader has an unapplied entry that removes it. See <see cref="RaftOptions.StopsAtOwnRemoval"/>.
     /// </summary>
@@ -143,43 +138,6 @@ public sealed partial class RaftNode
 
     /// <summary>Starts an election now, beginning with a pre-vote if that is configured.</summary>
     public void Campaign() => Hup(transfer: false);
-
-    /// <summary>
-    /// Proposes one entry. Throws <see cref="ProposalDroppedException"/> if this member can neither append nor forward it.
-    /// </summary>
-    public void Propose(ReadOnlyMemory<byte> data) => Propose([new Entry(0, 0, EntryType.Normal, data)]);
-
-    /// <summary>
-    /// Proposes several entries at once; only their type and data are used. Throws <see cref="ProposalDroppedException"/> if this
-    /// member can neither append nor forward them.
-    /// </summary>
-    public void Propose(IReadOnlyList<Entry> entries)
-    {
-        if (!TryPropose(entries))
-        {
-            throw new ProposalDroppedException();
-        }
-    }
-
-    /// <summary>
-    /// Proposes several entries at once, with a single append to each member; only their type and data are used. Returns false if
-    /// this member can neither append nor forward them; they can then never be committed.
-    /// </summary>
-    public bool TryPropose(IReadOnlyList<Entry> entries) => TryPropose(entries, isBoundToTerm: false);
-
-    /// <param name="isBoundToTerm">True if the leader may append the entries only in the present term.</param>
-    internal bool TryPropose(IReadOnlyList<Entry> entries, bool isBoundToTerm)
-    {
-        Require(entries.Count > 0, $"{Id:x} stepped empty MsgProp");
-        return TryPropose(
-            new Message { Type = MessageType.Prop, From = Id, Term = isBoundToTerm ? _term : 0, Entries = entries });
-    }
-
-    public void ProposeConfChange(ConfChange change) =>
-        Propose([new Entry(0, 0, EntryType.ConfChange, RaftWire.Encode(change))]);
-
-    public void ProposeConfChange(ConfChangeV2 change) =>
-        Propose([new Entry(0, 0, EntryType.ConfChangeV2, RaftWire.Encode(change))]);
 
     /// <summary>
     /// Requests a linearizable read. The answer is a <see cref="ReadState"/> with the same context. There may be no answer, for
@@ -302,27 +260,6 @@ public sealed partial class RaftNode
 
     private bool IsPromotable => _configuration.Voters.Contains(Id) && !_isLearner
         && (_restoring.Count == 0 || IsPlanted(Bug.CampaignsWithPendingSnapshot));
-
-    private bool TryPropose(Message message)
-    {
-        switch (Role)
-        {
-            case RaftRole.Leader:
-                return HandleProposal(message);
-            case RaftRole.Follower when _leader != 0 && !_options.DisableProposalForwarding:
-                Send(new Message
-                {
-                    Type = MessageType.Prop,
-                    To = _leader,
-                    From = message.From,
-                    Term = message.Term,
-                    Entries = message.Entries,
-                });
-                return true;
-            default:
-                return false;
-        }
-    }
 
     private void Reset(ulong term)
     {

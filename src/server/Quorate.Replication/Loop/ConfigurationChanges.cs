@@ -64,7 +64,7 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     }
 
     /// <summary>Tells the core of a change that the applier has applied.</summary>
-    public void ApplyToCore(ConfigurationApplied applied)
+    public void ApplyToRaftNode(ConfigurationApplied applied)
     {
         node.ApplyConfChange(applied.Change);
         if (applied.Proposal is { } proposal)

@@ -115,7 +115,7 @@ internal sealed class MemberLoop : Worker
                     HandleApplied(next.Number, next.Payload as AppliedBatch);
                     break;
                 case LoopEventKind.ConfigurationApplied:
-                    _changes.ApplyToCore((ConfigurationApplied)next.Payload!);
+                    _changes.ApplyToRaftNode((ConfigurationApplied)next.Payload!);
                     _leadership.NoteConfiguration();
                     break;
                 case LoopEventKind.LeaderEntryApplied:

@@ -15,7 +15,7 @@ internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
     private int _isPublishing;
 
     /// <summary>Starts an attempt, unless the member is published or an attempt is running.</summary>
-    public void Publish()
+    public void PublishUnlessReady()
     {
         if (!local.IsReady && !local.Cluster.Removed.Contains(local.Id) && Interlocked.Exchange(ref _isPublishing, 1) == 0)
         {

@@ -42,7 +42,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
     /// <summary>Called on the member loop when this member leads and has applied the first entry of its term.</summary>
     public void BeginLeading()
     {
-        _publisher.Publish();
+        _publisher.PublishUnlessReady();
         _clusterVersion.Check();
     }
 
@@ -52,7 +52,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
     /// <summary>Called on the member loop at every tick.</summary>
     public void Tick(RaftNode node)
     {
-        _publisher.Publish();
+        _publisher.PublishUnlessReady();
         FastForward();
         _patches.Tick();
         if (IsDue(ref _lastVersionCheck, s_versionInterval))

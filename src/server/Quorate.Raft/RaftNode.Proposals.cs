@@ -1,0 +1,111 @@
+using static Quorate.Raft.Verification.Invariant;
+
+namespace Quorate.Raft;
+
+/// <summary>Takes proposals: the leader appends them to its log, and a follower forwards them to the leader.</summary>
+public sealed partial class RaftNode
+{
+    /// <summary>Whether a proposal would be appended or forwarded to the leader, rather than dropped.</summary>
+    public bool TakesProposals => Role == RaftRole.Leader
+        ? _transferee == 0 && _progress.ContainsKey(Id) && !IsLeaving
+        : _leader != 0;
+
+    /// <summary>
+    /// Proposes one entry. Throws <see cref="ProposalDroppedException"/> if this member can neither append nor forward it.
+    /// </summary>
+    public void Propose(ReadOnlyMemory<byte> data) => Propose([new Entry(0, 0, EntryType.Normal, data)]);
+
+    /// <summary>
+    /// Proposes several entries at once; only their type and data are used. Throws <see cref="ProposalDroppedException"/> if this
+    /// member can neither append nor forward them.
+    /// </summary>
+    public void Propose(IReadOnlyList<Entry> entries)
+    {
+        if (!TryPropose(entries))
+        {
+            throw new ProposalDroppedException();
+        }
+    }
+
+    /// <summary>
+    /// Proposes several entries at once, with a single append to each member; only their type and data are used. Returns false if
+    /// this member can neither append nor forward them; they can then never be committed.
+    /// </summary>
+    public bool TryPropose(IReadOnlyList<Entry> entries) => TryPropose(entries, isBoundToTerm: false);
+
+    /// <param name="isBoundToTerm">True if the leader may append the entries only in the present term.</param>
+    internal bool TryPropose(IReadOnlyList<Entry> entries, bool isBoundToTerm)
+    {
+        Require(entries.Count > 0, $"{Id:x} stepped empty MsgProp");
+        return TryPropose(
+            new Message { Type = MessageType.Prop, From = Id, Term = isBoundToTerm ? _term : 0, Entries = entries });
+    }
+
+    public void ProposeConfChange(ConfChange change) =>
+        Propose([new Entry(0, 0, EntryType.ConfChange, RaftWire.Encode(change))]);
+
+    public void ProposeConfChange(ConfChangeV2 change) =>
+        Propose([new Entry(0, 0, EntryType.ConfChangeV2, RaftWire.Encode(change))]);
+
+    private bool TryPropose(Message message)
+    {
+        switch (Role)
+        {
+            case RaftRole.Leader:
+                return HandleProposal(message);
+            case RaftRole.Follower when _leader != 0 && !_options.DisableProposalForwarding:
+                Send(new Message
+                {
+                    Type = MessageType.Prop,
+                    To = _leader,
+                    From = message.From,
+                    Term = message.Term,
+                    Entries = message.Entries,
+                });
+                return true;
+            default:
+                return false;
+        }
+    }
+
+    private bool HandleProposal(Message message)
+    {
+        if (!TakesProposals)
+        {
+            return false;
+        }
+
+        ulong size = 0;
+        foreach (Entry entry in message.Entries)
+        {
+            size += (ulong)entry.Data.Length;
+        }
+
+        if (_options.MaxUncommittedSize > 0 && _uncommittedSize > 0 && size > 0
+            && _uncommittedSize + size > _options.MaxUncommittedSize)
+        {
+            return false;
+        }
+
+        _uncommittedSize += size;
+        foreach (Entry proposed in message.Entries)
+        {
+            Entry entry = proposed.Type == EntryType.Normal || MayProposeConfChange(proposed)
+                ? proposed
+                : new Entry(0, 0, EntryType.Normal, default);
+            _log.Append(entry with { Term = _term, Index = _log.LastIndex + 1 });
+            if (entry.Type == EntryType.ConfChange && IsPlanted(Bug.ChangeCountsAtAppend))
+            {
+                ApplyConfChange(RaftWire.DecodeConfChange(entry.Data).ToV2());
+            }
+        }
+
+        if (IsPlanted(Bug.OwnCopyCountsAtOnce))
+        {
+            MaybeCommit();
+        }
+
+        BroadcastAppend();
+        return true;
+    }
+}
