@@ -68,7 +68,7 @@ internal sealed class ModelCluster : ICallTransport
         }
     }
 
-    /// <summary>Runs a call for at most a virtual minute. Returns null if it has not ended by then, and cancels it.</summary>
+    /// <summary>Runs a call in virtual time. If it has not ended after a minute, cancels it and returns null.</summary>
     /// <param name="meanwhile">Called ten times per virtual second while the call runs. Returning false cancels the call.</param>
     public T? Run<T>(Func<CancellationToken, Task<T>> call, Func<bool>? meanwhile = null)
         where T : class

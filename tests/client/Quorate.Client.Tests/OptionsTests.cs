@@ -26,7 +26,7 @@ public sealed class OptionsTests
         Assert.Equal(["http://127.0.0.1:2379"], usual.Options.Endpoints);
     }
 
-    /// <summary>An empty list of endpoints is rejected.</summary>
+    /// <summary>Also checks that an empty list of endpoints is rejected.</summary>
     [Fact]
     public async Task A_client_uses_the_default_endpoint_if_the_Endpoints_option_is_not_set()
     {

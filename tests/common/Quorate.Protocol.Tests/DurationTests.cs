@@ -32,5 +32,5 @@ public sealed class DurationTests
     [InlineData("2562048h")]
     [InlineData("2562047h1h")]
     [InlineData("-99999999999999h")]
-    public void A_malformed_or_too_long_duration_is_rejected(string text) => Assert.False(Durations.TryParse(text, out _));
+    public void A_malformed_or_overflowing_duration_is_rejected(string text) => Assert.False(Durations.TryParse(text, out _));
 }

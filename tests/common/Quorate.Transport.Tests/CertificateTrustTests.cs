@@ -15,7 +15,7 @@ public sealed class CertificateTrustTests : IDisposable
 
     public void Dispose() => _key.Dispose();
 
-    /// <summary>The certificate in the trust list is itself accepted in every case.</summary>
+    /// <summary>Also checks that a certificate in the trust list passes validation itself, even if it is not a CA.</summary>
     [Theory]
     [InlineData(true, X509KeyUsageFlags.None, true)]
     [InlineData(true, X509KeyUsageFlags.KeyCertSign, true)]

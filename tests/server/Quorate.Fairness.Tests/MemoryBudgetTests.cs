@@ -23,7 +23,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task The_caller_with_the_most_memory_loses_its_longest_idle_reservation_when_memory_runs_out()
+    public async Task A_full_memory_budget_evicts_the_least_recently_used_reservation_of_the_caller_with_the_most_memory()
     {
         var evicted = new TaskCompletionSource();
         Reservation active = Hold("large", 45), idle = Hold("large", 45, evicted.SetResult);
@@ -37,7 +37,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void Small_memory_reservations_are_evicted_for_a_larger_one_only_after_they_become_idle()
+    public void A_large_request_for_memory_evicts_smaller_reservations_only_if_they_are_idle()
     {
         Reservation[] small = [.. Enumerable.Range(0, 10).Select(number => Hold($"small{number}", 10))];
         Reservation large = _accounts.Of("large").Reserve(() => { });
@@ -73,7 +73,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void TryAddSpare_fills_at_most_half_of_the_memory_budget()
+    public void Optional_memory_for_caches_is_refused_if_it_would_fill_more_than_half_of_the_memory_budget()
     {
         Reservation cache = Hold("a", 40);
 
@@ -81,7 +81,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task A_wait_for_the_memory_budget_ends_after_a_release_of_memory_or_a_short_timeout()
+    public async Task Waiting_for_free_memory_ends_when_memory_is_released_or_after_a_short_timeout()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         Reservation held = Hold("a", 90);

@@ -44,7 +44,10 @@ public sealed class RangeTests
             result.ToResponse().Kvs.Select(pair => pair.Key == pair.Value ? pair.Key.ToStringUtf8() : "wrong"));
     }
 
-    /// <summary>The count of the previous page is cached for this purpose.</summary>
+    /// <summary>
+    /// Each page of a paginated range request reports the number of remaining keys. That number is cached, so that the keys need
+    /// not be counted again for the next page.
+    /// </summary>
     [Fact]
     public void The_key_count_for_the_next_page_of_a_range_is_derived_from_the_previous_page()
     {

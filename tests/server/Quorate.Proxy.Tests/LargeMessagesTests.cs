@@ -13,7 +13,8 @@ using Quorate.Proxy.Api;
 namespace Quorate.Proxy.Tests;
 
 /// <summary>
-/// Large responses from members must not use the shared array pool, because the memory budget does not cover that pool.
+/// The proxy must not read a member's large response into an array from ArrayPool.Shared, because pooled arrays do not count
+/// towards the proxy's memory limit.
 /// </summary>
 public sealed class LargeMessagesTests
 {

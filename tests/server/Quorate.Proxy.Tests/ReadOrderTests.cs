@@ -42,7 +42,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_proxy_stops_using_a_cached_response_after_it_returns_a_newer_revision_for_any_key()
+    public async Task The_proxy_does_not_serve_a_cached_response_that_is_older_than_a_revision_it_has_already_returned()
     {
         KvProxy proxy = Start(isOrdered: true, 5, 9, 9);
         var revisions = new List<long>();
@@ -57,7 +57,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_proxy_retries_a_transaction_with_a_stale_response_only_if_the_transaction_is_read_only()
+    public async Task The_proxy_retries_only_read_only_transactions_when_a_response_has_a_stale_revision()
     {
         KvProxy proxy = Start(isOrdered: true, 9, 5, 9, 4);
         var reading = new TxnRequest { Success = { new RequestOp { RequestRange = Read("a") } } };
@@ -69,7 +69,7 @@ public sealed class ReadOrderTests : IAsyncLifetime
         Assert.Equal(4, (await proxy.Txn(writing, new PlainCall())).Header.Revision);
     }
 
-    /// <summary>With serializable ordering, a revision is stale if an earlier read returned a newer one.</summary>
+    /// <summary>With --experimental-serializable-ordering, a revision is stale if an earlier read returned a newer one.</summary>
     [Fact]
     public async Task The_proxy_fails_a_read_if_every_retry_returns_a_stale_revision()
     {

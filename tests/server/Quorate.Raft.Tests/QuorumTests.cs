@@ -2,7 +2,10 @@ using Quorate.Raft.Quorum;
 
 namespace Quorate.Raft.Tests;
 
-/// <summary>Tests quorums for commit indexes and votes (spec 08 §19.1 and §19.2, Q01 to Q27, V01 to V22).</summary>
+/// <summary>
+/// Tests how a quorum determines the commit index and the result of an election. These are the test cases Q01 to Q27 and V01 to
+/// V22 in spec 08 §19.1 and §19.2.
+/// </summary>
 public sealed class QuorumTests
 {
     [Theory]

@@ -1,9 +1,9 @@
 namespace Quorate.Simulation.Histories;
 
 /// <summary>
-/// Checks that the operations of clients are linearizable (Herlihy and Wing 1990), by ordering them by the revisions in their
-/// responses. That order is a linearization if every response agrees with the store's history at its revision, and if an
-/// operation A always comes before an operation B when A completed before B started.
+/// Checks that the operations of clients are linearizable (Herlihy and Wing 1990). The operations are sorted by the revisions in
+/// their responses, and two conditions are checked. Every response must agree with the key-value store's content at its revision.
+/// An operation that completed before another one started must come first.
 /// </summary>
 public static class HistoryChecker
 {

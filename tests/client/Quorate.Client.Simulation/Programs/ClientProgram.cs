@@ -2,7 +2,7 @@ using Quorate.Client.Simulation.Core;
 
 namespace Quorate.Client.Simulation.Programs;
 
-/// <summary>A program that uses the client library as an application does, and checks the results of its calls.</summary>
+/// <summary>A simulated application that calls the EtcdClient library and checks the results of its calls.</summary>
 internal abstract class ClientProgram
 {
     protected ClientProgram(Scene scene, string name)

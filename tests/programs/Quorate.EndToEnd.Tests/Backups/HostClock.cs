@@ -14,7 +14,9 @@ internal sealed class HostClock : TimeProvider
     private long _offset;
     private long _lastDue;
 
-    /// <summary>The simulated time without the error of the host's clock, in Unix milliseconds.</summary>
+    /// <summary>
+    /// The true simulated time in Unix milliseconds. Setting the host's clock forward or back does not change it.
+    /// </summary>
     public long Now => _true.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>How many milliseconds the host's clock is ahead of the true time.</summary>

@@ -34,7 +34,9 @@ public sealed class SystemAuthoritiesTests : IAsyncLifetime
         Directory.Delete(_directory, recursive: true);
     }
 
-    /// <summary>Child processes of etcdctl must still inherit SSL_CERT_FILE.</summary>
+    /// <summary>
+    /// Also checks that a command run by "etcdctl lock" inherits the variable SSL_CERT_FILE, which names the system CA file.
+    /// </summary>
     [Fact]
     public async Task Etcdctl_does_not_open_the_system_CA_file_if_cacert_is_given()
     {

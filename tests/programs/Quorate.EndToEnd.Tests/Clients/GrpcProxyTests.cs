@@ -9,7 +9,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>
-/// Tests "etcd grpc-proxy" with both etcdctl implementations, and compares it with Go etcd's proxy (spec 06 §19).
+/// Tests Quorate's "etcd grpc-proxy" with the etcdctl of Quorate and of Go etcd. Also compares the proxy with Go etcd's proxy
+/// (spec 06 §19).
 /// </summary>
 public sealed partial class GrpcProxyTests
 {
@@ -108,7 +109,7 @@ public sealed partial class GrpcProxyTests
     }
 
     /// <summary>
-    /// Also checks that the proxy adds its namespace prefix to every key, including the key of this registration.
+    /// Also checks that the proxy adds its --namespace prefix to every key, even to the key that holds the proxy's address.
     /// </summary>
     [Fact]
     public async Task The_proxy_registers_its_address_under_the_resolver_prefix()

@@ -5,7 +5,10 @@ using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Clients;
 
-/// <summary>Sends gRPC requests larger than the HTTP/2 window of 1 MiB. <see cref="ReverseProxyTests"/> covers JSON.</summary>
+/// <summary>
+/// Sends gRPC requests larger than the HTTP/2 flow-control window of 1 MiB. Large JSON requests are tested in
+/// <see cref="ReverseProxyTests"/>.
+/// </summary>
 [Long]
 public sealed class LargeRequestTests
 {

@@ -6,7 +6,9 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 [Interop]
 public sealed class MixedLimitTests
 {
-    /// <summary>Keys that are put through Go etcd members count towards the limit too.</summary>
+    /// <summary>
+    /// Go etcd members accept puts beyond the limit on the number of keys, but Quorate members count those keys too.
+    /// </summary>
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]

@@ -22,9 +22,9 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private readonly Queue<string> _recent = [];
 
     /// <summary>
-    /// Whether the test must wait for both members to apply an auth change before it sends the next request. This is needed with
-    /// old etcd patch releases, whose permission checks at apply time differ from Quorate's. To keep the members from diverging,
-    /// Quorate checks permissions before it proposes a request. For that check, it must have applied all earlier auth changes.
+    /// Whether the test must wait for both members to apply an auth change before it sends the next request. Old etcd patch
+    /// releases check permissions differently from Quorate when they apply an entry. In a cluster with such a release, Quorate
+    /// therefore checks permissions before it proposes a request. That check needs all earlier auth changes to be applied.
     /// </summary>
     private bool NeedsWaits => !rules.JudgesTransactions;
 
@@ -113,8 +113,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         {
             if (kind is nameof(AuthEnableRequest) or nameof(AuthDisableRequest))
             {
-                // Discard all auth tokens. etcd 3.4 rejects old tokens even after auth is disabled, so the test could not clear
-                // alarms. It must clear them, because etcd 3.4 skips permission checks while an alarm is active.
+                // Discard all auth tokens, or the test could not clear alarms: etcd 3.4 rejects old tokens even after auth is
+                // disabled. Alarms must be cleared, because etcd 3.4 skips permission checks while an alarm is active.
                 Array.ForEach(sides, each => each.LogOut());
             }
 
@@ -142,8 +142,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private static bool IsLogged(Step step) => !NotLogged().IsMatch(step.Request);
 
     /// <summary>
-    /// Whether a request may be sent only to the Quorate member, which rejects it before proposing it. Go etcd would propose the
-    /// request, and the members would diverge when they apply it. That happens even in a pure Go etcd cluster (spec 04 §7.6).
+    /// Whether a request must not be sent to the Go etcd member. Go etcd would propose it, and applying it would make the members
+    /// diverge, even in a pure Go etcd cluster (spec 04 §7.6). Quorate rejects such a request without proposing it.
     /// </summary>
     private bool IsForOurs(Step step) => step.IsForOurs
         || (!rules.KeepsLearners && Has(step, nameof(MemberUpdateRequest)))
@@ -288,8 +288,8 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     }
 
     /// <summary>
-    /// Reduces each record of the members bucket to the ID, peer URLs and learner flag. Up to etcd 3.5, the database lacks the
-    /// attributes that members publish at startup.
+    /// Reduces each record of the "members" bucket to the ID, peer URLs and learner flag. Names and client URLs are left out,
+    /// because etcd 3.5 and older do not update them in the database when a member starts.
     /// </summary>
     private Dictionary<string, string> Members(Dictionary<string, string> bucket) =>
         bucket.ToDictionary(pair => pair.Key, pair =>

@@ -22,7 +22,7 @@ public sealed class JoinUnderLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Four_members_that_start_at_once_join_a_cluster_of_one()
+    public async Task Four_members_can_join_a_single_member_cluster_at_the_same_time()
     {
         await FoundAsync("m1");
         await using var load = new WriteLoad([.. Members], writers: 2);

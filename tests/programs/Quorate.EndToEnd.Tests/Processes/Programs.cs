@@ -11,7 +11,9 @@ public static class Programs
 
     public static string Etcdutl => Ours("etcdutl");
 
-    /// <summary>Returns the path of a program of Go etcd. The version is "3.4", "3.5" or "next".</summary>
+    /// <summary>
+    /// Returns the path of a Go etcd executable. The version is "3.4", "3.5" or "next" (the newest patch release of 3.5).
+    /// </summary>
     public static string Go(string version, string name)
     {
         string? root = Environment.GetEnvironmentVariable("QUORATE_GO_ETCD");

@@ -8,10 +8,10 @@ using Quorate.Simulation.Histories;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
-/// Writers, readers, watchers and lock sessions use three members that are killed, paused, caught up by snapshots,
-/// compacted and defragmented. After each round of faults, the history is read revision by revision. This history must equal
-/// every watcher's events and be consistent with every response. The test runs one round, or repeats for QUORATE_STRESS_SECONDS.
-/// A round's number is its random seed.
+/// Runs writers, readers, watchers and lock sessions against three members. Meanwhile the members are killed, paused, caught up
+/// by snapshots, compacted and defragmented. After each round of faults, the test reads the keys at every revision. The result
+/// must agree with every watch event and every response. The test runs one round, or as many as fit into the time in the
+/// environment variable QUORATE_STRESS_SECONDS. A round's number is its random seed.
 /// </summary>
 [Long]
 public sealed class ClusterStressTests(ITestOutputHelper output)

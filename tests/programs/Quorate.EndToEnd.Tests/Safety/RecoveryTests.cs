@@ -22,7 +22,7 @@ public sealed class RecoveryTests : IAsyncDisposable
         Directory.Delete(_folder, recursive: true);
     }
 
-    /// <summary>The commands restart the surviving members and replace the lost member.</summary>
+    /// <summary>The commands that "etcdutl recover" prints restart the two surviving members and replace the third.</summary>
     [Fact]
     public async Task Recover_prints_commands_that_repair_the_cluster_if_a_majority_survives()
     {
@@ -35,7 +35,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recover_counts_a_wiped_member_as_lost_even_if_a_restart_recreated_its_data_directory()
+    public async Task Recover_does_not_count_a_member_that_restarted_on_an_empty_disk_towards_the_quorum()
     {
         ClusterMember[] members = await StartAsync(3);
         await _cluster!.HealthyAsync();
@@ -78,7 +78,8 @@ public sealed class RecoveryTests : IAsyncDisposable
     [InlineData(2, "No acknowledged write is lost")]
     public async Task Recover_does_not_assume_that_an_uncommitted_member_removal_took_effect(int count, string claim)
     {
-        // A long election timeout keeps the leader from stepping down before it receives the request.
+        // The test pauses all followers. A long election timeout keeps the leader from stepping down before it receives the
+        // MemberRemove request.
         await StartAsync(count, "--election-timeout=5000", "--strict-reconfig-check=false");
         ClusterMember leader = await _cluster!.LeaderAsync();
         ClusterMember[] others = [.. _cluster.Members.Where(member => member != leader)];
@@ -102,7 +103,7 @@ public sealed class RecoveryTests : IAsyncDisposable
         await PrintedCommands.AssertVotersAsync([leader.Host, .. others[1..].Select(member => member.Host)], "k", "kept");
     }
 
-    /// <summary>Data that is already in the database is kept too.</summary>
+    /// <summary>Also checks that the put in the corrupt WAL record survives, because the database already contains it.</summary>
     [Fact]
     public async Task Recover_keeps_the_WAL_entries_that_follow_a_corrupt_record()
     {
@@ -159,7 +160,9 @@ public sealed class RecoveryTests : IAsyncDisposable
         await PrintedCommands.AssertVotersAsync([.. members.Select(member => member.Host)], "k", "kept");
     }
 
-    /// <summary>Members that were restored from the same data count as one cluster.</summary>
+    /// <summary>
+    /// Also checks that "etcdutl recover" accepts members that were restored from different snapshot files with the same data.
+    /// </summary>
     [Fact]
     public async Task Recover_rejects_members_that_were_restored_from_different_data()
     {

@@ -60,7 +60,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_restore_uses_the_lease_TTL_of_the_requested_time_if_the_lease_id_was_reused()
+    public async Task A_point_in_time_restore_gives_a_reused_lease_id_the_TTL_that_it_had_at_that_time()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.GrantLeaseAsync(TimeSpan.FromHours(1), 7);
@@ -124,7 +124,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task A_restore_warns_if_the_backup_of_users_and_roles_is_older_than_the_last_saved_put()
+    public async Task A_restore_warns_if_users_and_roles_were_backed_up_less_recently_than_keys()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();

@@ -184,8 +184,9 @@ public sealed class TestNode
     {
         try
         {
-            // Try the configuration change on a copy first, and skip it if no voter would remain. Never skip a change that ends a
-            // joint configuration. Such a change fails only if the leader proposed it twice, and that bug must fail the test.
+            // Try the change on a copy of the Raft configuration, and skip the change if no voter would remain. Never skip a
+            // change that leaves a joint configuration: it fails only if the leader proposed it twice, which is a bug that the
+            // test must report.
             if (RefusesImpossibleChanges && !change.LeavesJoint)
             {
                 Configuration.From(Raft.ConfState).Apply(change);

@@ -3,10 +3,7 @@ using Quorate.Raft.Tests.Network;
 
 namespace Quorate.Raft.Tests.Properties;
 
-/// <summary>
-/// Checks Raft's safety invariants over a whole test run, including nodes that have crashed. The codes in parentheses, such as
-/// (N1), are the numbers of the invariants in spec 08 §20.4.
-/// </summary>
+/// <summary>Checks Raft's safety invariants (spec 08 §20.4) over a whole test run, including nodes that have crashed.</summary>
 internal sealed class Invariants
 {
     private readonly Dictionary<ulong, ulong> _leaders = [];
@@ -25,7 +22,8 @@ internal sealed class Invariants
     {
         if (_applied.TryGetValue(entry.Index, out var first))
         {
-            // Every node applies the same entry at an index (N5), and has the same configuration after that entry (N10).
+            // Every node applies the same entry at an index, and has the same configuration after that entry (invariants N5 and
+            // N10 in spec 08 §20.4).
             Assert.True(first.Hash == node.Hash, $"node {node.Id} applied another entry at {entry.Index}@{entry.Term}");
             Assert.True(first.Configuration.Equals(node.Raft.ConfState),
                 $"configurations differ at {entry.Index}: {first.Configuration} and {node.Raft.ConfState}");
@@ -39,7 +37,7 @@ internal sealed class Invariants
 
     public void Installed(TestNode node, Snapshot snapshot)
     {
-        // A snapshot has the state that results from applying the entries up to its index (N13).
+        // A snapshot has the state that results from applying the entries up to its index (invariant N13 in spec 08 §20.4).
         Assert.True(_applied.TryGetValue(snapshot.Metadata.Index, out var first), "a snapshot of what nobody applied");
         Assert.Equal(first.Hash, BinaryPrimitives.ReadUInt64LittleEndian(snapshot.Data.Span));
         Assert.Equal(first.Entry.Term, snapshot.Metadata.Term);
@@ -52,12 +50,13 @@ internal sealed class Invariants
     {
         Reads++;
         ulong floor = _readFloor[BitConverter.ToUInt64(read.Context.Span)];
-        // A read index is at least the highest index that was committed when the read began (N14).
+        // A read index is at least the highest index that was committed when the read began (invariant N14 in spec 08 §20.4).
         Assert.True(read.Index >= floor, $"a read that began at commit {floor} was answered with {read.Index}");
     }
 
     /// <summary>
-    /// Checks that a node sends a vote or an acknowledgement only after the state that it depends on is durable (N9).
+    /// Checks that a node persists its term, vote or log entries before it sends a message that depends on them (invariant N9 in
+    /// spec 08 §20.4).
     /// </summary>
     public void Sent(TestNode node, Message message)
     {
@@ -98,10 +97,15 @@ internal sealed class Invariants
         bool leads = raft.Role == RaftRole.Leader;
         if (_incarnations.GetValueOrDefault(node.Id) == raft && _before.TryGetValue(node.Id, out var before))
         {
-            Assert.True(raft.Term >= before.Term, "term falls"); // A node's term never decreases (N8).
-            Assert.True(log.Committed >= before.Commit, "commit falls"); // The commit index never decreases (N6).
+            // A node's term never decreases (invariant N8 in spec 08 §20.4).
+            Assert.True(raft.Term >= before.Term, "term falls");
+
+            // The commit index never decreases (invariant N6 in spec 08 §20.4).
+            Assert.True(log.Committed >= before.Commit, "commit falls");
+
+            // A leader only appends to its log (invariant N2 in spec 08 §20.4).
             Assert.True(!leads || !before.Leads || raft.Term != before.Term || log.LastIndex >= before.LastIndex,
-                "a leader's log shrinks"); // A leader only appends to its log (N2).
+                "a leader's log shrinks");
             if (before == (raft.Term, log.Committed, log.LastIndex, leads))
             {
                 return;
@@ -121,7 +125,9 @@ internal sealed class Invariants
         Committed = Math.Max(Committed, log.Committed);
     }
 
-    /// <summary>Checks that two logs with the same term at an index are identical up to that index (N3).</summary>
+    /// <summary>
+    /// Checks that two logs with the same term at an index are identical up to that index (invariant N3 in spec 08 §20.4).
+    /// </summary>
     private void CheckMatching(RaftLog log)
     {
         ulong? hash = log.CompactedIndex == 0 ? 0
@@ -145,11 +151,11 @@ internal sealed class Invariants
 
     private void CheckLeader(TestNode node, RaftNode raft, RaftLog log)
     {
-        // Each term has at most one leader (N1).
+        // Each term has at most one leader (invariant N1 in spec 08 §20.4).
         Assert.True(_leaders.TryAdd(raft.Term, node.Id) || _leaders[raft.Term] == node.Id,
             $"term {raft.Term} has two leaders: {_leaders[raft.Term]} and {node.Id}");
 
-        // A leader has all entries that were committed in earlier terms (N4).
+        // A leader has all entries that were committed in earlier terms (invariant N4 in spec 08 §20.4).
         for (ulong index = Math.Max(log.FirstIndex, 1); index <= Math.Min(_highestApplied, log.LastIndex); index++)
         {
             Entry applied = _applied[index].Entry;
@@ -162,8 +168,9 @@ internal sealed class Invariants
             $"leader of {raft.Term} lacks committed entries up to {_highestApplied}");
         foreach (MemberProgress progress in raft.Status().Progress.Values)
         {
+            // A follower's match index is below its next index (invariant N12 in spec 08 §20.4).
             Assert.True(progress.Match < progress.Next && progress.Match <= log.LastIndex,
-                "match and next are out of order"); // A follower's match index is below its next index (N12).
+                "match and next are out of order");
         }
     }
 }

@@ -4,8 +4,8 @@ using Quorate.Protocol;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// A leader that was paused while a new leader was elected must not renew or revoke leases. etcd has had a bug for each of these
-/// two cases (spec 08 §21, B-36 and B-37).
+/// A leader that was paused while a new leader was elected must not renew or revoke leases. etcd has had both bugs (listed as
+/// B-36 and B-37 in spec 08 §21).
 /// </summary>
 public sealed class DeposedLeaderTests
 {
@@ -96,7 +96,7 @@ public sealed class DeposedLeaderTests
     private void Propose(VirtualMember machine, InternalRaftRequest request) =>
         _cluster.Wait(machine.Running.ProposeAsync(request, CancellationToken.None).AsTask());
 
-    /// <summary>Pauses the leader until another member is elected, and returns the new leader.</summary>
+    /// <summary>Pauses the leader, waits until another member is elected, and returns that member.</summary>
     private VirtualMember Depose()
     {
         _old.MayRun = _ => false;

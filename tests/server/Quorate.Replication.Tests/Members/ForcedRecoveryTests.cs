@@ -16,7 +16,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Force_new_cluster_on_a_follower_keeps_an_acknowledged_write_beyond_its_commit_index()
+    public void Force_new_cluster_keeps_an_acknowledged_write_that_the_follower_did_not_know_was_committed()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.Single(machine => machine != leader);
@@ -69,7 +69,7 @@ public sealed class ForcedRecoveryTests
     }
 
     [Fact]
-    public void Each_use_of_force_new_cluster_creates_a_history_id_that_supersedes_the_old_id()
+    public void Each_use_of_force_new_cluster_marks_the_data_directory_as_a_distinct_successor_of_the_original_cluster()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.Machines.ForEach(machine => machine.Crash());
@@ -92,7 +92,7 @@ public sealed class ForcedRecoveryTests
     /// clusters that both accept writes cannot be merged.
     /// </summary>
     [Fact]
-    public void Old_members_stop_even_if_force_new_cluster_was_run_on_a_removed_member()
+    public void Members_of_the_original_cluster_stop_even_if_force_new_cluster_was_run_on_a_removed_member()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(1));

@@ -84,9 +84,8 @@ public sealed class ForeignEntriesTests
         cluster.Put(cluster[0], "a", "b");
     }
 
-    /// <summary>The old entries are those from before the restart.</summary>
     [Fact]
-    public void A_restarted_leader_sends_a_snapshot_instead_of_old_log_entries_to_a_new_member()
+    public void A_leader_sends_a_new_member_a_snapshot_instead_of_log_entries_from_before_the_leaders_restart()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster.Put(cluster[0], "key", "value");
@@ -116,7 +115,8 @@ public sealed class ForeignEntriesTests
     }
 
     /// <summary>
-    /// Crashes and restarts the member twice: once before and once after its applied entries are committed to the database.
+    /// Crashes and restarts the member twice. The first crash comes before the member has flushed its applied entries to the
+    /// database, and the second comes after that.
     /// </summary>
     private static void Restart(VirtualCluster cluster)
     {

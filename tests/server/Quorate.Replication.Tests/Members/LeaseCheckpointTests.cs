@@ -10,7 +10,7 @@ public sealed class LeaseCheckpointTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_lease_keeps_its_remaining_TTL_after_a_leader_change_unless_it_was_renewed(bool isRenewed)
+    public void A_leader_change_does_not_reset_the_remaining_TTL_of_a_checkpointed_lease(bool isRenewed)
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Adjust = options => options with { LeaseCheckpoint = true });

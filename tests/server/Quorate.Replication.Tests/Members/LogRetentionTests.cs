@@ -10,7 +10,7 @@ public sealed class LogRetentionTests
     [Theory]
     [InlineData(1, 1)]
     [InlineData(300_000, 0)]
-    public void The_leader_retains_log_entries_for_a_disconnected_member_only_if_the_database_is_large(
+    public void A_lagging_follower_gets_log_entries_instead_of_a_snapshot_if_the_database_is_large(
         int valueSize, int snapshots)
     {
         Start(maxEntryBytes: 2_000_000);

@@ -18,7 +18,7 @@ public sealed class MemberIdTests
         Assert.Equal(0x28c231230a164a17UL, MemberIds.OfMember(["http://127.0.0.1:21102", "http://127.0.0.1:21101"], "tok"));
 
     [Fact]
-    public void A_single_member_with_the_default_token_gets_the_same_ids_as_in_etcd()
+    public void A_single_member_with_the_default_cluster_token_gets_the_same_member_id_and_cluster_id_as_in_etcd()
     {
         ulong member = MemberIds.OfMember(["http://127.0.0.1:2380"], "etcd-cluster");
         Assert.Equal(0xb71f75320dc06a6cUL, member);

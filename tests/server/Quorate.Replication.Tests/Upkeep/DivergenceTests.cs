@@ -11,7 +11,7 @@ public sealed class DivergenceTests
 {
     private static readonly TimeSpan s_minute = TimeSpan.FromMinutes(1);
 
-    /// <summary>The reason that the member reports names the first diverged revision.</summary>
+    /// <summary>Also checks that the member's error message names the first revision at which the data differs.</summary>
     [Theory]
     [InlineData("ours", "theirs", 0)]
     [InlineData("ours", "theirs", 9)]
@@ -67,9 +67,9 @@ public sealed class DivergenceTests
         Assert.Equal((goAgrees, goAgrees ? 0 : 2), (ReasonOf(cluster[0]) is not null, cluster[0].Running.Warnings.Count));
     }
 
-    /// <summary>The member can detect this divergence after the next write.</summary>
+    /// <summary>The member detects the extra revision only after one more write.</summary>
     [Fact]
-    public void A_member_detects_that_it_has_an_extra_revision_in_an_etcd_3_4_cluster()
+    public void A_member_detects_that_it_has_one_revision_more_than_its_etcd_3_4_peers()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2", machine => machine.CompatVersion = new Version(3, 4));
         cluster.Plant(machine => machine.ImitatesGo ? null : "ours");
@@ -79,7 +79,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_divergence_report_gives_an_upper_bound_if_the_first_diverged_revision_was_compacted()
+    public void A_member_reports_an_upper_bound_for_the_first_diverged_revision_if_that_revision_was_compacted()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.PlantOtherValue();
@@ -276,7 +276,7 @@ public sealed class DivergenceTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void An_operator_can_make_a_diverged_member_serve_again(bool warns)
+    public void A_diverged_member_serves_again_if_the_divergence_check_is_set_to_warn_or_off(bool warns)
     {
         VirtualCluster cluster = Diverged();
         cluster[0].Stop();

@@ -8,8 +8,8 @@ using static Quorate.Server.Tests.Api.Calls;
 namespace Quorate.Server.Tests.Api;
 
 /// <summary>
-/// A rejected or cancelled call leaves no state behind, and a LeaseRevoke response has the revision at which its keys were
-/// deleted.
+/// Tests that a rejected or cancelled call leaves no state behind. Also tests that a LeaseRevoke response has the revision at
+/// which the lease's keys were deleted.
 /// </summary>
 public sealed class RefusedCallsTests : IAsyncLifetime
 {

@@ -11,7 +11,9 @@ using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>The Lease, Cluster, Maintenance, Health, Lock and Election services over real gRPC (spec 02 §11, 03).</summary>
+/// <summary>
+/// Tests the Lease, Cluster, Maintenance, Health, Lock and Election services over real gRPC (spec 02 §11 and spec 03).
+/// </summary>
 public sealed class ServiceTests : IAsyncLifetime
 {
     private TestServer _server = null!;

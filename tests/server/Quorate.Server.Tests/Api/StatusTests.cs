@@ -10,7 +10,7 @@ namespace Quorate.Server.Tests.Api;
 public sealed class StatusTests
 {
     [Fact]
-    public void Status_lists_a_peer_with_an_old_etcd_patch_release_under_notices_and_not_under_errors()
+    public void A_status_response_does_not_report_a_peer_with_an_old_etcd_patch_release_as_an_error()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster[1].ReportedVersion = "3.5.16";

@@ -71,9 +71,10 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_member_waits_for_DNS_to_resolve_its_join_urls_unless_it_has_saved_its_own_IP_address()
+    public async Task A_joining_member_waits_for_DNS_to_resolve_its_join_urls_only_if_no_earlier_start_saved_its_IP_address()
     {
-        // The first join URL has a host name that is too long to resolve. The second one stands for the member's own host.
+        // The member needs a join URL to find out which IP address to advertise. The host name of the first URL is too long to
+        // resolve. The second URL does not help, because it points to the member's own host.
         string gone = string.Join('.', Enumerable.Repeat(new string('a', 60), 5));
         EtcdOptions options = Parse($"--data-dir={_directory.FullName}", $"--join=http://{gone}:1,http://127.0.0.1:1");
         _directory.CreateSubdirectory("member");
@@ -111,7 +112,7 @@ public sealed class JoinTests : IDisposable
 
     /// <summary>Also checks that the member stays in the cluster when it restarts on another port.</summary>
     [Fact]
-    public async Task An_embedded_member_can_join_a_cluster_with_a_password_file()
+    public async Task An_embedded_member_authenticates_with_a_password_file_to_join_a_cluster()
     {
         await using EtcdServer first = await EtcdServer.StartAsync(Embedded("first"), _limit.Token);
         var login = new EtcdClientOptions { Endpoints = first.ClientUrls, User = "root", Password = "pw" };
@@ -186,7 +187,7 @@ public sealed class JoinTests : IDisposable
 
     /// <summary>The waiting member already passes /livez, and it keeps the same ports when it becomes ready.</summary>
     [Fact]
-    public async Task A_member_waiting_to_join_becomes_ready_only_after_cluster_init()
+    public async Task A_member_with_no_cluster_to_join_becomes_ready_only_after_a_request_to_create_a_new_cluster()
     {
         var place = Place.Find();
         string client = $"http://{place.Address}:{place.ClientPort}", metrics = $"http://{place.Address}:{place.PeerPort}";

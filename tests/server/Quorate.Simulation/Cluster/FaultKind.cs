@@ -48,7 +48,7 @@ public enum FaultKind
     ShrinkAndGrow,
 
     /// <summary>
-    /// A machine's disk, process or network stops responding, without an error, until the fault phase of the run ends.
+    /// A machine's disk, process or network stops responding, without an error, until the simulator stops injecting faults.
     /// </summary>
     Hang,
 

@@ -57,13 +57,15 @@ public sealed partial class SimulatedRun
                 _cluster.RunUntil(() => call.IsCompleted || machine.IsGone, TimeSpan.FromSeconds(20));
             }
 
-            // A member need not answer if it has just been removed by an earlier "member remove" request that was delayed.
+            // A delayed "member remove" request may have removed the member just now. In that case it need not answer.
             Truth.Expect(_cluster.Answered > before || machine.IsGone || !Members().Contains(machine),
                 $"after the faults machine {machine.Number} answers nobody");
         }
     }
 
-    /// <summary>Checks that all members have the same key history, membership, users, leases and alarms (N16).</summary>
+    /// <summary>
+    /// Checks that all members have the same key history, membership, users, leases and alarms (invariant N16 in spec 08 §20.4).
+    /// </summary>
     private void CheckStates()
     {
         Machine[] members = Members();
@@ -106,7 +108,10 @@ public sealed partial class SimulatedRun
         Truth.Expect(keys.Count == 0, keys.FirstOrDefault() ?? "");
     }
 
-    /// <summary>Checks that no lease expired while it was being renewed, and that every lease expires in the end (N18).</summary>
+    /// <summary>
+    /// Checks that no lease expired while it was being renewed, and that every lease expires in the end (invariant N18 in
+    /// spec 08 §20.4).
+    /// </summary>
     private void CheckLeases()
     {
         // The clients have stopped renewing, so all leases must expire.

@@ -70,9 +70,9 @@ public sealed class LimitServiceTests : IAsyncLifetime
         Assert.DoesNotContain("quorate_limit_", _server.Metrics.ToString());
     }
 
-    /// <summary>Values that were written before the limit was set count too.</summary>
+    /// <summary>Values that were written before the byte limit was set count towards it too.</summary>
     [Fact]
-    public void A_prefix_size_limit_counts_overwritten_values_until_they_are_compacted()
+    public void Overwritten_values_count_towards_the_byte_limit_of_a_key_prefix_until_they_are_compacted()
     {
         var put = new PutRequest { Key = Bytes("/a/k"), Value = Bytes(new string('v', 932)) };
         _server.Keys.Put(put);
@@ -86,7 +86,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
 
     /// <summary>Also checks that auth tokens stay valid when the same limits are set again.</summary>
     [Fact]
-    public void LimitSet_replaces_duplicate_entries_for_a_limit()
+    public void Setting_a_tenant_limit_removes_all_previously_stored_values_of_that_limit()
     {
         // A tenant limit is stored in the name of a role. Create two roles for the same limit, as if a change of that limit had
         // been interrupted.

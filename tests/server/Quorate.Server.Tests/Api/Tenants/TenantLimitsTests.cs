@@ -62,7 +62,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_cancelled_write_counts_towards_a_tenants_key_limit_as_long_as_it_may_still_be_applied()
+    public void A_cancelled_put_counts_towards_a_tenants_maximum_key_count_while_it_may_still_be_applied()
     {
         Set("keys=1:/a/");
         using var cancellation = new CancellationTokenSource();
@@ -79,7 +79,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_write_that_timed_out_counts_towards_a_tenants_key_limit_as_long_as_it_may_still_be_applied()
+    public void A_put_that_timed_out_counts_towards_a_tenants_maximum_key_count_while_it_may_still_be_applied()
     {
         Set("keys=1:/a/");
         _cluster.Loses = message => message.Type == Raft.MessageType.Prop;
@@ -92,7 +92,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_deleted_key_still_counts_towards_a_tenants_key_limit_while_a_put_of_that_key_is_pending()
+    public void A_deleted_key_counts_towards_a_tenants_maximum_key_count_while_a_put_of_that_key_is_pending()
     {
         Set("keys=2:/a/");
         Assert.True(Passes(Put("/a/1")));
@@ -107,7 +107,10 @@ public sealed class TenantLimitsTests
         Assert.Equal([true, false, true], [Passes(Put("/a/2")), Passes(Put("/a/3")), Passes(Put("/a/1"))]);
     }
 
-    /// <summary>The reused value counts even if the put that writes it is not applied yet.</summary>
+    /// <summary>
+    /// A put with ignore_value reuses the key's current value. Its size counts even if the earlier put that writes this value has
+    /// not been applied yet.
+    /// </summary>
     [Fact]
     public void A_put_with_ignore_value_counts_the_reused_value_towards_a_tenants_byte_limit()
     {
@@ -120,7 +123,8 @@ public sealed class TenantLimitsTests
     }
 
     /// <summary>
-    /// Puts in nested transactions count too. A transaction that only deletes keys passes even a limit of zero.
+    /// Puts in nested transactions count too. Also checks that a transaction that only deletes keys is accepted even if the
+    /// tenant's limits are zero.
     /// </summary>
     [Fact]
     public void A_tenant_limit_counts_only_the_transaction_branch_that_has_more_puts()
@@ -143,9 +147,9 @@ public sealed class TenantLimitsTests
         Assert.Null(VirtualCluster.Peek(_machine, "/a/1"));
     }
 
-    /// <summary>Also checks that an existing key can be overwritten when a limit is reached.</summary>
+    /// <summary>Also checks that an existing key can be overwritten when its prefix has reached the maximum key count.</summary>
     [Fact]
-    public void A_new_key_must_fit_the_key_limit_of_every_matching_prefix()
+    public void A_new_key_is_rejected_if_any_of_its_prefixes_has_reached_its_maximum_key_count()
     {
         Set("keys=3:/a", "keys=1:/a/b/", "keys=0:/a/b/c", "keys=0:/0");
         string[] keys = ["/a/b/c1", "/a/b/d", "/a/b/e", "/a/c", "/a", "/a/d", "/a/b/d", "/b", "/"];
@@ -153,7 +157,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void A_transaction_above_the_write_rate_limit_temporarily_blocks_later_writes_of_its_user()
+    public void A_users_writes_are_rejected_for_a_while_after_one_large_transaction_exceeds_the_write_rate_limit()
     {
         Set("writes-per-second=2:u");
         var large = new InternalRaftRequest { Txn = new TxnRequest(), Header = Put("").Header };
@@ -242,7 +246,8 @@ public sealed class TenantLimitsTests
     }
 
     /// <summary>
-    /// Waits for the scans that measure the usage of prefixes. They run on the thread pool, so virtual time is not advanced.
+    /// Scans the keys of each limited prefix to measure its usage. The scans run on the thread pool, so this method waits in real
+    /// time.
     /// </summary>
     private void Measure() => Assert.All(_limits.All, limit => Assert.True(limit.RefreshAsync().Wait(TimeSpan.FromMinutes(1))));
 
