@@ -34,7 +34,7 @@ public sealed class HistogramTests
             {
                 foreach (MetricPoint point in metric.GetMetricPoints())
                 {
-                    // Skip the points with tags: they come from client calls of other tests that run in parallel.
+                    // This test records durations without tags. Tagged data points come from other tests that run in parallel.
                     if (metric is { Name: "quorate.client.call.duration", Unit: "s" } && point.Tags.Count == 0)
                     {
                         foreach (HistogramBucket bucket in point.GetHistogramBuckets())

@@ -17,8 +17,8 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
         { 3, false, true, "remove 3, add 9, promote 9" },
         { 5, false, true, "remove 5, add 9, promote 9" },
 
-        // Go etcd members do not report when they last heard from a peer, so the client cannot be sure that the old member is
-        // dead. A cluster of five accepts a learner even with one member down, so the old member is removed last.
+        // The client cannot be sure that member 5 is dead, because Go etcd does not report when it last heard from a peer. So the
+        // client removes member 5 last. This works because a cluster of five accepts a learner even with one member down.
         { 5, false, false, "add 9, promote 9, remove 5" },
     };
 
@@ -92,9 +92,11 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
         Assert.Equal("remove 3, add 3, promote 3", Changes(cluster));
     }
 
-    /// <summary>The new member joins by itself, and running the replacement again promotes it.</summary>
+    /// <summary>
+    /// The new member then joins the cluster by itself. Calling ReplaceMemberAsync again promotes it to a voter.
+    /// </summary>
     [Fact]
-    public void A_replacement_only_removes_the_dead_member_if_no_new_peer_URLs_are_given()
+    public void A_replacement_without_new_peer_URLs_removes_the_dead_member_and_adds_none()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsRunning = false;
@@ -214,7 +216,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void The_initial_cluster_flag_lists_the_old_member_by_id_if_the_new_member_has_the_same_name()
+    public void The_generated_initial_cluster_flag_uses_the_old_members_id_to_avoid_a_duplicate_name()
     {
         Replace(new ModelCluster(1), "m1", NewHost);
 
@@ -238,7 +240,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void Adding_a_member_that_is_already_a_voter_but_is_down_fails()
+    public void AddAndPromoteMemberAsync_rejects_an_existing_voter_that_is_down()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsRunning = false;
@@ -251,7 +253,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void An_interrupted_replacement_finishes_if_the_new_member_has_joined_under_the_same_name()
+    public void A_resumed_member_replacement_finds_the_already_joined_new_member_by_its_name()
     {
         var cluster = new ModelCluster(4);
 
@@ -260,7 +262,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_follower_with_a_stalled_disk_counts_as_down_only_if_the_leaders_disk_is_working()
+    public void The_health_report_counts_a_follower_with_a_stalled_disk_as_down_unless_the_leader_stalls_too()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsStalled = true;
@@ -306,7 +308,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void WaitForMemberAsync_keeps_waiting_while_the_cluster_needs_the_new_member_for_a_quorum()
+    public void WaitForMemberAsync_keeps_waiting_for_a_new_member_while_the_cluster_has_no_quorum()
     {
         var cluster = new ModelCluster(1);
         using EtcdClient client = cluster.Connect(1);

@@ -48,7 +48,7 @@ public sealed class RestoreTests : MemberTests
     /// The restored cluster has a higher revision than the original, so the revision alone does not reveal the restore.
     /// </summary>
     [Fact]
-    public async Task A_watch_fails_with_a_compaction_error_when_a_restore_brings_back_an_older_value()
+    public async Task A_watch_fails_with_a_compaction_error_when_a_restore_reverts_the_watched_key()
     {
         await PutAsync(Etcd, "k", Writes);
         await using var relay = new Relay(Server.Endpoint);

@@ -159,7 +159,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task A_watch_keeps_connecting_beyond_the_call_timeout_if_WaitsForMember_is_set()
+    public async Task A_watch_retries_connecting_beyond_the_call_timeout_if_WaitsForMember_is_set()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);
@@ -255,8 +255,8 @@ public sealed class WatchTests
     }
 
     /// <summary>
-    /// gRPC throws one of the exception types below if the member stops while the client sends. The client must treat each as a
-    /// failed call, so that it fails over to another member.
+    /// gRPC throws one of the exception types below if the member stops while the client is sending a request. The client must
+    /// convert each into an RpcException, which triggers the failover to another member.
     /// </summary>
     [Theory]
     [InlineData(typeof(HttpRequestException))]

@@ -56,7 +56,7 @@ public sealed class ElectedWorkerTests
         Assert.Equal(worker.Leadership.Revision, (await etcd.Client.GetLeaderAsync("jobs"))?.CreateRevision);
     }
 
-    /// <summary>The host campaigns again even though its old worker ignores the request to stop.</summary>
+    /// <summary>The worker ignores the request to stop. Its .NET host must still campaign again and start a new worker.</summary>
     [Fact]
     public async Task The_writes_of_a_worker_are_rejected_after_it_loses_leadership()
     {

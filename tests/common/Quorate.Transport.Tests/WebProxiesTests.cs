@@ -36,9 +36,9 @@ public sealed class WebProxiesTests
     public void Loopback_hosts_and_hosts_in_NO_PROXY_bypass_the_proxy(string direct, string host, bool isDirect) =>
         Assert.Equal(isDirect, new WebProxies(Proxy, direct).For(host, 2379) is null);
 
-    /// <summary>The reported proxy URL must not contain the password.</summary>
+    /// <summary>The proxy URL that the callback receives must not contain the proxy's password.</summary>
     [Fact]
-    public void The_use_of_a_proxy_is_reported_once_per_target_host()
+    public void The_callback_that_reports_proxy_use_is_called_once_per_target_host()
     {
         List<string> reports = [];
         var proxies = new WebProxies("proxy.example:3128", "", (proxy, target) => reports.Add($"{proxy} {target}"));

@@ -33,7 +33,7 @@ public sealed class RangePermissionsTests
     }
 
     [Fact]
-    public void Adjacent_ranges_of_different_roles_are_merged()
+    public void Permissions_of_different_roles_on_adjacent_key_ranges_are_merged()
     {
         var permissions = Of(Grant(Read, "c", "e"), Grant(Read, "a", "c"));
         Assert.True(permissions.MayRead(Range("a", "e")));

@@ -49,8 +49,8 @@ public sealed class CatchUpTests : IDisposable
         Watch(near, "k", 6_000);
         Assert.True(near.TryRead()!.Created && far.TryRead()!.Created);
 
-        // Both watchers replay past events in batches of 1000 revisions, whichever stream is read. "near" lags less and has
-        // priority: while it gets all of its six batches, "far" gets only one.
+        // Reading either stream lets both watchers catch up, in batches of 1000 revisions. The watcher "near" lags less, so it
+        // has priority: it gets all of its six batches while "far" gets only one.
         Assert.Equal(Enumerable.Range(6_000, 6_002).Select(revision => (long)revision), Revisions(Read(near)));
         Assert.Equal(Enumerable.Range(2, 1000).Select(revision => (long)revision), Revisions([far.TryRead()!]));
         Assert.Equal(Enumerable.Range(1_002, 11_000).Select(revision => (long)revision), Revisions(Read(far)));
@@ -75,7 +75,7 @@ public sealed class CatchUpTests : IDisposable
     }
 
     [Fact]
-    public void The_prev_kvs_of_watch_events_are_loaded_in_size_limited_batches_of_whole_revisions()
+    public void Loading_prev_kvs_for_watch_events_stops_at_a_size_limit_but_never_within_a_revision()
     {
         foreach (string value in (string[])["one", "two", "three"])
         {

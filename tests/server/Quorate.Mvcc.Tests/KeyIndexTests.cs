@@ -111,7 +111,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public void Searching_the_key_index_works_when_the_first_keys_of_its_blocks_total_more_than_2_GiB()
+    public void Searching_the_key_index_works_with_more_than_2_GiB_of_keys()
     {
         static PackedRun RunOf(byte letter)
         {
@@ -120,8 +120,8 @@ public sealed class KeyIndexTests
             return builder.Build()[0];
         }
 
-        // A PackedRun is a block of sorted keys. Each block here has one key of 1 MiB. Reuse a block 2,100 times, so that keys
-        // exceed 2 GiB in total without using that much memory.
+        // The key index consists of blocks of sorted keys (PackedRun). Each block here has one key of 1 MiB. Adding the same
+        // block 2,100 times makes the keys exceed 2 GiB in total without using that much memory.
         PackedRun last = RunOf(2);
         var keys = new PackedKeys([.. Enumerable.Repeat(RunOf(1), 2100), last]);
         Assert.Equal(2100, keys.CountBelow(last.Keys[0]));

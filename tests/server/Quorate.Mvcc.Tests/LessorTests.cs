@@ -25,7 +25,7 @@ public sealed class LessorTests
         Assert.Equal([inFirstSecond, Math.Min(count - inFirstSecond, Spread), Math.Max(count - (2 * Spread), 0)], expired);
     }
 
-    /// <summary>The renewed lease also moves to the end of the lease list.</summary>
+    /// <summary>The renewed lease also moves to the end of Lessor.List, which sorts leases by their remaining time.</summary>
     [Fact]
     public void Renewing_a_lease_postpones_its_expiry()
     {

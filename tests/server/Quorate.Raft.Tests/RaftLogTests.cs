@@ -1,8 +1,8 @@
 namespace Quorate.Raft.Tests;
 
 /// <summary>
-/// Tests the in-memory log, and how completed disk writes advance its durable index (spec 08 §19.5 and §8.9). The scenarios are
-/// L01 to L03, L09, L19 to L28, L36 and L37.
+/// Tests the in-memory Raft log, including how it tracks which entries are on disk (spec 08 §8.9). Covers the test scenarios L01
+/// to L03, L09, L19 to L28, L36 and L37 of spec 08 §19.5.
 /// </summary>
 public sealed class RaftLogTests
 {
@@ -83,9 +83,9 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_late_disk_write_does_not_mark_an_overwritten_entry_as_durable()
+    public void Completing_the_disk_write_of_an_overwritten_entry_does_not_mark_its_replacement_as_durable()
     {
-        // While entry 2 of term 1 is being written, it is overwritten in term 2 and again in term 3 (scenario D05).
+        // Scenario D05 of spec 08: while entry 2 of term 1 is being written to disk, the leaders of terms 2 and 3 overwrite it.
         RaftLog log = Log("1");
         log.Append(new Entry(1, 2, EntryType.Normal, default));
         ulong first = log.DequeueUnsent().AppendId;

@@ -2,8 +2,8 @@ namespace Quorate.Simulation.Disks;
 
 /// <summary>
 /// A simulated disk that survives crashes of its machine. Syncing a file makes its contents durable, and syncing a directory
-/// makes its file names durable. The seed decides which unsynced changes a crash loses. As on Linux, a process crash syncs
-/// nothing, and after a failed sync, later syncs do not write the affected data. Not thread-safe.
+/// makes its file names durable. The random seed decides which unsynced changes a crash loses. As on Linux, a process crash syncs
+/// nothing. Also as on Linux, data that one sync failed to write is not written by later syncs. Not thread-safe.
 /// </summary>
 public sealed class SimulatedDisk(int seed)
 {
@@ -32,8 +32,8 @@ public sealed class SimulatedDisk(int seed)
     public bool LiesAboutSync { get; set; }
 
     /// <summary>
-    /// Whether the disk behaves like Windows: a mapping cannot extend beyond its file, and a mapped file cannot be truncated,
-    /// replaced or deleted.
+    /// Whether the disk behaves like Windows: a memory mapping cannot extend beyond the end of its file, and a memory-mapped file
+    /// cannot be truncated, replaced or deleted.
     /// </summary>
     public bool IsLikeWindows { get; set; }
 
@@ -174,7 +174,7 @@ public sealed class SimulatedDisk(int seed)
     }
 
     /// <summary>
-    /// Counts a file system call, and makes it fail if its number was passed to <see cref="FailCall"/>. Returns true if the
+    /// Counts a file system call, and makes it fail if <see cref="FailCall"/> has scheduled a failure for it. Returns true if the
     /// caller must simulate a partial write.
     /// </summary>
     internal bool Call(string operation, params ReadOnlySpan<CallFailure> possible)

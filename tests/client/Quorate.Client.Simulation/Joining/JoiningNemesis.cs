@@ -85,8 +85,8 @@ internal sealed class JoiningNemesis
 
     private void OnStep(Machine caller, Machine callee, string request)
     {
-        // Inject faults more often at membership changes than at other calls, because changes are rare and most likely to reveal
-        // bugs.
+        // Inject a fault more often at a request that changes the membership than at a read request. Membership changes are rare,
+        // and most likely to reveal bugs.
         if (!World.HasFaults || !_site.Faults.Contains(JoiningFault.CrashAtStep)
             || !_random.Chance(request is "list" or "describe" ? 0.005 : 0.1))
         {
@@ -102,7 +102,8 @@ internal sealed class JoiningNemesis
         }
         else
         {
-            // Inject the fault within 1.5 s, while the member is starting or receiving its first log entries.
+            // Delay the fault by up to 1.5 s, so that it can hit a joining member that is starting or receiving its first log
+            // entries.
             World.Scheduler.After(_random.Seconds(0, _random.Pick(0.02, 0.3, 1.5)), () => Inject(fault, victim));
         }
     }
@@ -175,8 +176,8 @@ internal sealed class JoiningNemesis
             return false;
         }
 
-        // Of the hosts listed in --join, only this one still has its data. The operator must stop sending "cluster init" before
-        // this host loses its data too. After that loss, the command would create a second cluster.
+        // Check whether this is the last initial member that still has its data. If it loses the data too, "cluster init" would
+        // create a second cluster. So allow the loss only once the operator has stopped sending that command.
         if (machine.Id is not null && !_site.Founders.Any(other => other != machine && other is { IsGone: false, Id: not null }))
         {
             _site.MayFound &= _site.OpenFoundings > 0 || _rules.View is null;

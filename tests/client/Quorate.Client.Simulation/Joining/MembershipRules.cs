@@ -49,8 +49,8 @@ internal sealed class MembershipRules
     private World World => _site.World;
 
     /// <summary>
-    /// Like <see cref="IsQuorumLost"/>, but takes the voters from the Raft configuration of the surviving member with the longest
-    /// log. That configuration can be out of date if the only member that knew of the last commit has lost its data.
+    /// Whether the surviving members believe that the quorum is lost. Unlike <see cref="IsQuorumLost"/>, this uses the voter list
+    /// of the survivor with the longest Raft log. That list can be out of date if only a lost member knew of the last commit.
     /// </summary>
     public bool IsQuorumLostForSurvivors => _site.Hosts.Select(host => host.Core).OfType<RaftNode>()
         .Where(core => Voters.Contains(core.Id) && !_lost.Contains(core.Id))
@@ -76,8 +76,8 @@ internal sealed class MembershipRules
     }
 
     /// <summary>
-    /// Allows the given member to be removed from the cluster while the condition is true. Otherwise, the simulation fails if a
-    /// voter that still has its data is removed.
+    /// By default, the simulation fails if a voter that still has its data is removed from the cluster. This method allows the
+    /// removal of the given member while the condition is true.
     /// </summary>
     public void AllowRemoval(ulong id, Func<bool> condition) => _mayBeRemoved[id] = condition;
 

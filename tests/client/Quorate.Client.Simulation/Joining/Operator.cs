@@ -92,8 +92,8 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
         Machine machine = _random.Pick(site.Founders);
         if (site.MayFound && machine is { IsUp: true, Joiner: { } joiner })
         {
-            // The request to create the cluster counts as pending until the member has answered or crashed. The loop below sleeps
-            // at least once, which gives the member time to write its first files.
+            // The "cluster init" request counts as pending until the member has answered or crashed. The loop below sleeps at
+            // least once, which gives the member time to initialize its data directory.
             int incarnation = machine.Incarnation;
             site.OpenFoundings++;
             Task request = joiner.FoundAsync(joiner.Describe().Run, site.UsesCommonUrl ? site.Hosts.Count : 0);

@@ -3,8 +3,8 @@ using Quorate.Client.Simulation.Core;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// A client program that uses an EtcdCache. It checks that each CacheView matches the cluster's state at the view's revision, and
-/// that no view is older than the cache's API guarantees.
+/// A simulated application that reads from an EtcdCache. It checks that each snapshot of the cache (CacheView) matches the
+/// cluster's keys at the same revision. It also checks that EtcdCache.LatestAsync never returns stale data.
 /// </summary>
 internal sealed class CacheUser(Scene scene, string name) : ClientProgram(scene, name)
 {
@@ -38,8 +38,8 @@ internal sealed class CacheUser(Scene scene, string name) : ClientProgram(scene,
         CacheView view;
         if (!isAfterFaults && Random.Chance(0.3))
         {
-            // Waiting for the cache to reach the revision of this put needs a time limit. If the cluster is restored from a
-            // backup, it may never reach that revision again.
+            // Put a key, and wait until the cache has reached the revision of the put. The wait needs a timeout, because a
+            // cluster that is restored from a backup may never reach that revision again.
             revision = await Client.PutAsync(Writer.AnyKey(Random), $"{Name}-{++_values}", 0, stop);
             history = Scene.Etcd.Histories.Count - 1;
             using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(20), World.Clock);

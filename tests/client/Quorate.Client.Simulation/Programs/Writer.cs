@@ -4,8 +4,8 @@ using Quorate.Client.Simulation.Core;
 namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
-/// A client program that writes the keys observed by watchers, caches and configuration providers. It writes once more after the
-/// faults have ended.
+/// A simulated application that writes keys for the watchers, caches and configuration providers to observe. It checks that a
+/// write succeeds after fault injection has ended.
 /// </summary>
 internal sealed class Writer(Scene scene) : ClientProgram(scene, "writer")
 {

@@ -31,8 +31,8 @@ internal sealed class BackupInProcess : RunReport, IAsyncDisposable
     public long Rounds => Volatile.Read(ref _rounds);
 
     /// <summary>
-    /// Whether the backup is idle and caught up: its main loop has run more than <paramref name="round"/> times, it has received
-    /// the given revision, and it is not taking a snapshot.
+    /// Whether the backup process has received all changes up to the given revision and is not taking a snapshot. Its main loop
+    /// must also have run more than <paramref name="round"/> times.
     /// </summary>
     public bool IsDone(long round, long revision) =>
         Rounds > round && Volatile.Read(ref _received) >= revision && !_takesSnapshot;

@@ -51,7 +51,8 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
     public sealed record Restored(ClusterState State, RestorePlan Plan, BackupRestore.Result Result, string Identity)
     {
         /// <summary>
-        /// The point in the backup that was restored. Null if the restore repeated an earlier restore by using the --point flag.
+        /// The point in the backup's history that was restored. Null if the restore was given a --point token instead of a
+        /// request for a time or revision.
         /// </summary>
         public RestorePoint? Point { get; init; }
 

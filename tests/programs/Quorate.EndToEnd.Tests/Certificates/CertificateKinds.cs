@@ -18,7 +18,7 @@ public sealed class CertificateKinds
     private readonly List<CertificateKind> _all = [];
 
     /// <param name="issuerUrl">
-    /// The download URL of the intermediate CA, as embedded in a certificate. No program under test may fetch this URL.
+    /// The URL that one test certificate gives for downloading its intermediate CA. The programs under test must not fetch it.
     /// </param>
     public CertificateKinds(IPAddress address, string issuerUrl)
     {

@@ -106,7 +106,7 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
     });
 
     [Fact]
-    public Task Five_thousand_slow_response_streams_do_not_disrupt_puts() =>
+    public Task A_client_that_reads_5000_responses_slowly_does_not_disrupt_puts() =>
         RunDuringPutsAsync("5,000 slow streams", async cancellation =>
     {
         using var client = new RawClient(running.Cluster.Members[running.Leader], window: 1);

@@ -23,8 +23,8 @@ internal sealed class State
     public HashSet<long> Recreations { get; } = [];
 
     /// <summary>
-    /// Whether Quorate and Go etcd could disagree on the permission check if the next request had an empty key range. etcd 3.7
-    /// checks empty ranges differently from earlier versions (spec 03 §6.6). Always false if both are members of one cluster,
+    /// Whether the next request must avoid an empty key range. Quorate follows etcd 3.7, which checks permissions on empty ranges
+    /// differently from older Go etcd (spec 03 §6.6). Always false if the two compared servers are members of one cluster,
     /// because they then follow the same cluster version.
     /// </summary>
     public bool DisagreesOnEmptyRanges { get; set; }

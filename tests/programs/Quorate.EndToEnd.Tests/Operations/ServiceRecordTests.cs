@@ -53,7 +53,7 @@ public sealed class ServiceRecordTests
                     () => member.Output);
             }
 
-            // No member listens on the default endpoint in this namespace, so etcdctl must use the SRV records.
+            // No member listens on etcdctl's default endpoint in this network namespace, so etcdctl must use the SRV records.
             string[] trust = scheme == "https" ? [$"--cacert={authority.CaFile}", $"--cert={FileOf("m1")}.crt",
                 $"--key={FileOf("m1")}.key"] : [];
             string list = await Command.OutputAsync("ip",

@@ -9,7 +9,8 @@ public sealed record Host(string Address, string? NetworkNamespace)
     public string Scheme { get; init; } = "http";
 
     /// <summary>
-    /// If set, the peer URL names a Unix socket in the working directory, with this value as its host part. Null means TCP.
+    /// If set, the member talks to its peers over a Unix socket in the working directory instead of TCP. The value is the host
+    /// part of the peer URL.
     /// </summary>
     public string? PeerSocket { get; init; }
 

@@ -15,7 +15,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_name_missing_from_the_initial_cluster_makes_etcd_exit_with_code_1()
+    public async Task Etcd_exits_with_code_1_if_its_member_name_is_not_in_the_initial_cluster_flag()
     {
         await using var member = new ClusterMember("stranger", Host.Loopback(), Programs.Etcd);
         member.Start($"other={member.Host.PeerUrl}");

@@ -8,7 +8,8 @@ using Quorate.Simulation.Histories;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
-/// Sends random requests to random members and records the responses. Each request is sent from the target member's own host.
+/// Sends random requests to random members, and records the responses for the linearizability check. It connects from inside each
+/// member's network namespace, so that it reaches the member even during a network partition.
 /// </summary>
 internal sealed class HistoryClient : IAsyncDisposable
 {

@@ -6,7 +6,7 @@ namespace Quorate.EndToEnd.Tests.Safety;
 public sealed class HistoryTests
 {
     [Fact]
-    public void The_checker_allows_concurrent_operations_to_take_effect_in_any_order()
+    public void The_linearizability_checker_allows_concurrent_operations_to_take_effect_in_any_order()
     {
         Assert.Empty(Linearizability.Check([Put("a", 0, 10, 2), Put("b", 0, 10, 3), Read("b", 5, 15), Read("b", 11, 12)],
             Store("a", "b")));
@@ -24,7 +24,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void The_checker_allows_an_unanswered_write_to_take_effect_later_or_never()
+    public void The_linearizability_checker_allows_an_unanswered_write_to_take_effect_later_or_never()
     {
         Operation open = Put("a", 0, null, 0);
         Assert.Empty(Linearizability.Check([open, Read(null, 1, 2), Read("a", 50, 51)], Store("a")));
@@ -33,7 +33,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public void The_checker_handles_ten_thousand_operations_of_eight_clients_on_one_key()
+    public void The_linearizability_checker_handles_ten_thousand_operations_of_eight_clients_on_one_key()
     {
         var random = new Random(1);
         var operations = new List<Operation>();

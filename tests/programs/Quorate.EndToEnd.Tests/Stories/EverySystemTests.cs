@@ -47,7 +47,8 @@ public sealed partial class EverySystemTests : IDisposable
 
         await RunAsync("etcdutl", ["snapshot", "restore", snapshot, "--data-dir", restored]);
 
-        // On Linux, this member uses the Linux-specific file system code, on files that the portable code wrote.
+        // On Linux, this member uses Quorate's Linux-specific file system code. It must be able to read the files that the
+        // platform-independent code wrote above.
         await using RunningProgram third = Start(restored, []);
         await using var reader = new EtcdClient(await EndpointAsync(third));
         Assert.Equal("hello", (await reader.GetAsync("greeting"))?.ValueText);

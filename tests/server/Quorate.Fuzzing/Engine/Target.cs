@@ -1,6 +1,6 @@
 namespace Quorate.Fuzzing.Engine;
 
-/// <summary>A parser of untrusted data that the fuzzer tests.</summary>
+/// <summary>A fuzz target: wraps one parser of untrusted data.</summary>
 internal abstract class Target
 {
     public abstract string Name { get; }

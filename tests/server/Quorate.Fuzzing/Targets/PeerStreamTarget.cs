@@ -6,8 +6,8 @@ using Quorate.Server.Peers;
 namespace Quorate.Fuzzing.Targets;
 
 /// <summary>
-/// Fuzzes the decoders of peer traffic. The first byte of the input selects the append stream, the message stream, or the message
-/// at the start of a snapshot transfer.
+/// Fuzzes the decoders of peer traffic. The first byte of the input selects what is decoded: the msgappv2 stream, the general
+/// Raft message stream, or the Raft message at the start of a snapshot transfer.
 /// </summary>
 internal sealed class PeerStreamTarget : Target
 {

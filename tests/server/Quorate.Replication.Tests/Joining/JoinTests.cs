@@ -42,7 +42,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_stays_a_learner_until_it_restarts_without_the_learner_option()
+    public void A_member_stays_a_learner_until_it_restarts_without_the_join_as_learner_flag()
     {
         VirtualMember added = _cluster.AddMachine("d");
         _joining.Join(added, new JoinSettings([_cluster[0].ClientUrl]) { StaysLearner = true });
@@ -58,7 +58,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_pending_join_succeeds_even_if_the_member_given_in_the_join_flag_is_removed_meanwhile()
+    public void A_waiting_member_still_joins_after_the_member_at_its_join_URL_is_removed()
     {
         ClusterMember learner = Add(_cluster.AddMachine("absent"), isLearner: true);
         VirtualMember added = _cluster.AddMachine("d");
@@ -111,9 +111,11 @@ public sealed class JoinTests
         AssertVoters("a", "b", "c");
     }
 
-    /// <summary>The joining member removes the voter that was added for it.</summary>
+    /// <summary>
+    /// A voter with the joining member's peer URL was added in advance. The joining member removes that voter and adds itself.
+    /// </summary>
     [Fact]
-    public void A_member_joins_with_a_new_id_if_it_was_already_added_as_a_voter()
+    public void A_joining_member_does_not_reuse_the_id_of_a_voter_that_was_added_for_it()
     {
         VirtualMember added = _cluster.AddMachine("d");
         ClusterMember listed = Add(added, isLearner: false);
@@ -285,7 +287,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void The_decision_to_rejoin_with_a_new_id_does_not_depend_on_the_message_of_an_exception()
+    public void A_member_does_not_rely_on_exception_messages_to_decide_that_it_needs_a_new_id()
     {
         MemberOptions options = _cluster[0].Running.Options;
         Exception shortLog = Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, []).CommitTo(1));
@@ -309,7 +311,7 @@ public sealed class JoinTests
         Assert.Empty(_joining.Requests);
     }
 
-    /// <summary>The member keeps that version after a restart.</summary>
+    /// <summary>The member still emulates that etcd version after a restart.</summary>
     [Theory]
     [InlineData(4, false)]
     [InlineData(5, false)]
@@ -335,7 +337,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_keeps_the_etcd_version_of_its_cluster_after_losing_all_data_except_its_WAL()
+    public void A_member_that_lost_all_data_except_its_WAL_still_emulates_the_etcd_version_of_its_cluster()
     {
         var old = new VirtualCluster("a");
         old[0].CompatVersion = new Version(3, 5);

@@ -6,11 +6,13 @@ namespace Quorate.Replication.Tests.Members;
 /// <summary>Each of several concurrent membership changes is checked against the result of the earlier ones.</summary>
 public sealed class ConcurrentChangesTests
 {
-    /// <summary>Adding any one of three members is allowed, but adding all three would break the quorum.</summary>
+    /// <summary>
+    /// Three members that never start are added to a cluster of three. The third addition would break the quorum.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_addition_is_rejected_if_it_would_break_the_quorum_together_with_concurrent_ones(bool throughAllMembers)
+    public void Concurrent_member_additions_cannot_together_break_the_quorum(bool throughAllMembers)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(10));
@@ -31,7 +33,7 @@ public sealed class ConcurrentChangesTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_removal_is_rejected_if_it_would_break_the_quorum_together_with_concurrent_ones(bool throughAllMembers)
+    public void Concurrent_member_removals_cannot_together_break_the_quorum(bool throughAllMembers)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c", "d", "e");
         VirtualMember down = cluster.Machines.First(machine => machine != cluster.Leader);
@@ -46,7 +48,7 @@ public sealed class ConcurrentChangesTests
         ];
         cluster.Until(() => Array.TrueForAll(changes, change => change.IsCompleted));
         Assert.True(changes.Count(change => change.IsCompletedSuccessfully) is 1 or 2);
-        // The member that received the request may itself have been removed in the meantime.
+        // A removal can also fail with "server stopped", if the member that handles it was itself removed in the meantime.
         Assert.All(changes.Where(change => change.IsFaulted), change => Assert.Contains(change.Exception!.InnerException!.Message,
             (string[])[EtcdErrors.UnhealthyCluster.Message, EtcdErrors.ServerStopped.Message]));
         cluster.Put(leader, "key", "value");

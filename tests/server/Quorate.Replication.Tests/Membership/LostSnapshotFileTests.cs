@@ -42,7 +42,7 @@ public sealed class LostSnapshotFileTests
     /// members of the old cluster in that list.
     /// </summary>
     [Fact]
-    public void Start_fails_without_the_snap_file_if_the_database_lists_only_this_member_of_a_larger_cluster()
+    public void Start_without_a_snap_file_fails_if_the_database_lists_fewer_members_than_the_WAL()
     {
         using (Backend backend = Backend.Open(_options.Files, _options.DatabasePath))
         {
@@ -61,7 +61,7 @@ public sealed class LostSnapshotFileTests
     [InlineData(null, false)]
     [InlineData(ConfChangeType.UpdateNode, false)]
     [InlineData(ConfChangeType.AddNode, true)]
-    public void A_learner_promotion_in_the_database_needs_confirmation_by_the_WAL_if_the_snap_file_is_lost(
+    public void Without_a_snap_file_a_learners_promotion_is_trusted_only_if_the_WAL_records_it(
         ConfChangeType? later, bool isTrusted)
     {
         Dictionary<ulong, ClusterMember> members =
@@ -84,7 +84,7 @@ public sealed class LostSnapshotFileTests
     [InlineData("1 9", "1", "AddLearnerNode 9", true)]
     [InlineData("1 9", "1 9", "", false)]
     [InlineData("1 9", "1", "AddNode 9", false)]
-    public void The_member_list_in_the_database_needs_confirmation_by_the_WAL_if_the_snap_file_is_lost(
+    public void Without_a_snap_file_the_member_list_in_the_database_is_trusted_only_if_it_matches_the_WAL(
         string stored, string? recorded, string change,
         bool isTrusted)
     {

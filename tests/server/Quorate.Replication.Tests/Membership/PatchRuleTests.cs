@@ -19,11 +19,12 @@ public sealed class PatchRuleTests
     [InlineData("3.6.0-rc.1", "3.6.14")]
     [InlineData("3.8.0", null)]
     [InlineData("unknown", null)]
-    public void PatchRule_names_the_patch_release_that_an_old_Go_etcd_must_upgrade_to(string version, string? needed) =>
+    public void The_version_check_names_the_patch_release_that_an_old_Go_etcd_peer_must_upgrade_to(
+        string version, string? needed) =>
         Assert.Equal(needed, PatchRule.DifferencesOf(version)?.Needed);
 
     [Fact]
-    public void PatchRule_lists_how_an_old_etcd_patch_release_differs_from_Quorate_in_applying_entries() =>
+    public void The_version_check_lists_what_an_old_Go_etcd_patch_release_handles_differently_from_Quorate() =>
         Assert.Equal("space that nested transactions need; learners whose URLs are updated",
             PatchRule.DifferencesOf("3.5.30")!.Value.Differences);
 

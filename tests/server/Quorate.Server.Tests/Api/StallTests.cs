@@ -60,8 +60,8 @@ public sealed class StallTests
     }
 
     /// <summary>
-    /// A failed liveness probe causes a restart, which would not help: all members apply the same slow entry, and would apply it
-    /// again after restarting.
+    /// A failed liveness probe would restart the member, which would not help. The Raft entry is slow to apply on every member,
+    /// and would be applied again after the restart.
     /// </summary>
     [Fact]
     public async Task A_slowly_applied_entry_fails_the_readiness_check_but_not_the_liveness_check()

@@ -44,7 +44,7 @@ public sealed class NumberFlagTests
         EtcdOptions.FromCommandLine(flags, new Dictionary<string, string>());
 
     /// <summary>
-    /// Parses the flag, builds the member's options and the API's options from it, and returns their integer properties by name.
+    /// Returns all integer settings of the member and of its API that result from the given command-line flag, by property name.
     /// </summary>
     private static Dictionary<string, long> SettingsOf(string flag)
     {

@@ -72,7 +72,8 @@ public sealed class WholeCopyTests : IDisposable
                 Assert.Contains("half of what the quota and the disk leave", error.Message);
             }
 
-            // This extra commit frees the pages that the previous commit replaced, so that the next attempt can reuse them.
+            // This extra commit frees the database pages that the previous commit made obsolete, so that the writes during the
+            // next transfer can reuse them.
             Write(0);
             Assert.InRange(_database.Size, Capacity / 2, (Capacity / 2) + (6 * size));
         }

@@ -8,7 +8,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Simulation.Clients;
 
 /// <summary>
-/// Calls a member as the gRPC services do. Each call has its own timeout, because a crashed machine never responds.
+/// Calls a simulated member directly, as the server's gRPC services would. Each call has its own timeout, because a crashed
+/// machine never responds.
 /// </summary>
 internal sealed class Caller(ClusterOfMachines cluster, Random random)
 {
@@ -54,8 +55,8 @@ internal sealed class Caller(ClusterOfMachines cluster, Random random)
     {
         if (!request.Serializable)
         {
-            // Reads must be linearizable (spec 08 §20.4, N14): after waiting for the read index, this member must have applied
-            // every entry that any member had applied before the read began.
+            // Reads must be linearizable (invariant N14 of spec 08 §20.4). After waiting for the read index, this member must
+            // have applied every entry that any member had applied before the read began.
             ulong applied = cluster.Invariants.HighestApplied;
             using var limit = new CancellationTokenSource(CallTimeout, cluster.Clock);
             await member.ReadBarrierAsync(limit.Token).AsTask().WaitAsync(CallTimeout, cluster.Clock);

@@ -32,8 +32,8 @@ public sealed partial class Machine
     internal Joiner? Joiner { get; private set; }
 
     /// <summary>
-    /// The member ids to which peers have recently addressed requests to this machine, while it was joining and knew no id of its
-    /// own.
+    /// The destination member ids of recent requests from peers. Only requests that arrive before this machine's member has
+    /// started are recorded.
     /// </summary>
     internal IReadOnlyCollection<ulong> CalledIds =>
         [.. _peerCalls.Where(call => Now - call.Value <= s_callLifetime).Select(call => call.Key)];
@@ -51,8 +51,8 @@ public sealed partial class Machine
     }
 
     /// <param name="newJoiner">
-    /// Creates the Joiner each time the process starts. Receives the member's options and the former member id that must not be
-    /// reused (<see cref="Joiner.SpentId"/>).
+    /// Creates the object that implements --join, each time the process starts. Its arguments are the member's options and the
+    /// machine's previous member id, which must not be reused (<see cref="Joiner.SpentId"/>).
     /// </param>
     internal void StartWithJoin(Func<MemberOptions, ulong, Joiner> newJoiner)
     {
@@ -90,8 +90,8 @@ public sealed partial class Machine
     }
 
     /// <summary>
-    /// Restarts a failed member if it must join again with a new id. As in a real server, this happens only if the member failed
-    /// during startup.
+    /// Restarts a member whose startup failed because it has lost the data of its member id. The member then joins again with a
+    /// new id. As in the real server, a failure after startup causes no such restart.
     /// </summary>
     private bool RestartIfSpent(Member failed)
     {

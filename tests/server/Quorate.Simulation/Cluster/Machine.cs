@@ -201,7 +201,8 @@ public sealed partial class Machine
             {
                 _member = started;
 
-                // After a successful start, the database can still be corrupt only in pages that the start did not verify.
+                // A successful startup shows that any injected corruption is gone, unless startup left some database pages
+                // unchecked.
                 _isDamaged &= started.Backend.HasUncheckedPages;
                 Wake();
             }
@@ -228,8 +229,8 @@ public sealed partial class Machine
         }
         catch (BootstrapException error) when (_joins && Id is null)
         {
-            // No peer was reachable, or the membership has changed. The machine retries, and may get a new member list in the
-            // meantime.
+            // No peer was reachable, or the machine's --initial-cluster list is out of date. The machine starts again in a
+            // second, possibly with an updated list.
             _cluster.Trace.Write(Number, $"cannot join: {error.Message}");
             End();
             NeedsMemberList = true;
@@ -367,8 +368,8 @@ public sealed partial class Machine
             throw new SimulationFailure($"machine {Number} cannot continue: {failure.Message}", failure);
         }
 
-        // Even a single mismatch between the members' key-value hashes fails the simulation. If writes had stopped at that
-        // revision, the mismatch would persist, and a member would report that its data has diverged.
+        // Fail the simulation if the members' key-value hashes differ even at one revision. If that were the last revision
+        // written, the mismatch would persist, and a member would report that its data has diverged.
         if (member.Divergence is not { Reason: null, Warnings: [] } || member.Options.Metrics.HashMismatches.Value > 0)
         {
             throw new SimulationFailure($"machine {Number} finds a difference where there is none: "

@@ -14,7 +14,7 @@ internal sealed partial class Nemesis
 
     /// <summary>
     /// Whether a machine's disk may be wiped. All members must be running, and a majority must remain without this machine. The
-    /// other members must also know that it has run before, or they would mistake its restart for a first start.
+    /// other members must also know that this machine has run before, or they would mistake its restart for a first start.
     /// </summary>
     public bool MayWipe(Machine machine) => MayChange && CanSpareOne() && machine.IsServing
         && cluster.Machines.Where(each => each.IsServing).All(each =>
@@ -64,7 +64,8 @@ internal sealed partial class Nemesis
     }
 
     /// <summary>
-    /// Shrinks the cluster to one machine, which applies entries slowly in the meantime, and then adds new members.
+    /// Removes all members except the given machine, and then adds new members. During the removals, the machine is made to apply
+    /// Raft entries slowly.
     /// </summary>
     private async Task ShrinkAndGrowAsync(Machine machine, Random random, CancellationToken cancellation)
     {

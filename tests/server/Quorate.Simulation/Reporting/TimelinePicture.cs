@@ -25,7 +25,7 @@ public sealed class TimelinePicture(Timeline timeline, int machines, TimeSpan en
 
     private readonly StringBuilder _svg = new();
 
-    /// <param name="detail">The length of the final period of the run, in which every message is drawn.</param>
+    /// <param name="detail">How much time at the end of the simulation run is drawn with every Raft message.</param>
     public string Draw(TimeSpan detail)
     {
         int overview = 60 + (machines * Lane), height = overview + 110 + (machines * Row);

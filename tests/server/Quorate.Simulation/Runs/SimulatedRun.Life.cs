@@ -104,7 +104,8 @@ public sealed partial class SimulatedRun
         machine.Crash(CrashLoss.None);
         Write(client);
 
-        // These four puts exceed the leader's memory limit for its Raft log, so it drops entries that the stopped machine needs.
+        // These four puts exceed the memory limit of the leader's Raft log. The leader therefore compacts entries that the
+        // stopped machine still needs.
         for (int count = 0; count < 4; count++)
         {
             string text = $"{machine.Number}/{count}".PadRight((int)Settings.EntryBytes / 3);

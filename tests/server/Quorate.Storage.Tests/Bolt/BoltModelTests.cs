@@ -97,8 +97,8 @@ public sealed class BoltModelTests
             }
         }
 
-        // The incremental search for free pages must find the same pages as a full scan at startup. Only the pages that the last
-        // commits freed may differ.
+        // The incremental search for free database pages must find as many as a full scan does when the database is reopened. The
+        // counts may differ only by the pages that the last commits freed.
         while (database.IsSearching)
         {
             database.SearchStep(5);

@@ -58,7 +58,8 @@ public sealed class WalCrashTests
         disk.Crash(CrashLoss.All);
         Assert.Empty(WriteAheadLog.Read(disk.Mount(), Directory, new WalSnapshot(20, 5, null)).Entries);
 
-        // Append more entries and reopen the WAL at a later snapshot. The discarded entries must still not reappear.
+        // Append more entries and reopen the WAL at a later snapshot. The entries that the received snapshot discarded must still
+        // not reappear.
         (log, _) = WriteAheadLog.Open(disk.Mount(), Directory, new WalSnapshot(20, 5, null));
         log.Append(new HardState(7, 0, 23), [.. Range(21, 23, term: 7)]);
         log.SaveSnapshot(new WalSnapshot(23, 7, new ConfState { Voters = [1] }));

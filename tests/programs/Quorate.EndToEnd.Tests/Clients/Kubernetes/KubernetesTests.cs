@@ -4,9 +4,9 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Clients.Kubernetes;
 
 /// <summary>
-/// Runs a Kubernetes control plane on three members. Pods are created and deleted while one member is killed, another is
-/// replaced, and a backup is restored. No data may be lost, and the API server's watch cache must agree with the store.
-/// QUORATE_PODS sets the number of pods.
+/// Runs a Kubernetes control plane on a three-member cluster, and creates and deletes pods. Meanwhile, the test kills one member,
+/// replaces another, and restores a backup. No data may be lost, and the API server's watch cache must agree with etcd. The
+/// environment variable QUORATE_PODS sets the number of pods.
 /// </summary>
 [Interop]
 public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
@@ -48,7 +48,7 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
 
             members.ForEach(member => output.WriteLine($"{member.Name} with {2 * pods} pods: {MemoryOf(member)}"));
 
-            // Another member is lost permanently. Its replacement has an address that the API server does not know.
+            // Replace a second member. The new member's address is not among the etcd endpoints of the Kubernetes API server.
             await members[1].DisposeAsync();
             string lost = (await ctl.RunAsync("member", "list")).Split('\n').Single(line => line.Contains(", m2, ",
                 StringComparison.Ordinal)).Split(',')[0];
@@ -119,8 +119,8 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
 
     private static async Task StartLearnerAsync(ManifestMember member, Ctl ctl, string id)
     {
-        // StartAsync waits for the health probes of the etcd pod manifest. They fail on a learner, so promote the member before
-        // awaiting the task.
+        // StartAsync waits until the member passes its Kubernetes health probes. A learner fails them, so promote the member
+        // before awaiting the task.
         Task ready = member.StartAsync();
         await ctl.UntilAsync(_ => true, "member", "promote", id);
         await ready;
