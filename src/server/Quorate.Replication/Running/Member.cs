@@ -18,6 +18,7 @@ using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Storage.Bolt;
 
+// The class was released in this namespace, which therefore differs from its folder.
 namespace Quorate.Server.Replication;
 
 /// <summary>

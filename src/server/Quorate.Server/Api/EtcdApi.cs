@@ -37,7 +37,7 @@ public sealed class EtcdApi
     {
         _context = context;
         _services = new GrpcServices(context);
-        _dispatcher = new GrpcDispatcher(GrpcMethodTableFactory.Make(_services, context, metrics).Methods);
+        _dispatcher = new GrpcDispatcher(GrpcRoutes.Make(_services, context, metrics).Methods);
         _http = new HttpEndpoints(context.Member, metrics);
         context.Member.Keyspace.SlowReads.Reported += (age, isEnded) => context.Log(LogLevel.Warn, isEnded
             ? "ended a response whose client receives nothing: it kept the database from reusing free pages"

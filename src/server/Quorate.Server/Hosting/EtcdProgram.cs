@@ -157,6 +157,7 @@ public static partial class EtcdProgram
         catch (Exception error) when (error is IOException or StorageException or OptionsException or AuthException
             or BootstrapException or UnauthorizedAccessException or SocketException or FormatException)
         {
+            // etcd logs a failed start with this message, also without discovery (spec 06).
             log.Fatal("discovery failed", Explain(error.Message, error));
             return Failed;
         }

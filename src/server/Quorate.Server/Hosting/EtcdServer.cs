@@ -1,16 +1,13 @@
 using Microsoft.AspNetCore.Builder;
 using Quorate.Http.Callers;
-using Quorate.Http.Hosting;
 using Quorate.Server.Api;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Operations.Corruption;
 using Quorate.Server.Peers;
 using Quorate.Server.Replication;
-using Quorate.Server.Security;
 using Member = Quorate.Server.Replication.Member;
 
 namespace Quorate.Server.Hosting;
@@ -145,46 +142,6 @@ public sealed partial class EtcdServer : IAsyncDisposable
     }
 
     public ValueTask DisposeAsync() => new(StopAsync());
-
-    /// <summary>Opens the listeners: those for peers and metrics at once, those for clients when the member is ready.</summary>
-    internal async Task ServeAsync(HttpListeners listeners, PeerSide peerSide, WaitingPorts waiting, TlsFiles clientTls,
-        OperationsOptions operations, PeerTransport transport, CancellationToken cancellation)
-    {
-        _member.Options.Metrics.Attach(_member);
-        _member.LogSynced += _member.Options.Metrics.WalSync.Observe;
-        _member.Options.Metrics.AttachFeatures(_options.Gates.All);
-        Task peers = ServePeersAsync(peerSide, transport);
-        Func<Task> serveClients;
-        try
-        {
-            // Prepare the client listeners while the peer listeners start: each takes as long as everything before.
-            serveClients = PrepareClients(listeners, clientTls);
-        }
-        finally
-        {
-            await peers.ConfigureAwait(false);
-        }
-
-        await waiting.CloseMetricsAsync().ConfigureAwait(false);
-        await ServeMetricsAsync(listeners, clientTls).ConfigureAwait(false);
-        _log.Info("now serving peer/client/metrics",
-            ("local-member-id", _member.Id.ToString("x")),
-            _options.Clustering.AdvertisePeerUrls.LogField,
-            _options.Member.ListenPeerUrls.LogField,
-            _options.Clustering.AdvertiseClientUrls.LogField,
-            _options.Member.ListenClientUrls.LogField,
-            _options.Monitoring.ListenMetricsUrls.LogField);
-        if (operations.InitialCorruptionCheck && _member.IsRestart)
-        {
-            await CheckInitiallyAsync(transport, cancellation).ConfigureAwait(false);
-        }
-
-        _backgroundTasks = new BackgroundTasks(_member, transport, operations);
-        await WaitUnlessStoppedAsync(_member.Ready, cancellation).ConfigureAwait(false);
-        await waiting.DisposeAsync().ConfigureAwait(false);
-        await serveClients().ConfigureAwait(false);
-        _ = Task.Run(_api.PrepareGateway, CancellationToken.None);
-    }
 
     /// <summary>Waits for a part of the start. Throws the reason if the member ends meanwhile.</summary>
     internal async Task WaitUnlessStoppedAsync(Task part, CancellationToken cancellation)

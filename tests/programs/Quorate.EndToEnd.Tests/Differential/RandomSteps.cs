@@ -19,7 +19,7 @@ internal sealed class RandomSteps
     /// <param name="rules">The version-specific behavior of the Go etcd release under test.</param>
     /// <param name="asksOurs">
     /// True if Go etcd and Quorate are members of the same cluster. Some requests must then be sent only to the Quorate member
-    /// (<see cref="Step.IsForOurs"/>), and some leases are left to expire.
+    /// (<see cref="Step.IsOnlyForQuorate"/>), and some leases are left to expire.
     /// </param>
     public RandomSteps(int seed, PatchRules rules, bool asksOurs = false)
     {
@@ -77,7 +77,7 @@ internal sealed class RandomSteps
             // Up to etcd 3.5, members skip permission checks while an alarm is active (spec 03 §4.1).
             foreach (Step step in WithAlarm())
             {
-                yield return step with { IsForOurs = true };
+                yield return step with { IsOnlyForQuorate = true };
             }
         }
 
@@ -174,7 +174,7 @@ internal sealed class RandomSteps
 
             return Answers.Text(response);
         })
-        { IsForOurs = isForOurs };
+        { IsOnlyForQuorate = isForOurs };
     }
 
     private static IEnumerable<RequestOp> OperationsOf(TxnRequest txn) => txn.Success.Concat(txn.Failure)

@@ -12,7 +12,7 @@ internal sealed record Step(string Request, Func<Side, Task<string>> AskAsync)
     /// Whether this request must be sent to the Quorate member in a cluster of Go etcd and Quorate members. Quorate answers it
     /// without proposing it to Raft. Go etcd would propose it, and the two members would then apply it differently.
     /// </summary>
-    public bool IsForOurs { get; init; }
+    public bool IsOnlyForQuorate { get; init; }
 
     public static Step Of<TRequest, TResponse>(string? user, TRequest request,
         Func<Side, TRequest, CallOptions, AsyncUnaryCall<TResponse>> call)

@@ -86,7 +86,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private async Task<string> AskAsync(Step step, Side[] sides, Random random,
         SortedDictionary<string, (int Done, int Refused)> counts)
     {
-        Side side = IsForOurs(step) ? sides[1] : sides[random.Next(sides.Length)];
+        Side side = IsOnlyForQuorate(step) ? sides[1] : sides[random.Next(sides.Length)];
         string kind = Kind().Match(step.Request).Groups[1].Value;
         bool isOfAuth = kind.StartsWith("Auth", StringComparison.Ordinal);
         Task<string> asking = step.RunAsync(side);
@@ -142,10 +142,10 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     private static bool IsLogged(Step step) => !NotLogged().IsMatch(step.Request);
 
     /// <summary>
-    /// Whether a request must not be sent to the Go etcd member. Go etcd would propose it, and applying it would make the members
-    /// diverge, even in a pure Go etcd cluster (spec 04 §7.6). Quorate rejects such a request without proposing it.
+    /// Whether to send a request only to a Quorate member, which rejects it without proposing it. Go etcd would propose it, and
+    /// the members would then diverge, even in a pure Go etcd cluster (spec 04 §7.6).
     /// </summary>
-    private bool IsForOurs(Step step) => step.IsForOurs
+    private bool IsOnlyForQuorate(Step step) => step.IsOnlyForQuorate
         || (!rules.KeepsLearners && Has(step, nameof(MemberUpdateRequest)))
         || (!rules.RefusesOddGrants && Has(step, "GrantPermission"))
         || (rules.Version.Minor < 7 && Has(step, nameof(TxnRequest)) && Has(step, "\"revision\""));

@@ -10,7 +10,7 @@ namespace Quorate.Server.Api.Rpc;
 /// Creates the table of all gRPC methods. The most frequent ones call their service without the general adapter, so that they
 /// copy and allocate less.
 /// </summary>
-internal static class GrpcMethodTableFactory
+internal static class GrpcRoutes
 {
     private const string Range = "/etcdserverpb.KV/Range";
     private const string Put = "/etcdserverpb.KV/Put";

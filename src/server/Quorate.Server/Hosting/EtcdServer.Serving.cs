@@ -8,7 +8,9 @@ using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Endpoints;
+using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Logging;
+using Quorate.Server.Operations;
 using Quorate.Server.Peers;
 using Quorate.Server.Security;
 
@@ -17,6 +19,46 @@ namespace Quorate.Server.Hosting;
 /// <summary>Opens and closes the listeners of a server (spec 06 §9, §11).</summary>
 public sealed partial class EtcdServer
 {
+    /// <summary>Opens the listeners: those for peers and metrics at once, those for clients when the member is ready.</summary>
+    internal async Task ServeAsync(HttpListeners listeners, PeerSide peerSide, WaitingPorts waiting, TlsFiles clientTls,
+        OperationsOptions operations, PeerTransport transport, CancellationToken cancellation)
+    {
+        _member.Options.Metrics.Attach(_member);
+        _member.LogSynced += _member.Options.Metrics.WalSync.Observe;
+        _member.Options.Metrics.AttachFeatures(_options.Gates.All);
+        Task peers = ServePeersAsync(peerSide, transport);
+        Func<Task> serveClients;
+        try
+        {
+            // Prepare the client listeners while the peer listeners start: each takes as long as everything before.
+            serveClients = PrepareClients(listeners, clientTls);
+        }
+        finally
+        {
+            await peers.ConfigureAwait(false);
+        }
+
+        await waiting.CloseMetricsAsync().ConfigureAwait(false);
+        await ServeMetricsAsync(listeners, clientTls).ConfigureAwait(false);
+        _log.Info("now serving peer/client/metrics",
+            ("local-member-id", _member.Id.ToString("x")),
+            _options.Clustering.AdvertisePeerUrls.LogField,
+            _options.Member.ListenPeerUrls.LogField,
+            _options.Clustering.AdvertiseClientUrls.LogField,
+            _options.Member.ListenClientUrls.LogField,
+            _options.Monitoring.ListenMetricsUrls.LogField);
+        if (operations.InitialCorruptionCheck && _member.IsRestart)
+        {
+            await CheckInitiallyAsync(transport, cancellation).ConfigureAwait(false);
+        }
+
+        _backgroundTasks = new BackgroundTasks(_member, transport, operations);
+        await WaitUnlessStoppedAsync(_member.Ready, cancellation).ConfigureAwait(false);
+        await waiting.DisposeAsync().ConfigureAwait(false);
+        await serveClients().ConfigureAwait(false);
+        _ = Task.Run(_api.PrepareGateway, CancellationToken.None);
+    }
+
     private async Task ServePeersAsync(PeerSide side, PeerTransport transport)
     {
         _peerSide.Add(await side.OpenAsync(new PeerEndpoints(_member, _member, transport)).ConfigureAwait(false));
