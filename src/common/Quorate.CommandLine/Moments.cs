@@ -6,7 +6,7 @@ namespace Quorate.CommandLine;
 /// <summary>Parses and prints the points in time that operators give to commands.</summary>
 internal static class Moments
 {
-    public const string Examples = "2026-12-23T10:00Z, \"2026-12-23 10:00 UTC\", the output of date, Unix seconds or -10m";
+    public const string Examples = "2026-12-23T10:00Z, \"2026-12-23 10:00 UTC\", the output of date(1), Unix seconds or -10m";
 
     /// <summary>Smaller numbers are years before 1974, and more likely revisions.</summary>
     private const decimal FirstUnixSecond = 100_000_000;

@@ -10,7 +10,7 @@ internal static class RestoreFlags
         .Add("initial-cluster", FlagSet.Kind.Text, "default=http://localhost:2380",
             "All members of the new cluster with their peer URLs, as NAME=URL,...")
         .Add("initial-cluster-token", FlagSet.Kind.Text, "etcd-cluster",
-            "Token from which the IDs of the new cluster are derived; use the same one for all its members")
+            "Token from which the new cluster ID and member IDs are derived; use the same token for all members")
         .Add("initial-advertise-peer-urls", FlagSet.Kind.Text, "http://localhost:2380",
             "Comma-separated peer URLs of the restored member, as in --initial-cluster");
 
@@ -21,5 +21,5 @@ internal static class RestoreFlags
         .Add("initial-memory-map-size", FlagSet.Kind.Unsigned, "10737418240", "Accepted for compatibility; it has no effect")
         .Add("bump-revision", FlagSet.Kind.Unsigned, "0", "Number to add to the snapshot's revision; requires --mark-compacted")
         .Add("mark-compacted", FlagSet.Kind.Boolean, "false",
-            "Mark all revisions before the bumped revision as compacted; requires --bump-revision");
+            "After increasing the revision with --bump-revision (required), mark all earlier revisions as compacted");
 }

@@ -25,7 +25,7 @@ internal static class CtlProgram
             ("watch", "Prints the changes of a key or a range of keys as they happen")),
         new("Cluster maintenance commands",
             ("alarm", "Lists and clears alarms"),
-            ("cluster", "Creates a cluster from members that were started with --join"),
+            ("cluster", "Creates a cluster from members that were started with \"etcd --join\""),
             ("defrag", "Defragments the database of the member at each endpoint"),
             ("downgrade", "Prepares or cancels a downgrade of the cluster to an older version"),
             ("endpoint", "Checks the health, status or data hash of each endpoint"),

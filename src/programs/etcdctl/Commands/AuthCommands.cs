@@ -344,8 +344,9 @@ internal static class AuthCommands
     }
 
     private static void RangeFlags(FlagSet flags) => flags
-        .Add("prefix", FlagSet.Kind.Boolean, "false", "Apply to all keys that begin with the given key")
-        .Add("from-key", FlagSet.Kind.Boolean, "false", "Apply to the given key and all keys after it, in byte order");
+        .Add("prefix", FlagSet.Kind.Boolean, "false", "The permission covers all keys that begin with the given key")
+        .Add("from-key", FlagSet.Kind.Boolean, "false",
+            "The permission covers the given key and all keys after it, in byte order");
 
     private static async Task<int> GrantAsync(CtlContext context)
     {

@@ -28,9 +28,10 @@ internal static class CheckCommands
     ];
 
     private static void Flags(FlagSet flags, string name) => flags
-        .Add("load", FlagSet.Kind.Text, "s", "Size of the load: s (small), m (medium), l (large) or xl (extra large)")
+        .Add("load", FlagSet.Kind.Text, "s", "Size of the test workload: s (small), m (medium), l (large) or xl (extra large)")
         .Add("prefix", FlagSet.Kind.Text, $"/etcdctl-check-{name}/", "Prefix of the test keys, which are deleted afterwards")
-        .Add("auto-compact", FlagSet.Kind.Boolean, "false", "After the test, compact the history of all keys")
+        .Add("auto-compact", FlagSet.Kind.Boolean, "false",
+            "After the test, compact the history of all keys in the cluster, not only of the test keys")
         .Add("auto-defrag", FlagSet.Kind.Boolean, "false", "After the test, defragment the member at each endpoint");
 
     private static T Load<T>(CtlContext context, T small, T medium, T large, T largest) => context.Flags.Text("load") switch

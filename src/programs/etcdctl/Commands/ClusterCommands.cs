@@ -17,12 +17,12 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("cluster init", "[options]",
-            "Creates a cluster from empty members that were started with --join, and waits until all are voters; does nothing "
-            + "if the cluster exists",
+            "Creates a cluster from members that were started with \"etcd --join\" and have no data yet, and waits until all of "
+            + "them are voting members. Does nothing if the cluster already exists",
             "etcdctl --endpoints=http://10.0.0.1:2379 cluster init", flags => flags
                 .Add("size", FlagSet.Kind.Integer, "0",
-                    "Number of members to wait for; 0 means the number of URLs in the members' --join flag. Required if --join "
-                    + "has one host name that resolves to all members")
+                    "Number of members in the new cluster; 0 means the number of URLs given to \"etcd --join\". Required if "
+                    + "\"etcd --join\" was given a single DNS name that resolves to the addresses of all members")
                 .Add("wait", FlagSet.Kind.Duration, "2m", "How long to wait for all members to start and become voters"),
             InitAsync),
     ];

@@ -21,7 +21,8 @@ internal static class KeyCommands
         new("del", "[options] <key> [range_end]", "Deletes a key or the range of keys [key, range_end)",
             "etcdctl del --prefix dir/", DeleteFlags, DeleteAsync),
         new("compaction", "[options] <revision>", "Discards the history before a revision", "etcdctl compaction 100",
-            flags => flags.Add("physical", FlagSet.Kind.Boolean, "false", "Wait until the history is removed from the database"),
+            flags => flags.Add("physical", FlagSet.Kind.Boolean, "false",
+                "Wait until the compacted revisions are physically removed from the database"),
             CompactAsync),
     ];
 

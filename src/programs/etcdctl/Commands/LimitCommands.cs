@@ -16,24 +16,28 @@ internal static class LimitCommands
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("limit set", $"{Subject} [options]",
-            "Sets the given limits for a user or a key prefix, and leaves its other limits unchanged",
+            "Sets resource limits for a user or a key prefix; limits whose flags are omitted stay unchanged",
             "etcdctl limit set prefix /team-a/ --bytes=100MB --keys=10000", flags => flags
                 .Add("writes-per-second", FlagSet.Kind.Text, "",
-                    "For a user: maximum number of puts and lease grants per second on each member")
-                .Add("watchers", FlagSet.Kind.Text, "", "For a user: maximum number of open watches on each member")
-                .Add("leases", FlagSet.Kind.Text, "", "For a user: maximum number of leases")
+                    "Maximum number of puts and lease grants that the user may send to each member per second (user limits only)")
+                .Add("watchers", FlagSet.Kind.Text, "",
+                    "Maximum number of watches that the user may have open on each member (user limits only)")
+                .Add("leases", FlagSet.Kind.Text, "",
+                    "Maximum number of leases that the user may hold at the same time (user limits only)")
                 .Add("bytes", FlagSet.Kind.Text, "",
-                    "For a prefix: maximum size of its keys and values, including uncompacted history, such as 500kB, 1.5GB "
-                    + "or 64MiB")
-                .Add("keys", FlagSet.Kind.Text, "", "For a prefix: maximum number of keys"),
+                    "Maximum total size of the keys and values under the prefix, such as 500kB, 1.5GB or 64MiB. Old revisions "
+                    + "count until they are compacted (prefix limits only)")
+                .Add("keys", FlagSet.Kind.Text, "", "Maximum number of keys under the prefix (prefix limits only)"),
             SetAsync),
-        new("limit get", Subject, "Prints the limits of a user or a prefix, and the current usage", "etcdctl limit get user app",
-            _ => { }, GetAsync),
+        new("limit get", Subject,
+            "Prints the resource limits of a user or a key prefix, and how much of each limit is in use",
+            "etcdctl limit get user app", _ => { }, GetAsync),
         new("limit list", "",
-            "Lists all limits that you have permission to see, and the current usage", "etcdctl limit list -w table", _ => { },
-            ListAsync),
+            "Lists all resource limits that you have permission to see, and how much of each limit is in use",
+            "etcdctl limit list -w table", _ => { }, ListAsync),
         new("limit delete", $"{Subject} [limit...]",
-            "Deletes the named limits of a user or a key prefix; if no limit is named, deletes all limits of that user or prefix",
+            "Deletes resource limits of a user or a key prefix: the limits given as arguments (such as \"watchers\"), or all of "
+            + "them if none is given",
             "etcdctl limit delete user app watchers", _ => { }, DeleteAsync),
     ];
 

@@ -22,7 +22,9 @@ internal static class MaintenanceCommands
         new("downgrade validate", "<TARGET_VERSION>", "Checks whether the cluster can be downgraded to a version",
             "etcdctl downgrade validate 3.6", _ => { },
             context => DowngradeAsync(context, DowngradeRequest.Types.DowngradeAction.Validate)),
-        new("downgrade enable", "<TARGET_VERSION>", "Starts a downgrade, so that members can be restarted with the older version",
+        new("downgrade enable", "<TARGET_VERSION>",
+            "Starts a downgrade of the cluster to the given etcd version, so that members can then be restarted with that "
+            + "version",
             "etcdctl downgrade enable 3.6", _ => { },
             context => DowngradeAsync(context, DowngradeRequest.Types.DowngradeAction.Enable)),
         new("downgrade cancel", "", "Cancels the downgrade that is in progress", "etcdctl downgrade cancel", _ => { },
@@ -105,7 +107,7 @@ internal static class MaintenanceCommands
     });
 
     private static void DefragFlags(FlagSet flags) => EndpointCommands.Cluster(flags.Add("data-dir", FlagSet.Kind.Text, "",
-        "Run etcdutl to defragment this data directory instead; its member must be stopped"));
+        "Data directory of a stopped member to defragment offline (by running etcdutl), instead of contacting the endpoints"));
 
     private static async Task<int> DefragAsync(CtlContext context)
     {

@@ -10,7 +10,8 @@ namespace Quorate.Etcdctl.Commands;
 internal static class MemberChangeRunner
 {
     public static FlagSet Flags(FlagSet flags) => flags.Add("wait", FlagSet.Kind.Duration, "0s",
-        "How long to retry while the membership change is rejected because members have not started, connected or caught up");
+        "How long to keep retrying if the cluster rejects the membership change because some members have not yet started, "
+        + "connected or caught up");
 
     /// <summary>Repeats one request while the cluster is not ready, so that a script can make one change after another.</summary>
     public static async Task<T> RunAsync<T>(CtlContext context, Func<EtcdClient, Task<T>> change)

@@ -16,8 +16,8 @@ internal static class MemberCommands
             flags => MemberChangeRunner.Flags(PeerUrls(flags))
                 .Add("learner", FlagSet.Kind.Boolean, "false", "Add a learner, which does not vote until it is promoted")
                 .Add("promote", FlagSet.Kind.Boolean, "false",
-                    "Add the member as a learner, wait until it has started and caught up, and then promote it. With this "
-                    + "flag, --wait limits the whole command, and 0s means no limit"),
+                    "Add the member as a learner, wait until it has started and caught up, and then promote it. With this flag, "
+                    + "--wait is the timeout for all these steps together, and --wait=0s means no timeout"),
             AddAsync),
         new("member remove", "<memberID|name>", "Removes a member from the cluster", "etcdctl member remove etcd04",
             flags => MemberChangeRunner.Flags(flags), RemoveAsync),
@@ -25,21 +25,24 @@ internal static class MemberCommands
             "etcdctl member update 2be1eb8f84b7f63e --peer-urls=http://192.168.10.118:2380",
             flags => PeerUrls(flags), UpdateAsync),
         new("member promote", "<memberID|name>", "Promotes a learner to a voting member", "etcdctl member promote etcd04",
-            flags => MemberChangeRunner.Flags(flags).Add("name", FlagSet.Kind.Text, "", "Name of the learner, instead of its ID"),
+            flags => MemberChangeRunner.Flags(flags).Add("name", FlagSet.Kind.Text, "",
+                "Name of the learner to promote, as an alternative to passing its ID or name as an argument"),
             PromoteAsync),
         new("member list", "", "Lists all members of the cluster", "etcdctl --write-out=table member list",
             flags => flags.Add("consistency", FlagSet.Kind.Text, "l", KeyCommands.ConsistencyHelp), ListAsync),
         new("member replace", "<memberID|name> [options]",
-            "Replaces a voting member, and prints the command that starts its replacement. A dead member is removed first; a "
-            + "running member is removed after the new one has become a voter. If the command is interrupted, run it again",
+            "Replaces a voting member with a new one, and prints how to start the new member. If the old member is down, it is "
+            + "removed before the new one is added. If it is running, it is removed after the new one has become a voter. If "
+            + "\"member replace\" is interrupted, run it again",
             "etcdctl member replace etcd03 --peer-urls=http://192.168.10.117:2380",
             flags => flags
                 .Add("peer-urls", FlagSet.Kind.Text, "",
-                    "Comma-separated peer URLs of the new member. Required if the new member runs Go etcd, or if it takes the "
-                    + "name of a member that is still running. To reuse the old member's URLs, give the old member's ID instead "
-                    + "of its name")
+                    "Comma-separated peer URLs of the new member. Required if the new member runs Go etcd, or if the old member "
+                    + "is still running and the new one gets the same name. To reuse the old member's URLs, specify the old "
+                    + "member by its ID, not by its name")
                 .Add("name", FlagSet.Kind.Text, "", "Name of the new member; by default, the name of the old one")
-                .Add("wait", FlagSet.Kind.Duration, "0s", "Give up with exit code 5 after this time; 0s means no limit"),
+                .Add("wait", FlagSet.Kind.Duration, "0s",
+                    "How long to wait for the replacement to finish before exiting with code 5; 0s means no limit"),
             ReplaceAsync),
         MemberStatusCommand.Command,
     ];

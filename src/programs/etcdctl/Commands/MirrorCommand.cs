@@ -18,15 +18,18 @@ internal static class MirrorCommand
     private static void Flags(FlagSet flags) => flags
         .Add("prefix", FlagSet.Kind.Text, "", "Mirror only the keys with this prefix")
         .Add("rev", FlagSet.Kind.Integer, "0",
-            "Revision from which to mirror changes, without first copying the existing keys; 0 and 1 mean copy all keys first")
+            "Mirror only the changes from this revision on, and skip the initial copy of the existing keys. With 0 or 1, the "
+            + "existing keys are copied first")
         .Add("max-txn-ops", FlagSet.Kind.Integer, "128", "Maximum number of operations in a transaction at the destination")
         .Add("dest-prefix", FlagSet.Kind.Text, "", "Prefix that replaces --prefix in the keys at the destination")
-        .Add("no-dest-prefix", FlagSet.Kind.Boolean, "false", "Remove --prefix from the keys at the destination")
+        .Add("no-dest-prefix", FlagSet.Kind.Boolean, "false",
+            "Strip the prefix given in --prefix from each key that is written to the destination")
         .Add("dest-cert", FlagSet.Kind.Text, "", "File with the TLS client certificate for the destination")
         .Add("dest-key", FlagSet.Kind.Text, "", "File with the private key of --dest-cert")
         .Add("dest-cacert", FlagSet.Kind.Text, "", "File with the CA certificates that verify the destination's certificates")
         .Add("dest-insecure-transport", FlagSet.Kind.Boolean, "true",
-            "Connect to the destination without TLS, unless its URL begins with https:// or a TLS file is given for it")
+            "Connect to the destination without TLS, unless its URL begins with https://. Setting --dest-cacert or --dest-cert "
+            + "also turns TLS on")
         .Add("dest-user", FlagSet.Kind.Text, "", "User to authenticate as at the destination, in the form NAME or NAME:PASSWORD")
         .Add("dest-password", FlagSet.Kind.Text, "", "Password of --dest-user");
 

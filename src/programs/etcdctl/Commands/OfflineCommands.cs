@@ -13,7 +13,7 @@ internal static class OfflineCommands
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("snapshot restore", "<filename> [options]",
-            "Runs etcdutl to create the data directory for a member of a new cluster from a snapshot file",
+            "Runs etcdutl to restore a snapshot file into a data directory for one member of a new cluster",
             "etcdctl snapshot restore backup.db --data-dir default.etcd", RestoreFlags.AddAll, RunAsync),
         new("snapshot status", "<filename>",
             "Runs etcdutl to check a snapshot file, and to print its hash, revision, number of keys, size and storage version",

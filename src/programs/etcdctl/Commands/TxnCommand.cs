@@ -16,7 +16,8 @@ internal static class TxnCommand
             "Reads a transaction from standard input and runs it. The input has three sections, each ended by an empty line: "
             + "comparisons, requests to run if all comparisons hold, and requests to run otherwise",
             "printf 'mod(\"foo\") > \"0\"\\n\\nput foo \"over\"\\n\\nput foo \"created\"\\n\\n' | etcdctl txn",
-            flags => flags.Add("interactive", FlagSet.Kind.Boolean, "false", "Print a prompt before each section", 'i'),
+            flags => flags.Add("interactive", FlagSet.Kind.Boolean, "false",
+                "Prompt for each part of the transaction: the comparisons, the success requests and the failure requests", 'i'),
             RunAsync),
     ];
 

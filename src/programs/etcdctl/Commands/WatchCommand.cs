@@ -23,7 +23,7 @@ internal static class WatchCommand
             "Prints the changes of a key or a range of keys as they happen, and optionally runs a command for each change",
             "etcdctl watch --prefix dir/ -- sh -c 'env | grep ETCD_WATCH_'",
             flags => Flags(flags).Add("interactive", FlagSet.Kind.Boolean, "false",
-                "Read watch and progress requests from standard input, one on each line", 'i'),
+                "Read the commands \"watch\" and \"progress\" from standard input, one per line", 'i'),
             RunAsync),
     ];
 

@@ -17,15 +17,15 @@ internal static class BackupRestoreCommand
         .Add("revision", FlagSet.Kind.Unsigned, "0", "Revision to restore; without --revision and --time, the latest one")
         .Add("time", FlagSet.Kind.Text, "", $"Point in time to restore, such as {Moments.Examples}")
         .Add("history", FlagSet.Kind.Text, "",
-            "History to restore from, such as history-0001. A backup starts a new history when its cluster is wiped or restored; "
-            + "\"backup list\" shows the histories")
+            "Which part of the backup to restore from, such as history-0001. A backup starts a new part, called a history, "
+            + "whenever the cluster is wiped or restored; \"backup list\" shows the histories")
         .Add("point", FlagSet.Kind.Text, "",
             "Token that this command printed when it restored the first member. Pass it when restoring the other members, so "
             + "that all members get identical data")
         .Add("lease-ttl", FlagSet.Kind.Text, "1d", "TTL for restored leases whose original TTL is not in the backup")
         .Add("exact", FlagSet.Kind.Boolean, "false",
-            "Start the new cluster at the restored revision, instead of at a much higher one; clients of the old cluster must "
-            + "then be restarted"));
+            "Start the new cluster at exactly the restored revision; you must then restart all clients of the old cluster. By "
+            + "default, the revision is increased by at least a billion, so that clients notice the restore"));
 
     public static int Run(UtlContext context)
     {

@@ -17,8 +17,10 @@ internal static class BackupRunCommand
     public static void Flags(FlagSet flags)
     {
         flags.Add("to", FlagSet.Kind.Text, "", "Folder or s3://bucket/prefix for the backup (required)")
-            .Add("keep", FlagSet.Kind.Text, "", "How long to keep history, such as 7d or 36h; by default, nothing is deleted")
-            .Add("save-interval", FlagSet.Kind.Duration, "10s", "How often received changes are saved")
+            .Add("keep", FlagSet.Kind.Text, "",
+                "How long to keep old snapshots and changes in the backup, such as 7d or 36h; by default, nothing is deleted")
+            .Add("save-interval", FlagSet.Kind.Duration, "10s",
+                "How often the changes received from the cluster are written to the backup")
             .Add("base-interval", FlagSet.Kind.Text, "1d", "How often a new full snapshot is taken")
             .Add("metrics-addr", FlagSet.Kind.Text, "", "Address and port at which to serve /metrics, such as 127.0.0.1:9379");
         StoreFlags.AddForWriting(flags);

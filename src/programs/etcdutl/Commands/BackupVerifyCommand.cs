@@ -9,8 +9,8 @@ namespace Quorate.Etcdutl.Commands;
 internal static class BackupVerifyCommand
 {
     public static void Flags(FlagSet flags) => StoreFlags.Add(flags.Add("max-age", FlagSet.Kind.Text, "",
-        "Maximum age of the newest data in the backup, such as 10m. With this flag, verification also fails if the cluster was "
-        + "wiped or replaced and \"backup accept\" has not been run since"));
+        "Fail if the newest data in the backup is older than this, such as 10m. With this flag, verification also fails if the "
+        + "cluster was wiped or replaced and you have not confirmed that with \"backup accept\""));
 
     public static int Run(UtlContext context)
     {

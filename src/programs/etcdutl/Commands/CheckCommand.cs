@@ -14,7 +14,8 @@ internal static class CheckCommand
     public static void Flags(FlagSet flags) => flags
         .Add("wal-dir", FlagSet.Kind.Text, "", "Directory of the write-ahead log, if it is not in the data directory")
         .Add("target-version", FlagSet.Kind.Text, "",
-            "etcd version to check for, such as 3.6; by default, the next minor version after the cluster's current version");
+            "etcd version with which the data directory must be compatible, such as 3.6; by default, the next minor version "
+            + "after the cluster's current version");
 
     public static int Run(UtlContext context)
     {

@@ -14,7 +14,8 @@ internal static class DataDirectoryCommands
         .Add("data-dir", FlagSet.Kind.Text, "", "Data directory to migrate; its member must be stopped (required)")
         .Add("target-version", FlagSet.Kind.Text, "", "etcd version to migrate to: 3.5, 3.6 or 3.7 (required)")
         .Add("force", FlagSet.Kind.Boolean, "false",
-            "Set the storage version even if the target version is unknown or may be unable to read the log (not recommended)");
+            "Set the storage version even if etcdutl does not know the target etcd version, or if that version might be unable "
+            + "to read the write-ahead log (not recommended)");
 
     public static int Defragment(UtlContext context)
     {

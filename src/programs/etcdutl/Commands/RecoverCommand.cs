@@ -15,12 +15,13 @@ internal static class RecoverCommand
 {
     public static void Flags(FlagSet flags) => flags
         .Add("wal-dir", FlagSet.Kind.List, "",
-            "WAL directories, if kept outside the data directories. Give one per data directory, in the order of the arguments")
+            "WAL directories, if kept outside the data directories. Give one per data directory, in the same order as the data "
+            + "directories")
         .Add("apply", FlagSet.Kind.Boolean, "false",
-            "Create a new one-member cluster in --data-dir; without this flag, the command only prints what to do")
+            "Create a new one-member cluster in --data-dir; without this flag, the command only prints the recovery steps")
         .Add("new-peer-urls", FlagSet.Kind.Text, "",
-            "New peer URLs for members whose address has changed, as NAME=URL,... With this flag, recovery always means creating "
-            + "a new cluster, even if a majority of the members still have their data")
+            "New peer URLs for members whose address has changed, as NAME=URL,... With this flag, the recovery creates a new "
+            + "cluster even if a majority of the members still have their data and could simply be restarted")
         .Add("skip-peer-check", FlagSet.Kind.Boolean, "false",
             "Skip the safety check that no member of the old cluster is still listening at its peer URL")
         .Add("data-dir", FlagSet.Kind.Text, "",

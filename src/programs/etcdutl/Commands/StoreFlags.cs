@@ -8,7 +8,7 @@ internal static class StoreFlags
 {
     /// <summary>Adds the flags of a command that reads a backup.</summary>
     public static void Add(FlagSet flags) => flags
-        .Add("encryption-key-file", FlagSet.Kind.Text, "", "File with the key that encrypts the backup")
+        .Add("encryption-key-file", FlagSet.Kind.Text, "", "File with the encryption key of the backup")
         .Add("s3-endpoint", FlagSet.Kind.Text, "",
             "URL of an S3-compatible service; by default the URL in $AWS_ENDPOINT_URL, or else Amazon S3")
         .Add("s3-region", FlagSet.Kind.Text, "",
@@ -20,7 +20,7 @@ internal static class StoreFlags
 
     /// <summary>Adds the flags of a command that writes a backup.</summary>
     public static void AddForWriting(FlagSet flags) =>
-        Add(flags.Add("compression", FlagSet.Kind.Text, "gzip", "How new files are compressed: gzip or none"));
+        Add(flags.Add("compression", FlagSet.Kind.Text, "gzip", "Compression of new backup files: gzip or none"));
 
     /// <summary>The store at a location, for a command with the flags of <see cref="Add"/>.</summary>
     public static IBackupStore Open(FlagSet flags, string location) => Read(flags, location).Open();

@@ -23,12 +23,13 @@ internal sealed class ChangesCommand(UtlContext context, Terminal terminal)
 
     public static void Flags(FlagSet flags)
     {
-        flags.Add("since", FlagSet.Kind.Text, "", "Show only changes made since this time, such as -10m or 2026-12-23T10:00Z")
+        flags.Add("since", FlagSet.Kind.Text, "",
+                "Show only changes made since this time, such as -10m (10 minutes ago) or 2026-12-23T10:00Z")
             .Add("since-revision", FlagSet.Kind.Unsigned, "0", "First revision to show; by default, the oldest one")
             .Add("until", FlagSet.Kind.Text, "", "Show only changes made up to this time")
             .Add("until-revision", FlagSet.Kind.Unsigned, "0", "Last revision to show; by default, the latest one")
             .Add("all", FlagSet.Kind.Boolean, "false",
-                $"Show all keys of each revision, not only the first {ChangesOutput.KeysOfRevision}");
+                $"Show all keys that changed in each revision, not only the first {ChangesOutput.KeysOfRevision}");
         PrefixArguments.AddSources(flags);
     }
 

@@ -17,9 +17,11 @@ internal static class PrefixArguments
     public static void AddSources(FlagSet flags)
     {
         flags.Add("from", FlagSet.Kind.Text, "",
-                "Folder or s3://BUCKET/PREFIX of a backup to read, instead of the cluster's history")
+                "Read past revisions from the backup in this folder or at s3://BUCKET/PREFIX, instead of from the running "
+                + "cluster")
             .Add("history", FlagSet.Kind.Text, "",
-                "History to read, such as history-0001; a backup starts a new history when its cluster is wiped or restored");
+                "Which part of the backup in --from to read, such as history-0001. A backup starts a new part, called a history, "
+                + "whenever the cluster is wiped or restored");
         StoreFlags.Add(flags);
         SourceFlags.Add(flags);
     }

@@ -37,20 +37,24 @@ internal sealed class UndoCommand
 
     public static void Flags(FlagSet flags)
     {
-        flags.Add("revision", FlagSet.Kind.Unsigned, "0", "Revision to go back to: the last revision before the unwanted changes")
-            .Add("time", FlagSet.Kind.Text, "", "Point in time to go back to, such as -10m or 2026-12-23T10:00Z")
+        flags.Add("revision", FlagSet.Kind.Unsigned, "0",
+                "Revision to revert the keys to: the last revision before the unwanted changes")
+            .Add("time", FlagSet.Kind.Text, "",
+                "Point in time to revert the keys to, such as -10m (10 minutes ago) or 2026-12-23T10:00Z")
             .Add("until-revision", FlagSet.Kind.Unsigned, "0",
-                "Last revision to undo, by default the current revision; keys that were changed later are skipped")
+                "Last revision to undo; by default, the current revision. Keys that were changed after this revision are not "
+                + "reverted")
             .Add("all-keys", FlagSet.Kind.Boolean, "false", "Revert all keys in the cluster; give no prefix with this flag")
             .Add("ended-leases", FlagSet.Kind.Text, "skip",
-                "What to do with keys whose lease has ended: skip, permanent (restore them without a lease), or the TTL of a "
-                + "new lease, such as 10m")
+                "What to do with keys whose lease has since expired or been revoked: skip (do not restore them), permanent "
+                + "(restore them without a lease), or a TTL such as 10m (restore them with a new lease)")
             .Add("dry-run", FlagSet.Kind.Boolean, "false",
                 "Change nothing; print the planned writes and the command line that would apply exactly these writes")
             .Add("yes", FlagSet.Kind.Boolean, "false",
                 "Perform the planned writes without asking for confirmation; required if there is no terminal", 'y')
             .Add("other-cluster", FlagSet.Kind.Boolean, "false",
-                "Allow --from to be a backup of another cluster, or of this cluster before it was restored");
+                "Accept the backup in --from even if it was taken from another cluster, or from this cluster before the cluster "
+                + "was restored");
         PrefixArguments.AddSources(flags);
     }
 

@@ -17,16 +17,17 @@ internal sealed class FeatureFlags(FlagReader flags)
         "Time between checks in which the leader compares the hashes that the members computed during compaction.");
 
     public Flag<string> DivergenceCheck { get; } = flags.Text("divergence-check", "stop",
-        "In a cluster that also has Go etcd members, what this member does if its data differs from theirs: 'stop' (stop serving "
-        + "clients if a majority has different data), 'warn' (only log the difference) or 'off'. Only Quorate has this flag.",
+        "What this member does if its data differs from the data of the members that run Go etcd: 'stop' (stop serving clients "
+        + "if a majority has different data), 'warn' (only log the difference) or 'off'. Only Quorate has this flag.",
         validate: value => value is "stop" or "warn" or "off" ? null : "must be stop, warn or off");
 
     public Flag<TimeSpan> DivergenceCheckTime { get; } = flags.Duration("divergence-check-time", "10s",
-        "How often this member compares its data with the cluster's Go etcd members (see --divergence-check). A large database "
-        + "is compared less often. Only Quorate has this flag.");
+        "Time between comparisons of this member's data with the data of the members that run Go etcd (see --divergence-check). "
+        + "The time is increased for a large database. Only Quorate has this flag.");
 
     public Flag<long> CompactionBatchLimit { get; } = flags.Integer("compaction-batch-limit", "0",
-        "Maximum number of revisions that a compaction processes in one batch. A batch also ends after 1 MiB.",
+        "Maximum number of revisions that a compaction processes in one batch. A batch ends earlier once it has read 1 MiB of "
+        + "data.",
         zeroMeans: "1000");
 
     public Flag<TimeSpan> CompactionSleepInterval { get; } = flags.Duration("compaction-sleep-interval", "0",
@@ -38,10 +39,11 @@ internal sealed class FeatureFlags(FlagReader flags)
         zeroMeans: "10m");
 
     public Flag<TimeSpan> DowngradeCheckTime { get; } = flags.Duration("downgrade-check-time", "5s",
-        "Time between checks whether a cluster downgrade has finished.");
+        "During a cluster downgrade, how often to check whether the downgrade has finished.");
 
     public Flag<long> BootstrapDefragThresholdMegabytes { get; } = flags.Unsigned("bootstrap-defrag-threshold-megabytes", "0",
-        "Defragment the database at startup if that frees at least this many megabytes; 0 disables it.");
+        "Defragment the database at startup if that would free at least this many megabytes; 0 means never defragment at "
+        + "startup.");
 
     public Flag<long> MaxLearners { get; } = flags.Integer("max-learners", "1",
         "Maximum number of learners (non-voting members) in the cluster. Use the same value on all members.");

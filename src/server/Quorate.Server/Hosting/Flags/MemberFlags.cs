@@ -35,7 +35,8 @@ internal sealed class MemberFlags(FlagReader flags)
         "URLs on which to listen for connections from other members.");
 
     public Flag<IReadOnlyList<EtcdUrl>> ListenClientUrls { get; } = flags.Urls("listen-client-urls", "http://localhost:2379",
-        "URLs on which to listen for clients. They serve gRPC, and also HTTP unless --listen-client-http-urls is set.");
+        "URLs on which to listen for clients. These URLs serve both gRPC and HTTP, or only gRPC if --listen-client-http-urls is "
+        + "set.");
 
     public Flag<IReadOnlyList<EtcdUrl>> ListenClientHttpUrls { get; } = flags.Urls("listen-client-http-urls", "",
         "URLs on which to listen for HTTP clients only. If set, --listen-client-urls serves only gRPC.");
@@ -61,7 +62,7 @@ internal sealed class MemberFlags(FlagReader flags)
         zeroMeans: "100ms");
 
     public Flag<long> BackendBatchLimit { get; } = flags.Integer("backend-batch-limit", "0",
-        "Maximum number of applied changes before they are committed to the database file.",
+        "Maximum number of applied changes to collect before committing them to the database file.",
         zeroMeans: "10000");
 
     public Flag<long> MaxTxnOps { get; } = flags.Unsigned("max-txn-ops", "128",
@@ -71,7 +72,7 @@ internal sealed class MemberFlags(FlagReader flags)
         "Maximum size of a client request, in bytes.");
 
     public Flag<long> MaxConcurrentStreams { get; } = flags.Unsigned("max-concurrent-streams", "4294967295",
-        "Maximum number of streams that each client connection may have open at the same time.",
+        "Maximum number of HTTP/2 streams that each client connection may have open at the same time.",
         validate: FlagValues.GetUInt32Error);
 
     public Flag<TimeSpan> GrpcKeepAliveMinTime { get; } = flags.Duration("grpc-keepalive-min-time", "5s",
@@ -81,7 +82,8 @@ internal sealed class MemberFlags(FlagReader flags)
         "Time after which the server pings an idle client connection to check that it is alive; 0 disables these pings.");
 
     public Flag<TimeSpan> GrpcKeepAliveTimeout { get; } = flags.Duration("grpc-keepalive-timeout", "20s",
-        "Time to wait for a client to answer a ping before its connection is closed; 0 disables these pings.");
+        "Close a client's connection if the client does not answer a keepalive ping within this time; 0 disables keepalive "
+        + "pings.");
 
     public Flag<bool> SocketReusePort { get; } = flags.Boolean("socket-reuse-port", "false",
         "Set SO_REUSEPORT on the listeners, so that several processes can listen on the same port.",

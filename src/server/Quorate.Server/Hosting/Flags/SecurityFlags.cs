@@ -17,8 +17,8 @@ internal sealed class SecurityFlags(FlagReader flags)
         key: ClientSection + "key-file");
 
     public Flag<string> ClientCertFile { get; } = flags.Text("client-cert-file", "",
-        "Path of the TLS client certificate that Go etcd uses to connect to its own client URLs. Quorate uses it only as the "
-        + "default of --join-cert.",
+        "Path of the TLS client certificate that Go etcd uses to connect to its own client URLs. Quorate uses this path only as "
+        + "the default for --join-cert.",
         key: ClientSection + "client-cert-file");
 
     public Flag<string> ClientKeyFile { get; } = flags.Text("client-key-file", "",
@@ -107,7 +107,7 @@ internal sealed class SecurityFlags(FlagReader flags)
         "Maximum TLS version: TLS1.2 or TLS1.3. If empty, it is TLS1.3.");
 
     public Flag<string> Console { get; } = flags.Text("console", "true",
-        "Serve the browser console at /console/ on the client URLs: true, false or read-only.",
+        "Serve the console, a web UI for the cluster, at /console/ on the client URLs: true, false or read-only.",
         validate: value => value == "read-only" || GoValues.TryBoolean(value, out _) ? null : "must be true, false or read-only");
 
     public Flag<IReadOnlyList<string>> Cors { get; } = flags.List("cors", "*",
