@@ -115,7 +115,7 @@ public sealed class JoinTests
     /// A voter with the joining member's peer URL was added in advance. The joining member removes that voter and adds itself.
     /// </summary>
     [Fact]
-    public void A_joining_member_does_not_reuse_the_id_of_a_voter_that_was_added_for_it()
+    public void A_joining_member_gets_a_new_id_if_an_operator_has_already_added_its_peer_URL_as_a_voter()
     {
         VirtualMember added = _cluster.AddMachine("d");
         ClusterMember listed = Add(added, isLearner: false);
