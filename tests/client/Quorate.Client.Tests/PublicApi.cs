@@ -26,7 +26,7 @@ internal static class PublicApi
     {
         IncludeAssemblyAttributes = false,
 
-        // The attribute names a compiler-generated class, whose numeric suffix changes when methods are added.
+        // This attribute contains the name of a compiler-generated class. That name changes when methods are added.
         ExcludeAttributes = ["System.Runtime.CompilerServices.AsyncIteratorStateMachineAttribute"],
     }).ReplaceLineEndings("\n") + "\n";
 

@@ -5,7 +5,8 @@ using Quorate.Client.Tests;
 namespace Quorate.Extensions.Tests;
 
 /// <summary>
-/// Tests the configuration provider that reads settings from etcd keys, and binding client options from IConfiguration.
+/// Tests the configuration provider that reads settings from etcd keys.
+/// Also tests how the etcd client's options are bound from IConfiguration.
 /// </summary>
 public sealed class ConfigurationTests
 {

@@ -104,7 +104,7 @@ public sealed class HostingTests
         Directory.Delete(folder, recursive: true);
     }
 
-    /// <summary>Also checks that the member does not create its data directory.</summary>
+    /// <summary>Also checks that an embedded member that was never started leaves no data directory behind.</summary>
     [Fact]
     public void Disposing_an_embedded_member_releases_its_port_even_if_the_host_never_started()
     {

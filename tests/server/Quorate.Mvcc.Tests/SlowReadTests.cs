@@ -27,7 +27,7 @@ public sealed class SlowReadTests : IDisposable
 
     public void Dispose() => _store.Dispose();
 
-    /// <summary>Copying the response lets the server end the read transaction.</summary>
+    /// <summary>Once the response is copied out of the database file, the server can end the read transaction.</summary>
     [Fact]
     public void A_range_response_is_copied_to_memory_when_its_client_stops_reading_for_two_seconds()
     {
@@ -47,7 +47,7 @@ public sealed class SlowReadTests : IDisposable
     }
 
     [Fact]
-    public void A_range_response_is_not_copied_to_memory_while_the_client_reads_fast()
+    public void A_range_response_keeps_its_read_transaction_open_while_the_client_reads_fast()
     {
         using RangeResult result = Range();
         int before = CommitAndCountReads();
@@ -87,7 +87,7 @@ public sealed class SlowReadTests : IDisposable
         Assert.Empty(result.Rows);
     }
 
-    /// <summary>A finished response frees its part of the budget for the next response.</summary>
+    /// <summary>Once a response has been sent, its buffer memory becomes available to the next response.</summary>
     [Fact]
     public void Range_responses_buffered_for_slow_clients_share_one_memory_budget()
     {

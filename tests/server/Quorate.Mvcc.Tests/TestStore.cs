@@ -14,7 +14,9 @@ internal sealed class TestStore : IDisposable
 {
     private readonly IFileSystem _files;
 
-    /// <param name="storedIndex">The path of the key index file, without its numeric suffix; null to use no such file.</param>
+    /// <param name="storedIndex">
+    /// The path prefix of the files in which the in-memory key index is saved for the next start; null to not save the index.
+    /// </param>
     public TestStore(IFileSystem files, string path, string? storedIndex = null)
     {
         _files = files;

@@ -89,7 +89,7 @@ public sealed class QuorumTests
     }
 
     [Fact]
-    public void The_commit_index_of_random_configurations_matches_a_brute_force_count()
+    public void The_commit_index_matches_a_brute_force_calculation_for_random_voter_sets()
     {
         var random = new Random(1);
         for (int i = 0; i < 100_000; i++)

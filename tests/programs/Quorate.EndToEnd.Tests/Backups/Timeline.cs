@@ -28,8 +28,8 @@ internal sealed class Timeline(HostClock clock)
     }
 
     /// <summary>
-    /// Returns when a period with one cluster state ended, or the current time if it has not ended. The result is the true time,
-    /// without the error of the host's clock.
+    /// Returns the time at which the given cluster state ended, or the current time if it has not ended. The result is the true
+    /// time, not the time on the backup host's clock.
     /// </summary>
     public long EndOf(Moment moment) => moment == Last ? clock.Now : _moments[moment.Index + 1].Start;
 

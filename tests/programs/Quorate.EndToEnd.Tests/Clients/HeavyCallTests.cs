@@ -18,8 +18,8 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
     private const string Shortages = "quorate_memory_budget_shortages_total";
 
     /// <summary>
-    /// Normally, a test waits until all its large calls have reached the server. Once the server reports a memory shortage, it is
-    /// enough that this many calls have reached it.
+    /// Normally, a test waits until all its large calls have reached the server. If the server reports a memory shortage, the
+    /// test waits for only this many calls.
     /// </summary>
     private const int FewCalls = 4;
 

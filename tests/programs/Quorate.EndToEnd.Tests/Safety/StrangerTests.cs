@@ -7,7 +7,7 @@ namespace Quorate.EndToEnd.Tests.Safety;
 [Long]
 public sealed class StrangerTests
 {
-    /// <summary>The cluster keeps accepting writes.</summary>
+    /// <summary>Also checks that the cluster keeps accepting writes.</summary>
     [Theory]
     [InlineData(HttpStatusCode.Forbidden)]
     [InlineData(HttpStatusCode.Gone)]

@@ -195,7 +195,7 @@ public sealed class TwoHistoriesTests
     /// </summary>
     [Fact]
     [Interop]
-    public async Task All_members_of_a_restored_cluster_get_the_same_history_file_in_a_rolling_upgrade_from_etcd_3_5()
+    public async Task Restored_members_still_count_as_one_cluster_after_a_rolling_upgrade_from_etcd_3_5()
     {
         string go = Programs.Go("3.5", "etcd");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);

@@ -24,8 +24,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     public bool LosesAnswers { get; set; }
 
     /// <summary>
-    /// Responses to DescribeAsync are held back until this task completes. DescribeAsync queries a member that is waiting to
-    /// join.
+    /// A machine that waits to join a cluster can be asked for its status. Such status requests block until this task completes.
     /// </summary>
     public Task Delivery { get; set; } = Task.CompletedTask;
 

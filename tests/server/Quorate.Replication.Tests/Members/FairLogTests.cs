@@ -125,7 +125,7 @@ public sealed class FairLogTests
     [Fact]
     public void The_limit_on_pending_proposals_grows_when_disk_syncs_are_slow()
     {
-        // The initial limit on pending proposals allows 16 of these puts, so all 1600 would need 100 syncs at that limit.
+        // At first, only 16 puts of 15 kB may be pending at once. Unless that limit grows, 1600 puts need 100 WAL syncs.
         _cluster.Machines.ForEach(machine => machine.MayRun = loop => loop != "log-writer");
         Task<object>[] flood = Flood(_cluster.Leader, _greedy, 1600, () => Put(15_000));
         for (int sync = 0; sync < 20; sync++)

@@ -25,7 +25,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public async Task A_stalled_request_is_aborted_with_status_429_when_a_smaller_request_needs_its_memory()
+    public async Task A_stalled_request_is_aborted_with_status_429_to_free_memory_for_a_smaller_request()
     {
         await using Stream stalled = await StallAsync(1_000_000, "");
         Assert.True(SpinWait.SpinUntil(() => _server.Context.Accounts.Budget.Used >= 1_000_000, s_timeout));

@@ -169,8 +169,8 @@ internal sealed partial class Nemesis
     }
 
     /// <summary>
-    /// Waits until a member has applied its own removal, and then cuts the power of all members that have not applied it. Until
-    /// then, the network drops TimeoutNow messages, so that a leader that is being removed cannot transfer its leadership.
+    /// Waits until the given member has applied its own removal, and then cuts the power of all members that have not applied it.
+    /// During the wait, the network drops TimeoutNow messages, so a leader that is being removed cannot transfer its leadership.
     /// </summary>
     private void CrashOthersAtRemoval(ulong removed, Random random)
     {

@@ -17,7 +17,7 @@ public sealed partial class SimulatedRun
         using var database = new MemoryStream();
         do
         {
-            // Retry the snapshot if the revision changes meanwhile, which happens when an expiring lease deletes keys.
+            // An expiring lease can change the revision while the snapshot is being taken. In that case, take another snapshot.
             Machine source = Leader();
             expected = source.Member!.Keyspace.HashKv(0);
             Task<BoltReadTransaction> taking = source.Member.SnapshotAsync(CancellationToken.None);

@@ -54,7 +54,9 @@ public sealed partial class UnreadableFileTests
         Assert.InRange(refused, Keys / 20, pages - 3);
     }
 
-    /// <summary>Reading an unreadable page must not crash the process.</summary>
+    /// <summary>
+    /// Reading an unreadable page must not crash the process. Recheck makes the database verify each page again on its next use.
+    /// </summary>
     [Fact]
     public void Reading_a_page_that_became_unreadable_throws_a_BoltException_after_a_call_to_Recheck()
     {

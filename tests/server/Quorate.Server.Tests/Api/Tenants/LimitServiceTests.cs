@@ -86,7 +86,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
 
     /// <summary>Also checks that auth tokens stay valid when the same limits are set again.</summary>
     [Fact]
-    public void Setting_a_tenant_limit_removes_all_previously_stored_values_of_that_limit()
+    public void Setting_a_tenant_limit_replaces_all_earlier_settings_of_that_limit()
     {
         // A tenant limit is stored in the name of a role. Create two roles for the same limit, as if a change of that limit had
         // been interrupted.
@@ -134,7 +134,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
             Failure(() => new Lease.LeaseClient(_server.Channel).LeaseGrant(new LeaseGrantRequest { TTL = 60 }, LogIn("a"))));
     }
 
-    /// <summary>Streams that were opened before the limit was set count too.</summary>
+    /// <summary>Watchers that were created before the watcher limit was set count towards it too.</summary>
     [Fact]
     public async Task The_watcher_limit_of_a_user_counts_the_watchers_on_all_streams_of_that_user()
     {
