@@ -10,7 +10,7 @@ public sealed class FailoverTests
 {
     [Fact]
     [NotUnderWine]
-    public async Task A_put_fails_over_when_a_Unix_socket_does_not_exist()
+    public async Task A_put_fails_over_when_the_first_endpoint_is_a_missing_Unix_socket()
     {
         var keys = new Keys(losesConnection: false);
         await using FakeServer server = await FakeServer.StartAsync(keys);

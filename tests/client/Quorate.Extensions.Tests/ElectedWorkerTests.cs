@@ -56,9 +56,12 @@ public sealed class ElectedWorkerTests
         Assert.Equal(worker.Leadership.Revision, (await etcd.Client.GetLeaderAsync("jobs"))?.CreateRevision);
     }
 
-    /// <summary>The worker ignores the request to stop. Its .NET host must still campaign again and start a new worker.</summary>
+    /// <summary>
+    /// The elected worker keeps running after it loses leadership. Its .NET host must still campaign again and start a new
+    /// worker.
+    /// </summary>
     [Fact]
-    public async Task The_writes_of_a_worker_are_rejected_after_it_loses_leadership()
+    public async Task The_writes_of_an_elected_worker_are_rejected_after_it_loses_leadership()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         using Candidate host = await StartAsync(etcd);

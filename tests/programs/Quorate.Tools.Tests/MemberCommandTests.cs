@@ -100,7 +100,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
         Assert.Contains("The cluster has no quorum.\n- The cluster needs 3 of its 4 voters", output, StringComparison.Ordinal);
     }
 
-    /// <summary>The new member never starts in this test, so the command then times out with exit code 5.</summary>
+    /// <summary>The new member never starts in this test, so "member replace" times out with exit code 5.</summary>
     [Fact]
     public async Task Member_replace_prints_how_to_start_the_new_member()
     {

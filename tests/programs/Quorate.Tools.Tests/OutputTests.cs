@@ -196,7 +196,9 @@ public sealed class OutputTests : IAsyncLifetime
         Assert.Empty(_etcd.Transactions);
     }
 
-    /// <summary>Setting the same flag on the command line too is an error. An unknown ETCDCTL_ variable is only logged.</summary>
+    /// <summary>
+    /// Setting a flag both in the environment and on the command line is an error. An unknown ETCDCTL_ variable is only logged.
+    /// </summary>
     [Fact]
     public async Task An_environment_variable_can_set_an_etcdctl_flag()
     {

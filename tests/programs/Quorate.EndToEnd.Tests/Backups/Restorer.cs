@@ -51,8 +51,8 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
     public sealed record Restored(ClusterState State, RestorePlan Plan, BackupRestore.Result Result, string Identity)
     {
         /// <summary>
-        /// The point in the backup's history that was restored. Null if the restore was given a --point token instead of a
-        /// request for a time or revision.
+        /// The restore point that was found for the requested time or revision. Null if the restore used the --point value that
+        /// an earlier restore printed.
         /// </summary>
         public RestorePoint? Point { get; init; }
 

@@ -98,7 +98,7 @@ public sealed class BackupTests : IDisposable
         Assert.Contains("required revision has been compacted", watch.Error, StringComparison.Ordinal);
 
         // The restore has bumped the revision and marked it compacted. "backup verify" must still compute the same hash as the
-        // cluster.
+        // restored cluster.
         await ctl.RunAsync("put", "new", "9");
         backup.Start();
         await backup.HasHashAsync(2_000_000_001);

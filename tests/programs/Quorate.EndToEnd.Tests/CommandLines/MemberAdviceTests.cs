@@ -63,7 +63,7 @@ public sealed partial class MemberAdviceTests
         await FailureAsync(ctl, "The cluster has no leader", "get", "k");
     }
 
-    /// <summary>Also checks that the printed initial cluster setting still works.</summary>
+    /// <summary>Also checks that the new member can start with the ETCD_INITIAL_CLUSTER value that "member add" prints.</summary>
     [Fact]
     public async Task Member_add_warns_about_a_duplicate_member_name()
     {

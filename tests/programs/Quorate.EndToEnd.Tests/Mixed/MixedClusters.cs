@@ -11,7 +11,7 @@ internal static partial class MixedClusters
     public static string[] FlagsFor(string version, string program, params string[] flags) =>
         program == Programs.Etcd ? [.. flags, $"--compat-version={version}"] : flags;
 
-    /// <summary>Starts a mixed cluster and waits until it is healthy.</summary>
+    /// <summary>Starts a cluster of Quorate and Go etcd members, and waits until it is healthy.</summary>
     public static async Task<TestCluster> StartAsync(string version, IReadOnlyList<Host> hosts, string[] programs,
         params string[] flags)
     {
@@ -20,7 +20,7 @@ internal static partial class MixedClusters
         return cluster;
     }
 
-    /// <summary>Creates a mixed cluster without starting its members.</summary>
+    /// <summary>Creates a cluster of Quorate and Go etcd members without starting them.</summary>
     public static TestCluster Create(string version, IReadOnlyList<Host> hosts, string[] programs, params string[] flags)
     {
         var cluster = new TestCluster();

@@ -87,7 +87,9 @@ public sealed class HistoryTests
         Assert.Equal("a=second b=same", member.KeysAt(new() { Revision = 3, History = "history-0002" }));
     }
 
-    /// <summary>The latest writes of the two clusters are identical, so only a hash reveals the difference.</summary>
+    /// <summary>
+    /// The cluster is replaced by one whose latest writes are identical. Only a hash reveals that an earlier write differs.
+    /// </summary>
     [Fact]
     public async Task Verification_detects_a_backup_that_mixes_data_from_two_clusters()
     {
@@ -143,7 +145,10 @@ public sealed class HistoryTests
         Assert.Contains("has all changes only until", member.Refusal(new() { Time = lost }), StringComparison.Ordinal);
     }
 
-    /// <summary>The printed --point value still works after the restored cluster has been backed up.</summary>
+    /// <summary>
+    /// A restore prints a --point value that identifies the restored data. That value must still select the same data after the
+    /// restored cluster has been recorded in the same backup.
+    /// </summary>
     [Fact]
     public async Task A_restore_can_be_repeated_exactly_with_the_point_flag_that_it_printed()
     {

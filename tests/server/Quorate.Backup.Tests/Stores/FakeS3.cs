@@ -108,7 +108,7 @@ internal sealed class FakeS3 : HttpMessageHandler
         return Xml("CompleteMultipartUploadResult", new XElement("Key", key));
     }
 
-    /// <summary>Returns null if the object was stored.</summary>
+    /// <summary>Stores an object and returns null, or returns an error response if the If-None-Match condition fails.</summary>
     private HttpResponseMessage? Put(HttpRequestMessage request, string key, byte[] content, string? id)
     {
         if (request.Headers.IfNoneMatch.Count > 0 && !IgnoresConditions && Objects.ContainsKey(key))

@@ -36,7 +36,7 @@ public sealed class HistoryTests
     public void History_Parse_returns_null_for_malformed_text(string text) => Assert.Null(History.Parse(text));
 
     [Fact]
-    public void A_cluster_recovered_with_force_new_cluster_replaces_only_clusters_that_it_may_descend_from()
+    public void History_Replaces_is_true_only_for_a_possible_ancestor_of_a_force_new_cluster_recovery()
     {
         History recovered = History.Recovered(History.Parse("founded-0-a"), new Random(1));
 

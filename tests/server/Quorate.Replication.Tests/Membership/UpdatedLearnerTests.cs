@@ -66,7 +66,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     [Theory]
     [InlineData(null)]
     [InlineData("3.6.0")]
-    public void A_learner_that_was_promoted_after_the_snapshot_is_a_voter(string? storageVersion)
+    public void A_learner_is_a_voter_at_startup_if_a_log_entry_after_the_snapshot_promotes_it(string? storageVersion)
     {
         ClusterStore cluster = Fill(_backend, storageVersion, SnapshotIndex + 1);
         StoreConfiguration(new ConfState { Voters = [1, 2] });

@@ -60,7 +60,8 @@ public sealed class DivergenceTests
             cluster.Plant(machine => machine.ImitatesGo == goIsAhead ? machine.Name[..(goAgrees ? 1 : 3)] : null);
         }
 
-        // The writes above put some members ten revisions ahead. The others reject this compaction as a future revision.
+        // Some members are now ten revisions ahead. Compact at a revision that only they have reached, so that the other members
+        // reject the compaction.
         cluster.Compact(31);
         WriteDuringEachComparison(cluster);
         cluster.RunFor(s_minute);
@@ -230,7 +231,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_write_survives_even_if_only_a_diverged_member_and_a_crashed_leader_have_stored_it()
+    public void A_write_stored_only_by_the_leader_and_a_diverged_member_survives_a_crash_of_the_leader()
     {
         VirtualCluster cluster = Diverged();
         cluster.MoveLeader(cluster[1]);

@@ -196,7 +196,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void Each_ETCD_environment_variable_is_logged_as_used_or_unrecognized_or_reserved()
+    public void The_log_says_whether_each_ETCD_environment_variable_is_used_or_unrecognized_or_not_settable()
     {
         var environment = new Dictionary<string, string>
         {

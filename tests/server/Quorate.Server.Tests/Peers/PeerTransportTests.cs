@@ -56,8 +56,8 @@ public sealed class PeerTransportTests
     }
 
     /// <summary>
-    /// Without this limit, a hanging disk would let incoming snapshots pile up. Each one would block a thread and take disk space
-    /// for a copy of the database.
+    /// If a member accepted several snapshots at once, they would pile up while its disk hangs. Each one would block a thread and
+    /// take disk space for a copy of the database.
     /// </summary>
     [Fact]
     public async Task A_member_receives_only_one_snapshot_at_a_time()

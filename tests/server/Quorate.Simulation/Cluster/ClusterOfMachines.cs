@@ -92,8 +92,8 @@ public sealed class ClusterOfMachines
     }
 
     /// <summary>
-    /// A "member add" request can take effect even if it fails or times out. Like an operator, this method looks for such members
-    /// in the member list, and starts their machines.
+    /// A "member add" request can add the member even if the request fails or times out. Like an operator, this method polls the
+    /// member list, and starts the machine of each member that was added in this way.
     /// </summary>
     public async Task StartAddedMachinesAsync()
     {

@@ -368,8 +368,8 @@ public sealed partial class Machine
             throw new SimulationFailure($"machine {Number} cannot continue: {failure.Message}", failure);
         }
 
-        // Fail the simulation if the members' key-value hashes differ even at one revision. If that were the last revision
-        // written, the mismatch would persist, and a member would report that its data has diverged.
+        // Fail the simulation on any mismatch between the members' key-value hashes, even a temporary one. If writes had stopped
+        // at the mismatching revision, a member would have reported that its data has diverged.
         if (member.Divergence is not { Reason: null, Warnings: [] } || member.Options.Metrics.HashMismatches.Value > 0)
         {
             throw new SimulationFailure($"machine {Number} finds a difference where there is none: "

@@ -9,8 +9,8 @@ namespace Quorate.Simulation.Cluster;
 internal static class OldPatch
 {
     /// <summary>
-    /// Returns a request without the parts that older etcd releases skip in their permission check. These are nested
-    /// transactions, and the lease and prev_kv fields of a put in a transaction (spec 04 §7.6).
+    /// Returns a request as the permission check of older etcd releases sees it. That check skips nested transactions, and the
+    /// lease and prev_kv fields of a put in a transaction (spec 04 §7.6).
     /// </summary>
     public static InternalRaftRequest CheckedParts(InternalRaftRequest request)
     {

@@ -108,8 +108,8 @@ public sealed class TenantLimitsTests
     }
 
     /// <summary>
-    /// A put with ignore_value reuses the key's current value. Its size counts even if the earlier put that writes this value has
-    /// not been applied yet.
+    /// A put with ignore_value reuses the value of the previous put. The size of that value counts towards the tenant's byte
+    /// limit even if the previous put has not been applied yet.
     /// </summary>
     [Fact]
     public void A_put_with_ignore_value_counts_the_reused_value_towards_a_tenants_byte_limit()
@@ -123,8 +123,8 @@ public sealed class TenantLimitsTests
     }
 
     /// <summary>
-    /// Puts in nested transactions count too. Also checks that a transaction that only deletes keys is accepted even if the
-    /// tenant's limits are zero.
+    /// A put in a nested transaction also counts towards a tenant's limits. A transaction that only deletes keys is accepted even
+    /// if those limits are zero.
     /// </summary>
     [Fact]
     public void A_tenant_limit_counts_only_the_transaction_branch_that_has_more_puts()
@@ -171,7 +171,9 @@ public sealed class TenantLimitsTests
         Assert.Equal([true, true, false], [Passes(Put("k")), Passes(Grant(1)), Passes(Put("k"))]);
     }
 
-    /// <summary>A lease ends by revocation or expiry. Leases that were granted through another member count too.</summary>
+    /// <summary>
+    /// A lease ends by revocation or expiry. It counts towards the lease limit no matter which member granted it.
+    /// </summary>
     [Fact]
     public void A_lease_counts_towards_a_tenants_lease_limit_until_the_lease_ends()
     {
@@ -246,8 +248,8 @@ public sealed class TenantLimitsTests
     }
 
     /// <summary>
-    /// Scans the keys of each limited prefix to measure its usage. The scans run on the thread pool, so this method waits in real
-    /// time.
+    /// Measures the usage of each key prefix that has a tenant limit, by scanning its keys. The scans run on the thread pool, so
+    /// this method waits in real time.
     /// </summary>
     private void Measure() => Assert.All(_limits.All, limit => Assert.True(limit.RefreshAsync().Wait(TimeSpan.FromMinutes(1))));
 
