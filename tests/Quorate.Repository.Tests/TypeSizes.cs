@@ -31,7 +31,9 @@ internal static class TypeSizes
             "It decides when pages and mappings may be reused, which depends on all open transactions at once.",
     };
 
-    /// <summary>Returns the full names of the types that have too many lines. A nested type counts for its outer type.</summary>
+    /// <summary>
+    /// Returns the full names of the types that have too many lines. A type's lines include those of its nested types.
+    /// </summary>
     public static IEnumerable<string> FindLarge(IEnumerable<SourceFile> files) => files
         .SelectMany(file => file.Syntax.DescendantNodes(node => node is not TypeDeclarationSyntax)
             .OfType<TypeDeclarationSyntax>()

@@ -93,7 +93,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     /// <summary>
-    /// The new member then joins the cluster by itself. Calling ReplaceMemberAsync again promotes it to a voter.
+    /// Also checks that a later call of ReplaceMemberAsync promotes the new member, once that member has joined as a learner.
     /// </summary>
     [Fact]
     public void A_replacement_without_new_peer_URLs_removes_the_dead_member_and_adds_none()
@@ -216,7 +216,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void The_generated_initial_cluster_flag_uses_the_old_members_id_to_avoid_a_duplicate_name()
+    public void The_initial_cluster_flag_lists_the_old_member_by_id_if_its_replacement_has_the_same_name()
     {
         Replace(new ModelCluster(1), "m1", NewHost);
 
@@ -262,7 +262,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void The_health_report_counts_a_follower_with_a_stalled_disk_as_down_unless_the_leader_stalls_too()
+    public void The_health_report_counts_a_stalled_follower_as_down_only_if_it_lags_behind_the_leader()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsStalled = true;

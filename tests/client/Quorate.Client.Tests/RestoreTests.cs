@@ -63,7 +63,7 @@ public sealed class RestoreTests : MemberTests
     }
 
     [Fact]
-    public async Task NeverReadsBackwards_accepts_the_lower_revisions_of_a_cluster_restored_from_a_backup()
+    public async Task A_client_with_the_NeverReadsBackwards_option_accepts_lower_revisions_after_a_cluster_restore()
     {
         await using var relay = new Relay(Server.Endpoint);
         await using var client = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint], NeverReadsBackwards = true });

@@ -157,9 +157,12 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await ExpectProgressAsync(await JoinAsync(id: 1));
     }
 
-    /// <summary>The order is all that tells a client which answer belongs to which request.</summary>
+    /// <summary>
+    /// A client can match responses to its create and cancel requests only by their order. Here the member confirms the second
+    /// watch before the first.
+    /// </summary>
     [Fact]
-    public async Task The_proxy_answers_watch_requests_in_their_order_when_the_member_does_not()
+    public async Task The_proxy_responds_in_request_order_even_if_the_member_responds_out_of_order()
     {
         Create(id: 1, startRevision: 1);
         MemberStream first = await _member.Streams.Reader.ReadAsync(_ending.Token);

@@ -66,7 +66,10 @@ internal sealed unsafe class SimulatedContent
         return copy;
     }
 
-    /// <summary>Frees the memory without waiting for the garbage collector. The content must not be used afterwards.</summary>
+    /// <summary>
+    /// Frees the memory that holds the file's bytes, without waiting for the garbage collector. This object must not be used
+    /// afterwards.
+    /// </summary>
     public void Free() => _range.Free();
 
     public long Length { get; private set; }

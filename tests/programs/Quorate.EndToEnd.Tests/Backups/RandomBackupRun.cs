@@ -203,8 +203,8 @@ internal sealed class RandomBackupRun : IAsyncDisposable
     }
 
     /// <summary>
-    /// Advances the clock in one jump: by seconds if the backup is running, as if it had been suspended, or by up to nine days if
-    /// the backup is stopped.
+    /// Advances the fake clock in one jump. If the backup process is running, the jump is up to 90 seconds and imitates a
+    /// suspension of the process. Otherwise the jump is up to nine days.
     /// </summary>
     private void Pause()
     {
@@ -245,7 +245,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         }
     }
 
-    /// <summary>Kills the backup during one of its next writes to the backup storage.</summary>
+    /// <summary>Kills the backup process during one of its next writes to the backup storage.</summary>
     private async Task KillBackupAsync()
     {
         FailStore();

@@ -89,7 +89,9 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
         Assert.Equal(4, (await Command.OutputAsync(Programs.Etcdutl, ["snapshot", "status", path])).Split(", ").Length - 1);
     }
 
-    /// <summary>Also checks that restarting "etcdutl backup run" afterwards does not delete the base snapshot.</summary>
+    /// <summary>
+    /// Also checks that "etcdutl backup run" keeps the base snapshot when it is restarted without the incremental files.
+    /// </summary>
     [Fact]
     public async Task A_base_snapshot_can_be_restored_even_if_all_incremental_backup_files_are_lost()
     {

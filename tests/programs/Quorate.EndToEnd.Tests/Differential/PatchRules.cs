@@ -36,7 +36,7 @@ internal sealed record PatchRules(Version Version, Version Go)
     /// <summary>Whether puts in nested transactions count against the space quota.</summary>
     public bool CountsNestedPuts => IsFrom(Never, 33, 14, 1);
 
-    /// <summary>Whether a watch on all keys from a start key on (--from-key) needs permission for that whole range.</summary>
+    /// <summary>Whether a watch with an open-ended key range (--from-key) needs permission for that whole range.</summary>
     public bool JudgesOpenWatches => IsFrom(Never, 33, 14, 1);
 
     /// <summary>Whether any authenticated user may call Status.</summary>

@@ -23,9 +23,9 @@ internal sealed class State
     public HashSet<long> Recreations { get; } = [];
 
     /// <summary>
-    /// Whether the next request must avoid an empty key range. Quorate follows etcd 3.7, which checks permissions on empty ranges
-    /// differently from older Go etcd (spec 03 §6.6). Always false if the two compared servers are members of one cluster,
-    /// because they then follow the same cluster version.
+    /// Whether the two compared servers would answer differently if the next request had an empty key range. Quorate checks
+    /// permissions on empty ranges as etcd 3.7 does; older Go etcd checks them differently (spec 03 §6.6). Always false if both
+    /// servers are members of one cluster, because they then follow the same cluster version.
     /// </summary>
     public bool DisagreesOnEmptyRanges { get; set; }
 

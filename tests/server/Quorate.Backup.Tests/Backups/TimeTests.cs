@@ -14,7 +14,7 @@ public sealed class TimeTests
     /// be restored with --revision.
     /// </summary>
     [Fact]
-    public async Task The_saved_timestamp_metric_does_not_advance_while_the_backup_storage_hangs()
+    public async Task The_metric_for_the_latest_restorable_time_does_not_advance_while_the_backup_storage_hangs()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -46,7 +46,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public void A_lagging_backup_counts_as_complete_up_to_a_time_only_once_it_has_all_revisions_up_to_that_time()
+    public void A_lagging_backup_covers_a_point_in_time_only_after_receiving_all_earlier_revisions()
     {
         var backlog = new Backlog(At(0), first: 1, TimeSpan.FromSeconds(1));
         backlog.Check(At(1), revision: 1, received: 1);

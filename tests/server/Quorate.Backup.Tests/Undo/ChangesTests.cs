@@ -64,7 +64,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public void A_revision_is_dated_by_the_member_that_applied_it_first()
+    public void The_time_of_a_revision_is_the_earliest_time_that_any_member_reports_for_it()
     {
         var times = new RevisionTimes([(100, 10), (900, 50)], [(110, 10), (200, 30), (800, 50)], [(700, 30), (801, 50)], []);
         var time = DateTimeOffset.FromUnixTimeSeconds(500);

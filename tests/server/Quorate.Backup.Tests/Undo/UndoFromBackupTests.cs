@@ -107,7 +107,8 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     /// <summary>
-    /// Writes keys up to revision 4, and deletes their prefix "by mistake" in revision 5. Returns the time of revision 4.
+    /// Backs up a member while writing keys up to revision 4. Revision 5 then deletes all keys under /p/ "by mistake". Returns a
+    /// time at which revision 4 was current.
     /// </summary>
     private async Task<DateTimeOffset> BackUpMistakeAsync(BackedUpMember member)
     {

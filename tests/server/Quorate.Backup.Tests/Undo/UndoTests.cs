@@ -74,7 +74,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task Undo_counts_a_key_as_written_if_a_concurrent_undo_has_already_restored_it()
+    public async Task Undo_reports_success_for_a_key_that_a_concurrent_undo_has_already_restored()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         etcd.Operator = async () =>

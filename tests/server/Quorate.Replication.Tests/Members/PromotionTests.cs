@@ -39,7 +39,7 @@ public sealed class PromotionTests
     }
 
     [Fact]
-    public void After_an_old_etcd_release_updates_the_peer_URLs_of_a_learner_its_promotion_needs_all_members_to_be_reachable()
+    public void Promoting_a_learner_requires_all_members_to_be_reachable_if_an_old_etcd_release_updated_its_peer_URLs()
     {
         UpdateUrlsAsOldEtcd();
         _other.IsConnected = false;

@@ -5,8 +5,8 @@ using Quorate.Replication.Tests.Members;
 namespace Quorate.Replication.Tests.Upkeep;
 
 /// <summary>
-/// Tests cases in which a majority reports other hashes than this member, although all members have the same keys. None of these
-/// cases may raise an alarm. The simulator also tests this with random faults.
+/// Tests cases in which a member's KV hash differs from the majority's, although all members have the same keys. None of these
+/// cases may raise a corruption alarm. The simulator also tests this with random faults.
 /// </summary>
 public sealed class FalseDivergenceTests
 {
@@ -97,8 +97,7 @@ public sealed class FalseDivergenceTests
     }
 
     /// <summary>
-    /// Two peers are asked for the hash of an earlier compaction. They report the revision of that compaction as their current
-    /// revision.
+    /// After compactions at revisions 5 and 10, two peers answer HashKV for revision 5 with a header revision of 5.
     /// </summary>
     [Fact]
     public void A_HashKV_response_with_a_stale_header_revision_raises_no_corruption_alarm()

@@ -61,7 +61,7 @@ public sealed class GatewayTests : IAsyncLifetime
             .Select(pair => Encoding.UTF8.GetString(pair.GetProperty("key").GetBytesFromBase64())));
     }
 
-    /// <summary>Also covers unknown enum names, null values and text after the JSON object.</summary>
+    /// <summary>Also checks that the gateway ignores unknown enum names, null values and text after the JSON object.</summary>
     [Theory]
     [InlineData("""{"key":"AA==","rangeEnd":"AA==","limit":1,"sort_order":2,"sort_target":"MOD"}""", "b")]
     [InlineData("""{"key":"AA==","range_end":"AA==","limit":"1","sortOrder":"ASCEND","sort_target":3,"unknown":{"x":[1,2]}}""",
@@ -326,7 +326,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Records the largest number of bytes written between two flushes. The server waits for a slow client only when it flushes.
+    /// Records the largest number of bytes written between two flushes. Only a flush makes the server wait for a slow client.
     /// </summary>
     private sealed class PieceStream : MemoryStream
     {

@@ -130,7 +130,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_large_response_is_fragmented_if_the_watch_requests_it()
+    public async Task A_large_watch_response_is_split_if_the_watch_has_the_fragment_option()
     {
         for (int number = 0; number < 4; number++)
         {

@@ -36,8 +36,8 @@ public sealed class DeclaredMetricsTests
     }
 
     /// <summary>
-    /// Whether the member is a field or method of a metric type, such as Counter. Public Count* methods of classes named *Metrics
-    /// are treated as metrics too.
+    /// Whether a field holds a metric, such as a Counter, or a method returns one. Public Count* methods of classes named
+    /// *Metrics are treated as metrics too.
     /// </summary>
     private static bool IsMetric(MemberInfo member) => !member.DeclaringType!.IsDefined(typeof(CompilerGeneratedAttribute))
         && member switch

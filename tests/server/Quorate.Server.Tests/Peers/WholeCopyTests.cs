@@ -51,7 +51,7 @@ public sealed class WholeCopyTests : IDisposable
         Assert.Equal(expected.ToArray(), received.ToArray());
     }
 
-    /// <summary>Retrying the transfer must not grow the file further.</summary>
+    /// <summary>Also checks that retrying the transfer does not make the sender's database file grow further.</summary>
     [Fact]
     public async Task A_database_transfer_is_aborted_if_the_senders_database_file_grows_too_much()
     {

@@ -5,8 +5,8 @@ using System.Text;
 namespace Quorate.Simulation.Reporting;
 
 /// <summary>
-/// Draws a run as SVG. The upper part shows the role of each machine and the faults over the whole run. The lower part shows the
-/// end of the run with every message.
+/// Draws a simulation run as SVG. The upper part covers the whole run, and shows the faults and each machine's Raft role. The
+/// lower part covers the end of the run, and shows every Raft message.
 /// </summary>
 public sealed class TimelinePicture(Timeline timeline, int machines, TimeSpan end, string title, string? failure)
 {

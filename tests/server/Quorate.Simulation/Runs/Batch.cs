@@ -4,7 +4,7 @@ using Quorate.Simulation.Reporting;
 
 namespace Quorate.Simulation.Runs;
 
-/// <summary>Runs many seeds in sequence and prints statistics.</summary>
+/// <summary>Runs the simulation with many seeds, one after another, and prints statistics.</summary>
 internal sealed class Batch(int first, int seeds, TimeSpan time)
 {
     private const int MostFailures = 3;

@@ -253,7 +253,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void Pages_without_checksums_stay_readable_for_a_transaction_that_began_during_the_search_for_free_pages()
+    public void An_open_transaction_can_still_read_pages_written_by_Go_etcd_after_the_search_for_free_pages_ends()
     {
         using var directory = new TemporaryDirectory();
         using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))
