@@ -55,7 +55,7 @@ public sealed class LateRequestTests : MemberTests
     }
 
     [Fact]
-    public async Task A_resumed_session_still_owns_its_lock_even_if_a_request_for_that_lock_was_delayed_in_the_network()
+    public async Task A_session_taken_over_by_another_client_keeps_its_lock_even_if_an_earlier_lock_request_was_delayed()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();

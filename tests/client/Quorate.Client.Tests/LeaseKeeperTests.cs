@@ -70,7 +70,7 @@ public sealed class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task A_session_reports_its_loss_even_if_the_logger_throws()
+    public async Task A_timed_out_session_is_marked_as_lost_even_if_the_logger_throws()
     {
         var time = new FakeTimeProvider();
         using var log = new RecordingLogs { IsBroken = true };
@@ -86,7 +86,7 @@ public sealed class LeaseKeeperTests
         Assert.True(session.IsLost);
     }
 
-    /// <summary>The resumed session still holds its lock.</summary>
+    /// <summary>Also checks that the session still holds its lock after the second client has taken it over.</summary>
     [Fact]
     public async Task Another_client_can_take_over_a_session_by_its_lease_id_after_a_call_to_Abandon()
     {

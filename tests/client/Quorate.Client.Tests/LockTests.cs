@@ -184,7 +184,8 @@ public sealed class LockTests : MemberTests
     }
 
     /// <summary>
-    /// The session's lease outlives the outage, so the lock becomes free only if the client retries deleting the lock key.
+    /// The client releases a lock while it is disconnected. The session's lease is still alive when the client reconnects, so the
+    /// lock becomes free only if the client retries deleting the lock key.
     /// </summary>
     [Fact]
     public async Task A_lock_that_is_released_during_an_outage_is_free_after_the_outage()
@@ -202,7 +203,8 @@ public sealed class LockTests : MemberTests
     }
 
     /// <summary>
-    /// The lease has an hour left after the outage, so the lock becomes free only if the client revokes the lease.
+    /// The client is disconnected until its session times out. Only the client's clock is advanced, so on the server the lease
+    /// still has an hour left. The lock therefore becomes free only if the client revokes the lease after reconnecting.
     /// </summary>
     [Fact]
     public async Task The_client_releases_the_locks_of_a_timed_out_session_after_an_outage_ends()

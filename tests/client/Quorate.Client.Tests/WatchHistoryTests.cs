@@ -10,14 +10,16 @@ public sealed class WatchHistoryTests : MemberTests
 {
     /// <summary>The watch's create response has revision N + 1, and the next response has revision N.</summary>
     [Fact]
-    public async Task A_watch_does_not_assume_a_cluster_restore_if_a_response_is_one_revision_behind()
+    public async Task A_watch_tolerates_a_response_whose_revision_is_one_lower_than_that_of_the_create_response()
     {
         long now = await Etcd.PutAsync("k", "v");
         WatchHistory history = await ConfirmAsync(KeyRange.Prefix("k"), now + 1);
         Assert.False(await history.IsReplacedAsync(new ResponseHeader { Revision = now }, default));
     }
 
-    /// <summary>The client must find out that the key is unchanged although it has never read the key.</summary>
+    /// <summary>
+    /// The client has never read the watched key. After the compaction, it must still find out that the key is unchanged.
+    /// </summary>
     [Fact]
     public async Task A_watch_on_one_key_resumes_after_a_compaction_if_the_key_is_unchanged()
     {

@@ -5,8 +5,8 @@ using Quorate.Protocol.Tenants;
 namespace Quorate.Tools.Tests;
 
 /// <summary>
-/// A fake of Quorate's Limits gRPC service. It returns the limits from the request, with fixed usage figures. A LimitList request
-/// without any limits fails with Unimplemented, to imitate Go etcd, which has no such service.
+/// A fake of Quorate's Limits gRPC service, which manages quotas. Each response repeats the limits in the request, with fixed
+/// usage figures. A LimitList request without any limits fails with Unimplemented, to imitate Go etcd, which has no such service.
 /// </summary>
 public sealed class FakeLimits : Limits.LimitsBase
 {

@@ -7,7 +7,7 @@ namespace Quorate.Tools.Tests;
 public sealed class TerminalStreamTests
 {
     [Fact]
-    public void Invalid_UTF8_is_escaped()
+    public void Invalid_UTF8_is_escaped_in_terminal_output()
     {
         var terminal = new MemoryStream();
         new TerminalStream(terminal).Write([0x9b, .. "31mÛ"u8, 0xe2, 0x9b]);

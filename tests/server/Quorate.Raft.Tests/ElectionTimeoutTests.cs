@@ -4,7 +4,7 @@ namespace Quorate.Raft.Tests;
 
 /// <summary>
 /// Tests that election timeouts are random, between one and two times the election tick count, so that split votes are rare
-/// (spec 08 §19.3, E13 to E15).
+/// (scenarios E13 to E15 of spec 08 §19.3).
 /// </summary>
 public sealed class ElectionTimeoutTests
 {

@@ -1,6 +1,8 @@
 namespace Quorate.Raft.Tests;
 
-/// <summary>Tests the leader's progress record and in-flight window for a follower (spec 08 §19.8, G01 to G12).</summary>
+/// <summary>
+/// Tests the leader's progress record and in-flight window for a follower (scenarios G01 to G12 of spec 08 §19.8).
+/// </summary>
 public sealed class ProgressTests
 {
     [Theory]
@@ -35,9 +37,11 @@ public sealed class ProgressTests
         Assert.True(progress.Match < progress.Next);
     }
 
-    /// <summary>Probing resumes after the follower's match index, or after the index of a delivered snapshot.</summary>
+    /// <summary>
+    /// The next index becomes the follower's match index plus one, or the index of a delivered snapshot plus one.
+    /// </summary>
     [Fact]
-    public void Probing_resumes_after_the_last_index_that_the_follower_is_known_to_have()
+    public void Probing_starts_at_the_first_entry_that_the_follower_is_not_known_to_have()
     {
         Progress replicate = Replicate(1, 5);
         replicate.BecomeProbe();

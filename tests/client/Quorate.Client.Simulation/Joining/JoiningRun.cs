@@ -9,8 +9,8 @@ namespace Quorate.Client.Simulation.Joining;
 
 /// <summary>
 /// One simulation run of the --join flag. Members create a cluster, join it, lose their disks and are replaced, while clients
-/// write and faults are injected. After the faults, every host must become a voter on its own and must have every acknowledged
-/// write.
+/// write and faults are injected. After the faults, every host must become a voter without manual promotion, and must have
+/// every acknowledged write.
 /// </summary>
 internal sealed class JoiningRun : IRun
 {

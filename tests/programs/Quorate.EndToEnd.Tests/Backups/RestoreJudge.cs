@@ -83,8 +83,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Restores the last state in the given part of the backup (--history), and checks that it equals the cluster's current
-    /// state. Returns false if the restore warns that the restored users and roles may be inaccurate.
+    /// Restores the last state in the given part of the backup (--history), and checks that it equals the current state of the
+    /// original cluster. Returns false if the restore warns that the restored users and roles may be inaccurate.
     /// </summary>
     public bool HasPresent(string history)
     {
@@ -95,8 +95,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     }
 
     /// <summary>
-    /// Restores the newest state in the backup, and checks that it matches the cluster. If the cluster was wiped or reset to an
-    /// older state, the restore must be rejected instead.
+    /// Restores the newest state in the backup, and checks that it equals the current state of the original cluster. If the
+    /// original cluster was wiped or reset to an older state, the restore must be rejected instead.
     /// </summary>
     public void CheckLatest(bool hasGoneBack)
     {
@@ -179,8 +179,8 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
             == (restored.Result.GuessedLeases.Contains(id) ? BackupRestore.DefaultLeaseSeconds : moment.State.Leases[id]))),
             "leases");
 
-        // A restore may warn that it could not reproduce the requested time, or the users and roles, exactly. Even then, the
-        // cluster must have had the restored users and roles at some time.
+        // A restore may warn that its point in time, or its users and roles, may be inaccurate. Even then, the restored users and
+        // roles must match some recorded state of the original cluster.
         bool hasDoubts = restored.Result.AreAccountsUncertain || restored.Point!.IsUncertain;
         Require((hasDoubts ? timeline.Moments : ofAccounts ?? matching)
             .Any(moment => moment.State.Accounts.SetEquals(state.Accounts)), "accounts");

@@ -3,7 +3,10 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 
-/// <summary>Each test makes a membership mistake, checks the resulting message, and follows its remedy.</summary>
+/// <summary>
+/// Each test makes an operator's mistake with cluster membership, checks the resulting error or log message, and applies the fix
+/// that the message suggests.
+/// </summary>
 [Long]
 public sealed class MemberMistakeTests
 {

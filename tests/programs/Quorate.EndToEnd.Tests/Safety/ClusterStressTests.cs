@@ -25,7 +25,7 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
     private long _snapshots;
 
     [Fact]
-    public async Task Watchers_and_readers_see_exactly_the_acknowledged_history()
+    public async Task Watch_events_and_responses_agree_with_the_stored_revisions_despite_member_failures()
     {
         _ = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_STRESS_SECONDS"), out int seconds);
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],

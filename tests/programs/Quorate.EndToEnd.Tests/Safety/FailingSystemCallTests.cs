@@ -98,8 +98,8 @@ public sealed class FailingSystemCallTests(ITestOutputHelper output)
             {
                 await using RunningProgram running = RunningProgram.Start(program.Path, arguments);
 
-                // Connect only after the program has started, because a connection that is already queued is accepted without
-                // epoll.
+                // Connect only after the program has started. It would accept an already queued connection without calling
+                // epoll_ctl, which is the call that must fail here.
                 await Eventually.HoldsAsync(() => Task.FromResult(running.Output.Contains("following the cluster")
                     || running.Output.Contains("ready to proxy")), () => running.Output, seconds: 30);
                 using var http = new HttpClient { Timeout = TimeSpan.FromSeconds(2) };

@@ -2,7 +2,10 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Safety;
 
-/// <summary>Kills members with SIGKILL under write load. No acknowledged write may be lost, and all hashes must match.</summary>
+/// <summary>
+/// Kills members with SIGKILL under write load. No acknowledged write may be lost, and all members must report the same hash of
+/// their keys.
+/// </summary>
 [Long]
 public sealed class KillTests
 {

@@ -171,7 +171,9 @@ public sealed class S3StoreTests : S3Fixture
         }
     }
 
-    /// <summary>A rejection with status 404 must not be mistaken for a missing file.</summary>
+    /// <summary>
+    /// S3 also uses status 404 for errors such as a missing bucket. These must not be mistaken for a missing file.
+    /// </summary>
     [Theory]
     [InlineData(404, "NoSuchBucket", "has no bucket b")]
     [InlineData(403, "InvalidAccessKeyId", "refuses the credentials")]

@@ -105,6 +105,7 @@ public sealed class LostDiskTests
         Assert.All(cluster.Machines, machine => Assert.True(History.Differ(first, machine.Running.History)));
     }
 
+    /// <summary>Quorate's history id distinguishes clusters that have the same cluster id.</summary>
     [Fact]
     public void A_follower_whose_history_id_file_was_deleted_gets_the_history_id_from_the_leader()
     {
@@ -120,8 +121,9 @@ public sealed class LostDiskTests
     }
 
     /// <summary>
-    /// The history id tells apart clusters that have the same cluster id. The members derive it only when all of them are
-    /// running, because a stopped member might still have the original history id.
+    /// Quorate's history id distinguishes clusters that have the same cluster id. If the history id files are missing, the
+    /// members derive a replacement id. They first wait until all members are running, because a stopped member might still have
+    /// the original history id.
     /// </summary>
     [Fact]
     public void Members_derive_the_history_id_from_the_cluster_id_if_none_of_them_has_a_history_id_file()
@@ -141,6 +143,7 @@ public sealed class LostDiskTests
             machine => Assert.Equal(History.Inherited(machine.Running.ClusterId), machine.Running.History));
     }
 
+    /// <summary>Quorate's history id distinguishes clusters that have the same cluster id.</summary>
     [Fact]
     public void A_leader_whose_history_id_file_was_deleted_gets_the_history_id_from_a_follower()
     {

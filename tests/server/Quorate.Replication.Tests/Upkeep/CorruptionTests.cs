@@ -44,7 +44,7 @@ public sealed class CorruptionTests
     }
 
     [Fact]
-    public void A_compaction_hash_mismatch_is_only_logged_if_the_corruption_alarm_is_disabled()
+    public void A_compaction_hash_mismatch_is_logged_even_if_the_corruption_alarm_is_disabled()
     {
         VirtualCluster cluster = StartWithKeys(differs: machine => !machine.Running.IsLeader);
         Compact(cluster, 4);

@@ -91,7 +91,7 @@ public sealed class RefusedCallsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_lease_revoke_returns_the_revision_of_its_own_deletion_despite_concurrent_writes()
+    public async Task LeaseRevoke_returns_the_revision_at_which_it_deleted_the_keys_despite_concurrent_writes()
     {
         using var ended = new CancellationTokenSource();
         Task[] writers = [.. Enumerable.Range(0, 8).Select(writer => Task.Run(async () =>

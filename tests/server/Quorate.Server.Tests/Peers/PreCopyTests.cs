@@ -28,7 +28,9 @@ public sealed class PreCopyTests
         Assert.Equal(Enumerable.Repeat(rounds[0], 200), rounds);
     }
 
-    /// <summary>The file grows because the copy's read transaction prevents the reuse of freed pages.</summary>
+    /// <summary>
+    /// The sender's database file grows during copying, because an open read transaction prevents the reuse of freed pages.
+    /// </summary>
     [Fact]
     public async Task Copying_the_database_to_a_peer_is_aborted_if_the_senders_database_file_grows_too_much()
     {
@@ -38,7 +40,7 @@ public sealed class PreCopyTests
         Assert.StartsWith("the receiver is too slow", error.Message);
     }
 
-    /// <summary>Also checks that the copy holds no read transaction while it sends data.</summary>
+    /// <summary>Also checks that the sender holds no extra read transaction on its database while it sends data.</summary>
     [Fact]
     public async Task A_database_copy_includes_the_writes_made_while_it_is_being_sent()
     {

@@ -75,7 +75,7 @@ internal sealed class LeaseClient(ClusterOfMachines cluster, int number, Random 
                 return;
             }
 
-            // The TTL counts from when the request was sent, because the leader cannot have renewed the lease earlier.
+            // Count the TTL from when the keep-alive was sent, because the leader cannot have renewed the lease earlier.
             lease.KeptUntil = asked + lease.Ttl;
         }
     }

@@ -141,8 +141,8 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
         && each.Member!.Cluster.Sorted.Count(member => !member.IsLearner) >= 3);
 
     /// <summary>
-    /// Corrupts a file, but only if the cluster keeps its quorum without the machine, because the machine may have to be
-    /// replaced.
+    /// Corrupts a file on the given machine. The machine may then have to be replaced, so this method does nothing if the cluster
+    /// needs the machine for its quorum.
     /// </summary>
     private bool Damage(Machine machine, Random random)
     {

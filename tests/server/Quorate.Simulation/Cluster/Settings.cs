@@ -48,7 +48,8 @@ public sealed record Settings
     public required IReadOnlySet<FaultKind> Faults { get; init; }
 
     /// <summary>
-    /// The etcd version that members emulate at the start of the run. Some upgrade to the next minor version when they restart.
+    /// The etcd version that members emulate at the start of the run. A member may upgrade to the next minor version when it
+    /// restarts.
     /// </summary>
     public Version FirstVersion { get; init; } = s_newest;
 
