@@ -36,8 +36,8 @@ public sealed class LockLossTests : MemberTests
     }
 
     /// <summary>
-    /// Restoring a backup can bring back the key of a released lock. A client behind a proxy keeps renewing its lease without
-    /// interruption, and so does not notice the restore.
+    /// Restoring a backup can bring back the key of a released lock. If the former holder is connected through a proxy, it may
+    /// not notice the restore. It then keeps renewing the key's lease, so the key would never expire.
     /// </summary>
     [Fact]
     public async Task The_key_of_a_released_lock_is_deleted_again_if_it_reappears()
@@ -224,8 +224,8 @@ public sealed class LockLossTests : MemberTests
         await Eventually.HoldsAsync(() => !log.Lines.IsEmpty);
         await Etcd.DeleteAsync("me");
 
-        // Without a back-off, the client would recreate the key "me" at once. Allow enough time for that: wait until five other
-        // registrations, one after another, have recreated their deleted keys.
+        // Without a back-off, the client would recreate the key "me" at once. This loop only lets enough real time pass to
+        // reveal such a bug.
         for (int round = 0; round < 5; round++)
         {
             await using EtcdRegistration other = await Etcd.RegisterAsync("other", "", s_ttl);
@@ -253,7 +253,7 @@ public sealed class LockLossTests : MemberTests
         await Eventually.HoldsAsync(async () => (await Etcd.GetAsync("me"))?.ValueText == "mine");
     }
 
-    /// <summary>The older registration writes the key again after the newer one is disposed.</summary>
+    /// <summary>Also checks that an older registration recreates its key after a newer registration is disposed.</summary>
     [Fact]
     public async Task An_EtcdRegistration_does_not_overwrite_a_newer_registration_of_the_same_key()
     {

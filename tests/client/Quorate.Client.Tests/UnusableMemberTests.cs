@@ -62,7 +62,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task A_write_rejected_with_a_no_leader_error_is_not_retried_on_an_unresponsive_member()
+    public async Task After_a_no_leader_error_a_write_is_retried_on_the_same_member_rather_than_on_an_unresponsive_one()
     {
         FakeMember electing = new() { HasLeader = false }, hung = new() { Hangs = true };
         await using FakeServer first = await electing.StartAsync(), second = await hung.StartAsync();

@@ -36,7 +36,7 @@ public sealed class WebProxiesTests
     public void Loopback_hosts_and_hosts_in_NO_PROXY_bypass_the_proxy(string direct, string host, bool isDirect) =>
         Assert.Equal(isDirect, new WebProxies(Proxy, direct).For(host, 2379) is null);
 
-    /// <summary>The proxy URL that the callback receives must not contain the proxy's password.</summary>
+    /// <summary>Also checks that the reported proxy URL does not contain the proxy's password.</summary>
     [Fact]
     public void The_callback_that_reports_proxy_use_is_called_once_per_target_host()
     {

@@ -212,7 +212,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_connection_with_a_moderate_amount_of_unsent_data_stays_open_when_the_memory_budget_is_exhausted()
+    public async Task A_connection_with_200_KB_of_unsent_responses_stays_open_when_the_memory_budget_is_exhausted()
     {
         Assert.True(Accounts.Create().Reserve(evict: null).TryAdd(Limit));
         await BeginAsync(unreadLimit: 1000);
@@ -241,7 +241,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task The_error_says_that_a_write_was_applied_if_its_response_is_dropped_for_lack_of_memory()
+    public async Task If_the_response_to_a_write_is_dropped_for_lack_of_memory_the_error_says_that_the_write_was_applied()
     {
         const string Applied = $"grpc-status=8 grpc-message={MemoryBudget.LostResponseText}";
         await BeginAsync(window: 0);

@@ -146,7 +146,7 @@ public sealed class StoredIndexFileTests
 
         AssertStarts(written, isQuick: false);
 
-        // Case 3: the database file is a snapshot copy. Unlike the original, it does not record which key index file is its own.
+        // Case 3: the database file is replaced by a snapshot of itself. A snapshot omits the id of the key index file.
         using (var store = new TestStore(copied.Mount(), Database, Index))
         {
             store.CopyTo("/data/copy");
@@ -294,8 +294,8 @@ public sealed class StoredIndexFileTests
 
     private static void AssertIndexMatchesRows(TestStore store, string name)
     {
-        // Build the expected index from all database rows. A second Keyspace on the same backend does that, because only the
-        // first one loads the key index file.
+        // Build the expected index with a second Keyspace on the same backend. Only the first Keyspace loads the key index
+        // file, so the second one reads all database rows.
         var leases = new Leasing.Lessor(store.Backend, TimeProvider.System, 1);
         string expected = IndexText.Of(new Keyspace(store.Backend, leases), leases);
         string found = IndexText.Of(store.Keyspace, store.Leases);

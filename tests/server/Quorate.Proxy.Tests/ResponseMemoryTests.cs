@@ -15,7 +15,7 @@ public sealed class ResponseMemoryTests
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    /// <summary>The content of the large message goes to ResponseMemory. Small messages pass through unchanged.</summary>
+    /// <summary>Also checks that ResponseMemory keeps the replaced message, and that small messages are unchanged.</summary>
     [Theory]
     [InlineData(1)]
     [InlineData(7)]

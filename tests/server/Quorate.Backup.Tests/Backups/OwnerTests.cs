@@ -29,7 +29,7 @@ public sealed class OwnerTests : IDisposable
     [InlineData("rm -r home/empty; ln -s ../other home/empty; chown -h 4242 home/empty")]
     [InlineData("ln other/file home/empty/link")]
     [InlineData("rm -r home/data/*/wal; ln -s $PWD/other $(echo home/data/*)/wal")]
-    public void A_restore_does_not_change_the_owner_of_outside_files_through_symbolic_or_hard_links(string change)
+    public void A_restore_does_not_follow_symbolic_or_hard_links_when_it_sets_the_owner_of_the_restored_files(string change)
     {
         using RestoreTarget target = Restore("home/data", change.Contains("empty") ? "home/empty" : null);
         Shell(change);

@@ -98,7 +98,7 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void A_wrong_encryption_key_is_detected_even_if_the_backup_store_was_empty_at_first()
+    public void A_reader_of_an_empty_backup_store_detects_its_wrong_encryption_key_once_a_file_is_added()
     {
         var reader = new EncryptedStore(_files, s_otherKey);
         Assert.Empty(reader.List(""));
@@ -114,7 +114,7 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void A_text_key_file_gives_the_same_encryption_key_regardless_of_how_an_editor_saved_it()
+    public void A_hexadecimal_key_file_gives_the_same_encryption_key_regardless_of_whitespace_and_text_encoding()
     {
         string[] texts = [Hex, $"{Hex}\n", $"{Hex}\r\n", $" {Hex} \n\n", $"{Hex[..40]}\r\n{Hex[40..]}\r\n"];
         Encoding[] encodings = [Encoding.ASCII, Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode];

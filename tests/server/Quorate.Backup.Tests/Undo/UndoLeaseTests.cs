@@ -7,7 +7,7 @@ public sealed class UndoLeaseTests
 {
     private static readonly TimeSpan s_hour = TimeSpan.FromHours(1);
 
-    /// <summary>A key whose lease no longer exists is skipped.</summary>
+    /// <summary>Also checks that, by default, undo skips a key whose lease has ended.</summary>
     [Fact]
     public async Task Undo_reattaches_a_recreated_key_to_its_original_lease()
     {
@@ -37,7 +37,7 @@ public sealed class UndoLeaseTests
         Assert.Contains("There is nothing to undo.", await etcd.OutputAsync(command));
     }
 
-    /// <summary>Undo still writes the keys that it does not skip.</summary>
+    /// <summary>Also checks that skipping one key does not keep undo from restoring another key.</summary>
     [Fact]
     public async Task Undo_skips_a_key_whose_lease_is_revoked_during_the_confirmation_prompt()
     {
@@ -71,7 +71,7 @@ public sealed class UndoLeaseTests
         Assert.Equal("/p/a=1", await etcd.StateAsync());
     }
 
-    /// <summary>Undo still writes the keys that it does not skip.</summary>
+    /// <summary>Also checks that skipping one key does not keep undo from restoring another key.</summary>
     [Fact]
     public async Task Undo_skips_a_key_if_the_user_lacks_write_permission_for_another_key_on_the_same_lease()
     {

@@ -85,7 +85,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void A_member_rejects_a_cluster_init_request_that_was_prepared_before_the_member_restarted()
+    public void Cluster_init_fails_if_a_member_restarts_between_reporting_its_state_and_creating_the_cluster()
     {
         StartAll();
         string run = _joining[_cluster[0]].Describe().Run;
@@ -128,7 +128,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Cluster_init_survives_the_crash_of_a_member_that_has_not_written_its_first_log_entry()
+    public void A_new_cluster_forms_even_if_its_first_member_crashes_before_writing_any_log_entry()
     {
         Task<Member>[] starts = StartAll();
         _cluster.Wait(_joining.Found(_cluster[0]));

@@ -68,8 +68,9 @@ public sealed class ForcedRecoveryTests
         Assert.Equal([joining.PeerUrl], joining.Running.Cluster.Sorted[0].PeerUrls);
     }
 
+    /// <summary>Also checks that two uses of --force-new-cluster are recorded as two different clusters.</summary>
     [Fact]
-    public void Each_use_of_force_new_cluster_marks_the_data_directory_as_a_distinct_successor_of_the_original_cluster()
+    public void Force_new_cluster_records_in_the_data_directory_that_the_new_cluster_replaces_the_original_one()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.Machines.ForEach(machine => machine.Crash());
@@ -92,7 +93,7 @@ public sealed class ForcedRecoveryTests
     /// clusters that both accept writes cannot be merged.
     /// </summary>
     [Fact]
-    public void Members_of_the_original_cluster_stop_even_if_force_new_cluster_was_run_on_a_removed_member()
+    public void Force_new_cluster_on_a_removed_member_makes_the_members_of_the_original_cluster_stop()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(1));

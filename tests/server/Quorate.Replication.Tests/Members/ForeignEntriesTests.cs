@@ -15,7 +15,7 @@ public sealed class ForeignEntriesTests
     [Theory]
     [InlineData(MaxKeySize, true)]
     [InlineData(MaxKeySize + 1, false)]
-    public void A_user_or_role_name_longer_than_the_maximum_database_key_is_rejected_when_its_entry_is_applied(
+    public void Applying_UserAdd_or_RoleAdd_fails_if_the_name_is_too_long_for_a_database_key(
         int length, bool isStored)
     {
         VirtualCluster cluster = VirtualCluster.Started("a");

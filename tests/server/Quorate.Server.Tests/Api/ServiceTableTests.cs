@@ -135,7 +135,7 @@ public sealed partial class ServiceTableTests : IAsyncLifetime
         .Replace("{other}", $"{_server.Member.Cluster.Members.Keys.FirstOrDefault(id => id != _server.Member.Id)}",
         StringComparison.Ordinal);
 
-    /// <summary>Returns the first response as JSON, or the text of the error.</summary>
+    /// <summary>Calls a gRPC method. Returns its first response message as JSON, or the error text if the call fails.</summary>
     private async Task<string> CallAsync(MethodDescriptor method, string request)
     {
         // All kinds of gRPC methods look the same on the wire, so each can be called as a duplex stream.

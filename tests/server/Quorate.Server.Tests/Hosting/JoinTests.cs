@@ -71,7 +71,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_joining_member_waits_for_DNS_to_resolve_its_join_urls_only_if_no_earlier_start_saved_its_IP_address()
+    public async Task A_joining_member_uses_its_saved_IP_address_instead_of_waiting_for_its_join_urls_to_resolve()
     {
         // The member needs a join URL to find out which IP address to advertise. The host name of the first URL is too long to
         // resolve. The second URL does not help, because it points to the member's own host.
@@ -185,7 +185,7 @@ public sealed class JoinTests : IDisposable
         Assert.Contains("is a copy of the data of member second", error.Message);
     }
 
-    /// <summary>The waiting member already passes /livez, and it keeps the same ports when it becomes ready.</summary>
+    /// <summary>Also checks that the member passes /livez before it is ready, and that its ports stay the same.</summary>
     [Fact]
     public async Task A_member_with_no_cluster_to_join_becomes_ready_only_after_a_request_to_create_a_new_cluster()
     {

@@ -21,7 +21,7 @@ public sealed class Truth(Scheduler scheduler)
 
     public int Count => _revisions.Count;
 
-    /// <summary>All changes, in the order of their revisions.</summary>
+    /// <summary>All puts and deletions of keys, in the order of their revisions.</summary>
     public IEnumerable<StoredChange> Changes => _revisions.SelectMany(pair =>
         pair.Value.Changes.Select(change => new StoredChange(pair.Key, change.Key, change.Value)));
 
