@@ -18,7 +18,7 @@ public sealed class PackageTests
 
     /// <summary>This test project references all packages, so its dependency list includes all of their dependencies.</summary>
     [Fact]
-    public void No_package_depends_on_a_library_from_a_later_dotnet_version()
+    public void No_package_depends_on_a_dotnet_library_that_is_newer_than_the_dotnet_runtime()
     {
         using var list = JsonDocument.Parse(File.ReadAllText(Path.ChangeExtension(GetType().Assembly.Location, "deps.json")));
         Assert.DoesNotContain(list.RootElement.GetProperty("libraries").EnumerateObject().Select(each => each.Name.Split('/')),

@@ -10,7 +10,7 @@ public sealed class HpackDecoderTests
     [Fact]
     public void Later_requests_can_refer_to_fields_in_the_dynamic_table()
     {
-        // These are the three Huffman-coded requests of appendix C.4.
+        // These are the three Huffman-coded requests of RFC 7541, appendix C.4.
         Assert.Equal(":method: GET, :scheme: http, :path: /, :authority: www.example.com",
             Decode("828684418cf1e3c2e5f23a6ba0ab90f4ff"));
         Assert.Equal(":method: GET, :scheme: http, :path: /, :authority: www.example.com, cache-control: no-cache",

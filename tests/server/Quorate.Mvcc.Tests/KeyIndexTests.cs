@@ -68,7 +68,7 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
-    public void Loading_the_key_index_correctly_sorts_keys_that_share_a_long_prefix_or_end_in_zero_bytes()
+    public void A_loaded_key_index_is_sorted_even_if_keys_share_a_long_prefix_or_end_in_zero_bytes()
     {
         for (int seed = 1; seed <= 20; seed++)
         {

@@ -7,8 +7,8 @@ using Quorate.Simulation.Disks;
 namespace Quorate.Mvcc.Tests;
 
 /// <summary>
-/// Tests that the processor time of watchers is charged to the caller that created them, and that their memory counts against the
-/// memory budget.
+/// Tests that the processor time of a watcher is charged to the client that created the watcher. Also tests that watchers count
+/// against the memory budget, which is the server's limit on the memory for requests, responses and events.
 /// </summary>
 public sealed class WatchFairnessTests : IDisposable
 {
@@ -29,7 +29,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task Events_for_one_caller_are_not_delayed_by_another_caller_with_many_watchers()
+    public async Task Watch_events_for_one_client_are_not_delayed_by_another_client_with_many_watchers()
     {
         const int Many = 5000;
         using WatchStream greedy = Open(), other = Open();
@@ -43,7 +43,7 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.Equal(3, (await other.ReadAsync(Cancellation))!.Revision);
         Assert.InRange(_store.Watches.PendingEventCount, 0, Many / 10);
 
-        // Run the scheduler in a loop: another thread queues the work that delivers the events, and may not have done so yet.
+        // Run the FairScheduler in a loop: another thread queues the job that delivers the events, and may not have done so yet.
         var ids = new List<long>();
         while (ids.Count < Many)
         {
@@ -55,9 +55,9 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.Equal(Enumerable.Range(0, Many).Select(id => (long)id), ids.Order());
     }
 
-    /// <summary>After the watch stream is disposed, its watchers are also removed on the FairScheduler.</summary>
+    /// <summary>Also checks that a FairScheduler job removes the remaining watchers after the stream is disposed.</summary>
     [Fact]
-    public void The_FairScheduler_runs_the_replay_of_past_events_for_a_stream_with_many_watchers()
+    public void A_watch_stream_with_many_watchers_replays_past_events_in_a_FairScheduler_job()
     {
         _store.Put("a", "1");
         _ = _store.Watches.RunAsync(_ended.Token);
@@ -203,7 +203,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void Past_events_that_are_queued_for_a_watcher_with_a_filter_count_against_the_memory_budget()
+    public void Past_events_queued_for_a_filtered_watcher_are_charged_to_the_memory_budget()
     {
         const int Keys = 2000, Streams = 10;
         IEnumerable<PutRequest> puts =
@@ -233,7 +233,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task SendingEvicted_is_called_when_a_watch_response_is_evicted_from_memory_while_being_sent()
+    public async Task The_sender_of_a_watch_response_is_notified_when_the_memory_of_that_response_is_reclaimed()
     {
         var evicted = new TaskCompletionSource();
         using WatchStream stream = Open();

@@ -42,7 +42,7 @@ internal sealed class Etcd
     /// </summary>
     public ulong NewTokens { get; private set; }
 
-    /// <summary>The number of restores that lowered the cluster's revision.</summary>
+    /// <summary>The number of snapshot restores that lowered the cluster's revision.</summary>
     public int Rewinds { get; private set; }
 
     /// <summary>

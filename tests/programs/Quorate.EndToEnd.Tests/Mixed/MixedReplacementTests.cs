@@ -5,8 +5,8 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Mixed;
 
 /// <summary>
-/// A cluster under load migrates from Go etcd to Quorate and back, one member at a time. Timeouts and safety checks keep their
-/// default settings.
+/// A cluster under load migrates from Go etcd to Quorate and back, one member at a time. The members use the default timeouts,
+/// and --strict-reconfig-check stays enabled.
 /// </summary>
 [Interop]
 public sealed class MixedReplacementTests

@@ -16,7 +16,9 @@ public sealed class OperatorHabitTests
     private const int Io = 29;
     private const int Power = 30;
 
-    /// <summary>Also checks that the member ignores signals such as SIGUSR1 and never prints the discovery password.</summary>
+    /// <summary>
+    /// Also checks that the member ignores signals such as SIGUSR1 and never prints the --discovery-password value.
+    /// </summary>
     [Fact]
     public async Task A_member_starts_with_the_flags_that_kubeadm_passes_to_etcd_3_5()
     {
@@ -79,7 +81,7 @@ public sealed class OperatorHabitTests
     /// <summary>A machine that was rolled back, for example to a VM snapshot, has lost entries that it acknowledged.</summary>
     [Fact]
     [Long]
-    public async Task A_member_exits_with_a_remedy_in_its_log_if_its_data_directory_was_rolled_back()
+    public async Task A_member_exits_with_recovery_advice_if_its_data_directory_was_rolled_back()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember set = cluster.Members[2];

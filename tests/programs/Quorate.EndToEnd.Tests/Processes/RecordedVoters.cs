@@ -12,7 +12,9 @@ public sealed class RecordedVoters : IAsyncDisposable
 
     public RecordedVoters(Func<ClusterMember[]> members) => _reader = Task.Run(() => ReadAsync(members));
 
-    /// <summary>Asserts that there were always enough voters, and that no member became a voter before it had started.</summary>
+    /// <summary>
+    /// Asserts that there were always at least <c>fewest</c> voters, and that no member became a voter before it had started.
+    /// </summary>
     /// <param name="last">The members that must be the voters at the end.</param>
     public async Task AssertSafeAsync(int fewest, IEnumerable<ClusterMember> last)
     {

@@ -5,9 +5,10 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
-/// Interrupts the continuous backup of a cluster under load with crashes and a full disk. Sampled revisions must restore
-/// exactly, and verification must detect flipped bits. QUORATE_BACKUP_INTERRUPTIONS, QUORATE_BACKUP_RESTORES and
-/// QUORATE_BACKUP_FLIPS set the counts, and QUORATE_BACKUP_SEED sets the random seed.
+/// Runs a continuous backup of a busy cluster, and interrupts the backup by killing processes and filling its disk. A sample of
+/// revisions must then be restored exactly, and "etcdutl backup verify" must detect flipped bits in the backup files.
+/// QUORATE_BACKUP_INTERRUPTIONS, QUORATE_BACKUP_RESTORES and QUORATE_BACKUP_FLIPS set the numbers of interruptions, restores and
+/// bit flips. QUORATE_BACKUP_SEED sets the random seed.
 /// </summary>
 public sealed class InterruptedBackupTests : IAsyncDisposable
 {

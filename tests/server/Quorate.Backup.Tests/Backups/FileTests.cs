@@ -94,7 +94,7 @@ public sealed class FileTests
 
     /// <summary>Also checks that a file in an unrelated folder is ignored.</summary>
     [Fact]
-    public async Task Loading_a_backup_never_lists_the_top_level_folder_of_the_backup_storage()
+    public async Task A_backup_is_loaded_without_listing_the_top_level_folder_of_the_backup_storage()
     {
         await using var member = await BackedUpMember.StartAsync();
         member.LoadOldFormat();
@@ -185,7 +185,7 @@ public sealed class FileTests
         new(store, "history-0001", new FileHead(), new Position { Revision = 1, Sample = new Sample() }, 0, s_start);
 
     /// <summary>
-    /// Takes one base snapshot per day. In each snapshot, the key "day" holds the number of the day. The first snapshot has
+    /// Takes one full snapshot per day. In each snapshot, the key "day" holds the number of the day. The first snapshot has
     /// revision 2.
     /// </summary>
     private static async Task<BackedUpMember> StartWithBasesAsync(int days, TimeSpan? keep)

@@ -185,7 +185,7 @@ public sealed class TestNode
         try
         {
             // Try the change on a copy of the Raft configuration, and skip the change if no voter would remain. Never skip a
-            // change that leaves a joint configuration: it fails only if the leader proposed it twice, which is a bug that the
+            // change that ends joint consensus: it fails only if the leader proposed it twice, which is a bug that the
             // test must report.
             if (RefusesImpossibleChanges && !change.LeavesJoint)
             {

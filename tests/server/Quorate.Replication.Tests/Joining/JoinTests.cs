@@ -58,7 +58,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_waiting_member_still_joins_after_the_member_at_its_join_URL_is_removed()
+    public void A_pending_join_completes_even_if_the_member_at_the_join_URL_is_removed()
     {
         ClusterMember learner = Add(_cluster.AddMachine("absent"), isLearner: true);
         VirtualMember added = _cluster.AddMachine("d");
@@ -97,7 +97,7 @@ public sealed class JoinTests
         Assert.Equal([former], _cluster[0].Running.Cluster.Removed);
     }
 
-    /// <summary>The waiting member logs advice on how to recover the cluster.</summary>
+    /// <summary>Also checks that the member logs advice on how to recover the cluster.</summary>
     [Fact]
     public void A_member_that_lost_its_data_waits_to_rejoin_while_the_cluster_has_no_quorum()
     {
@@ -143,7 +143,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_joining_member_does_not_replace_a_member_that_has_the_same_peer_url_but_a_different_name()
+    public void A_joining_member_waits_for_an_operator_if_a_member_with_another_name_has_the_same_peer_url()
     {
         ulong id = _cluster[2].Running.Id;
         _cluster[2].Wipe();
@@ -287,7 +287,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_does_not_rely_on_exception_messages_to_decide_that_it_needs_a_new_id()
+    public void An_exception_that_requires_a_new_member_id_is_recognized_regardless_of_its_message()
     {
         MemberOptions options = _cluster[0].Running.Options;
         Exception shortLog = Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, []).CommitTo(1));
@@ -311,7 +311,7 @@ public sealed class JoinTests
         Assert.Empty(_joining.Requests);
     }
 
-    /// <summary>The member still emulates that etcd version after a restart.</summary>
+    /// <summary>Also checks that the member still emulates the cluster's etcd version after a restart.</summary>
     [Theory]
     [InlineData(4, false)]
     [InlineData(5, false)]

@@ -76,9 +76,9 @@ public sealed class ValidationTests
         File.Delete("x");
     }
 
-    /// <summary>The settings are an election timeout of 50 seconds, and a configuration file without advertised URLs.</summary>
+    /// <summary>Also checks that a configuration file may set listen-client-urls without advertise-client-urls.</summary>
     [Fact]
-    public void Validation_accepts_unusual_but_legal_settings()
+    public void Validation_accepts_an_election_timeout_of_50_seconds()
     {
         EtcdOptions.FromCommandLine(["--election-timeout=50000"], new Dictionary<string, string>()).Validate();
         var values = new Dictionary<string, string> { ["listen-client-urls"] = "http://127.0.0.1:1" };

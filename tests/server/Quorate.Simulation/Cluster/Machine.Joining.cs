@@ -90,8 +90,8 @@ public sealed partial class Machine
     }
 
     /// <summary>
-    /// Restarts a member whose startup failed because it has lost the data of its member id. The member then joins again with a
-    /// new id. As in the real server, a failure after startup causes no such restart.
+    /// Restarts a member that failed during startup because it has lost data that it had stored earlier. The member then joins
+    /// again with a new id. As in the real server, a failure after startup causes no such restart.
     /// </summary>
     private bool RestartIfSpent(Member failed)
     {

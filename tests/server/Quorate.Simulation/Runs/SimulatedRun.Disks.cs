@@ -80,7 +80,7 @@ public sealed partial class SimulatedRun
         }
     }
 
-    /// <summary>Writes through the given members until one write succeeds.</summary>
+    /// <summary>Sends write requests to the given members until one request succeeds.</summary>
     private void ExpectWrite(Machine[] members, TimeSpan bound, string circumstance)
     {
         long answered = _cluster.Answered;

@@ -11,7 +11,7 @@ public sealed class VirtualClock(Scheduler scheduler, double rate, TimeSpan offs
 
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
-    /// <summary>Timers of a machine that is down do not fire.</summary>
+    /// <summary>If true, the timers of this clock do not fire, because the machine is down.</summary>
     public bool IsStopped { get; set; }
 
     private TimeSpan _jump;
