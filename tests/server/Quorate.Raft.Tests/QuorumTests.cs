@@ -3,8 +3,8 @@ using Quorate.Raft.Quorum;
 namespace Quorate.Raft.Tests;
 
 /// <summary>
-/// Tests how a quorum determines the commit index and the result of an election. These are the test cases Q01 to Q27 and V01 to
-/// V22 in spec 08 §19.1 and §19.2.
+/// Tests how a quorum determines the commit index and the result of an election. These are the test cases Q01 to Q27 and
+/// V01 to V22 in spec 08 §19.1 and §19.2.
 /// </summary>
 public sealed class QuorumTests
 {

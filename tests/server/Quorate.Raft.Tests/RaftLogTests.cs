@@ -1,8 +1,8 @@
 namespace Quorate.Raft.Tests;
 
 /// <summary>
-/// Tests the in-memory Raft log, including how it tracks which entries are on disk (spec 08 §8.9). Covers the test scenarios L01
-/// to L03, L09, L19 to L28, L36 and L37 of spec 08 §19.5.
+/// Tests the in-memory Raft log, including how it tracks which entries are on disk (spec 08 §8.9). Covers the test scenarios
+/// L01 to L03, L09, L19 to L28, L36 and L37 of spec 08 §19.5.
 /// </summary>
 public sealed class RaftLogTests
 {

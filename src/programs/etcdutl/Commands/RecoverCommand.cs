@@ -25,7 +25,8 @@ internal static class RecoverCommand
         .Add("skip-peer-check", FlagSet.Kind.Boolean, "false",
             "Skip the safety check that no member of the old cluster is still listening at its peer URL")
         .Add("data-dir", FlagSet.Kind.Text, "",
-            "Data directory that --apply creates; by default DIR-recovered, where DIR is the argument with the newest data");
+            "New data directory that --apply creates. By default DIR-recovered, where DIR is whichever of the given data "
+            + "directories has the newest data");
 
     public static int Run(UtlContext context)
     {

@@ -287,7 +287,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void An_exception_that_requires_a_new_member_id_is_recognized_regardless_of_its_message()
+    public void The_kind_of_a_startup_exception_decides_whether_the_member_needs_a_new_id()
     {
         MemberOptions options = _cluster[0].Running.Options;
         Exception shortLog = Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, []).CommitTo(1));
