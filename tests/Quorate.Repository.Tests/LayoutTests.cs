@@ -8,7 +8,7 @@ public sealed class LayoutTests
     private static readonly string s_longText = new('x', StyleRules.MaxLineLength);
 
     [Fact]
-    public void Files_are_short() => AssertNone(Checkout.Sources.SelectMany(StyleRules.FindLongFile));
+    public void Source_files_do_not_exceed_the_maximum_number_of_lines() => AssertNone(Checkout.Sources.SelectMany(StyleRules.FindLongFile));
 
     [Fact]
     public void Lines_are_short() => AssertNone(Checkout.AllSources.SelectMany(StyleRules.FindLongLines));

@@ -157,25 +157,15 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await ExpectProgressAsync(await JoinAsync(id: 1));
     }
 
-    /// <summary>
-    /// A client can match responses to its create and cancel requests only by their order. Here the member confirms the second
-    /// watch before the first.
-    /// </summary>
     [Fact]
-    public async Task The_proxy_responds_in_request_order_even_if_the_member_responds_out_of_order()
+    public async Task A_watch_that_the_member_never_confirms_does_not_block_later_requests()
     {
         Create(id: 1, startRevision: 1);
-        MemberStream first = await _member.Streams.Reader.ReadAsync(_ending.Token);
-        Create(id: 2, startRevision: 1);
-        Create(id: 1, startRevision: 1);
-        Send(new WatchRequest { CancelRequest = new() { WatchId = 2 } });
-        await AcceptAsync(startRevision: 1);
-        await first.Responses.WriteAsync(new WatchResponse { Header = new() { Revision = 1 }, Created = true });
+        await _member.Streams.Reader.ReadAsync(_ending.Token);
 
-        Assert.True(await NextAsync() is { WatchId: 1, Created: true, Canceled: false });
-        Assert.True(await NextAsync() is { WatchId: 2, Created: true, Canceled: false });
-        Assert.True(await NextAsync() is { WatchId: NoId, Created: true, Canceled: true });
-        Assert.True(await NextAsync() is { WatchId: 2, Created: false, Canceled: true });
+        await JoinAsync(id: 2);
+        Send(new WatchRequest { CancelRequest = new() { WatchId = 1 } });
+        Assert.True(await NextAsync() is { WatchId: 1, Canceled: true });
     }
 
     private static WatchResponse Progress(long revision) => new() { Header = new() { Revision = revision }, WatchId = NoId };

@@ -31,9 +31,6 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     private readonly TaskCompletionSource _evicted = new();
     private long _nextId;
 
-    /// <summary>Completes when all watchers have their first answer. Clients tell those answers apart by their order.</summary>
-    private Task _answered = Task.CompletedTask;
-
     public AnswerQueue Answers => field ??= new AnswerQueue(QueueBytes, account, () => _evicted.TrySetResult());
 
     public Account Account => account;
@@ -124,7 +121,6 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
             case WatchRequest.RequestUnionOneofCase.CancelRequest:
                 if (_watchers.TryGetValue(request.CancelRequest.WatchId, out Watcher? watcher))
                 {
-                    await watcher.Answered.WaitAsync(cancellation).ConfigureAwait(false);
                     ResponseHeader header = await RemoveAsync(watcher).ConfigureAwait(false);
                     var end = new WatchResponse { Header = header, WatchId = watcher.Id, Canceled = true };
                     await Answers.AddAsync(end, maySplit: false, cancellation).ConfigureAwait(false);
@@ -162,7 +158,6 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
                 Canceled = true,
                 CancelReason = refusal,
             };
-            await _answered.WaitAsync(cancellation).ConfigureAwait(false);
             await Answers.AddAsync(answer, maySplit: false, cancellation).ConfigureAwait(false);
             return;
         }
@@ -171,8 +166,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
         long id = request.WatchId != 0 ? request.WatchId : FreeId();
         lock (_lock)
         {
-            _watchers[id] = new Watcher(this, shared, id, request, _answered, cancellation);
-            _answered = _watchers[id].Answered;
+            _watchers[id] = new Watcher(this, shared, id, request, cancellation);
         }
     }
 

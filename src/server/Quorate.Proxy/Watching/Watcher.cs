@@ -23,17 +23,13 @@ internal sealed class Watcher
     private readonly SharedWatches _shared;
     private readonly WatchCreateRequest _request;
     private readonly CancellationTokenSource _ending;
-    private readonly TaskCompletionSource _answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly Task _earlierAnswers;
     private ResponseHeader _header = new();
     private bool _isCreated;
     private bool _hasFallenBehind;
 
-    /// <param name="earlierAnswers">Completes when the stream's earlier requests to create a watch have their answers.</param>
-    public Watcher(ClientStream stream, SharedWatches shared, long id, WatchCreateRequest request, Task earlierAnswers,
+    public Watcher(ClientStream stream, SharedWatches shared, long id, WatchCreateRequest request,
         CancellationToken cancellation)
     {
-        _earlierAnswers = earlierAnswers;
         (_stream, _shared, Id, _request, Next) = (stream, shared, id, request, request.StartRevision);
         _ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Running = Task.Run(RunAsync, CancellationToken.None);
@@ -43,9 +39,6 @@ internal sealed class Watcher
 
     /// <summary>Completes when the watcher has queued its last response.</summary>
     public Task Running { get; }
-
-    /// <summary>Completes when the watcher has queued its confirmation or refusal, or has ended without one.</summary>
-    public Task Answered => _answered.Task;
 
     public long Size => SizeOf(_request);
 
@@ -112,15 +105,10 @@ internal sealed class Watcher
         {
             Joined?.Start();
             Joined?.Leave(this);
-            NoteAnswer();
-        }
-    }
-
-    private void NoteAnswer()
-    {
-        if (_answered.TrySetResult())
-        {
-            _stream.CountAnswer();
+            if (!_isCreated)
+            {
+                _stream.CountAnswer();
+            }
         }
     }
 
@@ -216,9 +204,8 @@ internal sealed class Watcher
     }
 
     /// <summary>Queues the last response. A client that already has the watch would ignore a refusal, which has no id.</summary>
-    private async Task SendEndAsync(WatchResponse end)
+    private Task SendEndAsync(WatchResponse end)
     {
-        await _earlierAnswers.WaitAsync(_ending.Token).ConfigureAwait(false);
         (end.Created, end.WatchId) = _isCreated ? (false, Id) : (true, Refused);
 
         // As at a member, a compacted watcher keeps its id until the client cancels it (spec 02 §7.4). Clients cancel no other.
@@ -227,7 +214,7 @@ internal sealed class Watcher
             _stream.NoteEnd(this);
         }
 
-        await _stream.Answers.AddAsync(end, maySplit: false, _ending.Token).ConfigureAwait(false);
+        return _stream.Answers.AddAsync(end, maySplit: false, _ending.Token);
     }
 
     /// <summary>Tells the client that the watch exists, unless an earlier watch at a member has done that.</summary>
@@ -237,11 +224,10 @@ internal sealed class Watcher
         {
             WatchResponse created = response.Clone();
             created.WatchId = Id;
-            await _earlierAnswers.WaitAsync(_ending.Token).ConfigureAwait(false);
             await _stream.Answers.AddAsync(created, maySplit: false, _ending.Token).ConfigureAwait(false);
             (_isCreated, _header) = (true, response.Header);
             Next = Next == 0 ? response.Header.Revision + 1 : Next;
-            NoteAnswer();
+            _stream.CountAnswer();
         }
     }
 

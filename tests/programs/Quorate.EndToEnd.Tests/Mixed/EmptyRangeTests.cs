@@ -21,7 +21,7 @@ public sealed class EmptyRangeTests
     [InlineData("3.4")]
     [InlineData("3.5")]
     [InlineData("next")]
-    public async Task Quorate_and_Go_etcd_deny_the_same_transactions_that_delete_an_empty_range(string release)
+    public async Task Permission_checks_match_Go_etcd_for_a_delete_whose_range_end_is_not_after_its_key(string release)
     {
         string minor = (await PatchRules.OfAsync(release)).Minor;
         await using TestCluster cluster = await MixedClusters.StartAsync(minor, Host.Loopbacks(2),
