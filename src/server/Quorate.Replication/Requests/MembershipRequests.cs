@@ -12,7 +12,7 @@ internal sealed class MembershipRequests(MemberContext local, ClusterStore clust
     private readonly TimeProvider _time = local.Options.Time;
     private readonly MemberLog _log = local.Log;
     private readonly MembershipCheck _check = new(local);
-    private readonly PromotionCheck _promotion = new(local, cluster);
+    private readonly PromotionCheck _promotion = new(local, cluster, reads);
     private readonly LeaderLocator _leader = new(local);
 
     public async Task<ClusterMember> AddAsync(IReadOnlyList<string> peerUrls, bool isLearner, CancellationToken cancellation)
@@ -63,11 +63,6 @@ internal sealed class MembershipRequests(MemberContext local, ClusterStore clust
     public async Task PromoteAsync(ulong id, string? token, CancellationToken cancellation)
     {
         long started = _time.GetTimestamp();
-        if (!local.IsLeader && await _promotion.FindRefusalToForwardAsync(id, cancellation).ConfigureAwait(false) is { } refusal)
-        {
-            throw refusal;
-        }
-
         bool isAnswered;
         do
         {
@@ -94,6 +89,11 @@ internal sealed class MembershipRequests(MemberContext local, ClusterStore clust
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, nextLeader);
         try
         {
+            if (await _promotion.FindRefusalToForwardAsync(leader.Id, id, either.Token).ConfigureAwait(false) is { } refusal)
+            {
+                throw refusal;
+            }
+
             await local.Transport.PromoteAsync(leader, id, token, either.Token).ConfigureAwait(false);
             return true;
         }

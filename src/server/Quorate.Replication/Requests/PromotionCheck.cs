@@ -8,7 +8,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Decides whether a learner is fit to become a voter (spec 03 §3.5).</summary>
-internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster)
+internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster, ReadBarrier reads)
 {
     /// <summary>etcd's rule: the part of the leader's log that a learner must have.</summary>
     public const double ReadyShare = 0.9;
@@ -57,10 +57,21 @@ internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster)
     /// Returns why a follower must not forward a promotion; null if it may. A Go leader does not check that all members would
     /// apply it.
     /// </summary>
-    public async Task<EtcdException?> FindRefusalToForwardAsync(ulong id, CancellationToken cancellation) =>
-        cluster.LearnersCalledVoters.Contains(id) && local.Cluster.Members.GetValueOrDefault(id) is { IsLearner: true }
-            ? await FindDisagreementAsync(id, cancellation).ConfigureAwait(false)
-            : null;
+    public async Task<EtcdException?> FindRefusalToForwardAsync(ulong leader, ulong id, CancellationToken cancellation)
+    {
+        // Only Quorate announces that it honours the terms of proposals.
+        if (local.Transport.HonoursProposalTerms(leader) || !IsLearner(id)
+            || await FindDisagreementAsync(id, cancellation).ConfigureAwait(false) is not { } disagreement)
+        {
+            return null;
+        }
+
+        // The others are right if they have applied a promotion that this member has not applied yet.
+        await reads.WaitAsync(cancellation).ConfigureAwait(false);
+        return IsLearner(id) ? disagreement : null;
+    }
+
+    private bool IsLearner(ulong id) => local.Cluster.Members.GetValueOrDefault(id) is { IsLearner: true };
 
     private static EtcdException NotReady(string advice) => EtcdErrors.LearnerNotReady.With(advice);
 

@@ -49,15 +49,29 @@ public sealed class PromotionTests
         Promote();
     }
 
+    /// <summary>The follower does not remember any update of the learner's URLs, as after a restart.</summary>
     [Fact]
-    public void A_follower_does_not_forward_the_promotion_of_a_learner_that_the_leader_lists_as_a_voter()
+    public void A_follower_does_not_forward_the_promotion_of_a_learner_that_a_Go_leader_lists_as_a_voter()
     {
-        UpdateUrlsAsOldEtcd();
+        _cluster.Leader.ImitatesGo = true;
         _cluster.Leader.ReportedMember = member => member with { IsLearner = false };
         Task promotion = _other.Running.PromoteMemberAsync(_id, null, CancellationToken.None);
         Assert.Contains($"member {_cluster.Leader.Running.Id:x} takes it for a voter",
             Assert.Throws<EtcdException>(() => _cluster.Wait(promotion)).Message, StringComparison.Ordinal);
         Assert.True(_cluster.Leader.Running.Cluster.Members[_id].IsLearner);
+    }
+
+    /// <summary>The follower must not advise removing that member, which it still lists as a learner.</summary>
+    [Fact]
+    public void A_lagging_follower_reports_that_an_already_promoted_member_is_not_a_learner()
+    {
+        _cluster.Leader.ImitatesGo = true;
+        _other.MayRun = loop => loop != "applier";
+        Promote();
+        Task promotion = _other.Running.PromoteMemberAsync(_id, null, CancellationToken.None);
+        _cluster.Settle();
+        _other.MayRun = null;
+        Assert.Equal(EtcdErrorKind.MemberNotLearner, Assert.Throws<EtcdException>(() => _cluster.Wait(promotion)).Kind);
     }
 
     private void UpdateUrlsAsOldEtcd()
