@@ -49,7 +49,8 @@ internal sealed class UndoCommand
                 "What to do with keys whose lease has since expired or been revoked: skip (do not restore them), permanent "
                 + "(restore them without a lease), or a TTL such as 10m (restore them with a new lease)")
             .Add("dry-run", FlagSet.Kind.Boolean, "false",
-                "Change nothing; print the planned writes and the command line that would apply exactly these writes")
+                "Change nothing; print the planned writes, and a command that applies them to the keys that have not "
+                + "changed since")
             .Add("yes", FlagSet.Kind.Boolean, "false",
                 "Perform the planned writes without asking for confirmation; required if there is no terminal", 'y')
             .Add("other-cluster", FlagSet.Kind.Boolean, "false",
