@@ -24,7 +24,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public async Task The_summary_of_a_revision_counts_all_its_events_even_if_the_watch_response_is_fragmented()
+    public async Task Etcdutl_changes_counts_all_events_of_a_revision_even_if_the_watch_response_is_fragmented()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync(("max-request-bytes", "2000"));
         string padding = new('k', 1500);

@@ -32,7 +32,7 @@ public sealed unsafe partial class JournalTests : IDisposable
 
     [Fact]
     [LinuxOnly]
-    public void Logging_resumes_after_the_journal_restarts()
+    public void Logging_to_the_systemd_journal_resumes_after_journald_restarts()
     {
         Socket first = Listen();
         using var output = new JournalOutput(Address);

@@ -18,7 +18,7 @@ internal sealed class FeatureFlags(FlagReader flags)
 
     public Flag<string> DivergenceCheck { get; } = flags.Text("divergence-check", "stop",
         "What this member does if its data differs from the data of the members that run Go etcd: 'stop' (stop serving clients "
-        + "if a majority has different data), 'warn' (only log the difference) or 'off'. Only Quorate has this flag.",
+        + "if they are a majority of all voters), 'warn' (only log the difference) or 'off'. Only Quorate has this flag.",
         validate: value => value is "stop" or "warn" or "off" ? null : "must be stop, warn or off");
 
     public Flag<TimeSpan> DivergenceCheckTime { get; } = flags.Duration("divergence-check-time", "10s",
