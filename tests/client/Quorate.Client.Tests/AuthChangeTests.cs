@@ -26,7 +26,8 @@ public sealed class AuthChangeTests
     [InlineData(null, false, 51)]
     [InlineData("an old web token", false, 1)]
     [InlineData(null, true, 1)]
-    public async Task A_client_limits_its_retries_after_an_AuthOldRevision_error(string? token, bool forwardsTokens, int attempts)
+    public async Task A_client_limits_how_often_it_retries_a_write_that_fails_with_AuthOldRevision(
+        string? token, bool forwardsTokens, int attempts)
     {
         var keys = new Keys(refusals: int.MaxValue);
         await using FakeServer server = await FakeServer.StartAsync(keys);

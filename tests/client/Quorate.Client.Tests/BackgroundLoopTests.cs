@@ -7,7 +7,7 @@ public sealed class BackgroundLoopTests
 
     /// <summary>An exception that repeats is logged only once.</summary>
     [Fact]
-    public async Task A_background_loop_restarts_after_any_exception()
+    public async Task A_background_loop_of_the_client_library_restarts_after_any_exception()
     {
         var full = new EtcdException(Grpc.Core.StatusCode.ResourceExhausted, "full");
         await RunAsync([full, full, full, new TaskCanceledException("timeout"), new FormatException("typo")]);
@@ -17,7 +17,7 @@ public sealed class BackgroundLoopTests
 
     /// <summary>Also checks that a persistent error is logged only occasionally.</summary>
     [Fact]
-    public async Task The_retry_delay_grows_up_to_a_limit()
+    public async Task The_delay_between_restarts_of_a_failing_background_loop_grows_to_at_most_four_seconds()
     {
         await RunAsync(Enumerable.Repeat(new FormatException("typo"), 40));
         Assert.InRange(_time.Pauses[0].TotalSeconds, 0.1, 0.25);

@@ -42,7 +42,7 @@ public sealed class LateRequestTests : MemberTests
     [Theory]
     [InlineData("")]
     [InlineData("team/")]
-    public async Task A_delayed_put_of_a_lock_key_that_arrives_after_the_unlock_does_not_block_the_lock(string prefix)
+    public async Task A_lock_stays_available_even_if_a_delayed_put_of_its_key_arrives_after_the_unlock(string prefix)
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();
@@ -55,7 +55,7 @@ public sealed class LateRequestTests : MemberTests
     }
 
     [Fact]
-    public async Task A_session_taken_over_by_another_client_keeps_its_lock_even_if_an_earlier_lock_request_was_delayed()
+    public async Task A_session_resumed_by_another_client_keeps_its_lock_even_if_an_earlier_lock_request_was_delayed()
     {
         await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
         await using EtcdClient client = proxy.Connect();

@@ -62,7 +62,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task After_a_no_leader_error_a_write_is_retried_on_the_same_member_rather_than_on_an_unresponsive_one()
+    public async Task The_client_retries_a_write_on_a_leaderless_member_rather_than_on_an_unresponsive_member()
     {
         FakeMember electing = new() { HasLeader = false }, hung = new() { Hangs = true };
         await using FakeServer first = await electing.StartAsync(), second = await hung.StartAsync();
@@ -106,7 +106,7 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task A_call_that_a_learner_rejects_fails_with_a_transient_error_and_has_no_effect()
+    public async Task A_put_to_a_learner_fails_with_a_transient_error_that_marks_the_put_as_not_applied()
     {
         await using FakeServer learner = await new FakeMember { IsLearner = true }.StartAsync();
         await using var client = new EtcdClient(Options(learner));

@@ -10,7 +10,7 @@ public sealed class WatchHistoryTests : MemberTests
 {
     /// <summary>The watch's create response has revision N + 1, and the next response has revision N.</summary>
     [Fact]
-    public async Task A_watch_tolerates_a_response_whose_revision_is_one_lower_than_that_of_the_create_response()
+    public async Task A_watch_does_not_assume_a_cluster_restore_if_the_header_revision_drops_by_one_after_watch_creation()
     {
         long now = await Etcd.PutAsync("k", "v");
         WatchHistory history = await ConfirmAsync(KeyRange.Prefix("k"), now + 1);

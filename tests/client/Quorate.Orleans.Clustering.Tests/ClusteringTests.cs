@@ -46,7 +46,7 @@ public sealed class ClusteringTests
     }
 
     [Fact]
-    public async Task A_membership_change_with_an_outdated_table_version_is_rejected()
+    public async Task The_Orleans_membership_table_rejects_a_write_that_carries_an_outdated_TableVersion()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         var table = new EtcdMembershipTable(etcd.Client, Options.Create(new ClusterOptions { ClusterId = "c" }), "orleans/");
@@ -71,7 +71,7 @@ public sealed class ClusteringTests
     }
 
     [Fact]
-    public async Task Reminders_can_be_read_by_grain_and_by_hash_range()
+    public async Task Orleans_reminders_can_be_read_by_grain_id_and_by_a_range_of_grain_hash_codes()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         var table = new EtcdReminderTable(etcd.Client, Options.Create(new ClusterOptions { ServiceId = "s" }), "orleans/");
@@ -114,7 +114,7 @@ public sealed class ClusteringTests
             .Select(method => method.Name).Except(["StartAsync", "StopAsync", "Init"]));
 
     [Fact]
-    public void The_public_API_matches_the_checked_in_file() =>
+    public void The_public_API_of_the_Orleans_package_matches_the_checked_in_API_listing() =>
         PublicApi.IsUnchanged("Quorate.Orleans.Clustering", typeof(EtcdOrleansExtensions));
 
     private static uint[] Hashes(ReminderTableData data) =>

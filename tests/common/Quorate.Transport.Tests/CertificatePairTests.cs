@@ -98,7 +98,7 @@ public sealed class CertificatePairTests : IDisposable
     [InlineData("*.example", "example", false)]
     [InlineData("etcd_1", "etcd_1", true)]
     [InlineData("127.0.0.1", "127.0.0.1", false)]
-    public void A_certificate_name_must_match_the_whole_host_name(
+    public void A_DNS_name_in_a_certificate_must_match_the_whole_host_name(
         string name, string host, bool isMatched) =>
         Assert.Equal(isMatched, new CertificateNames([IPAddress.Parse("10.0.0.1")], [name]).Match(host));
 

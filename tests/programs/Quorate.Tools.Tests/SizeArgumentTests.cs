@@ -22,6 +22,6 @@ public sealed class SizeArgumentTests
     [InlineData("5 apples", null)]
     [InlineData("9223372036854775808", null)]
     [InlineData("9999999999999999999999999999TiB", null)]
-    public void Size_arguments_are_parsed_with_decimal_and_binary_units(string text, long? bytes) =>
+    public void Byte_sizes_on_the_command_line_accept_decimal_and_binary_units(string text, long? bytes) =>
         Assert.Equal(bytes, SizeArgument.Parse(text));
 }

@@ -26,7 +26,7 @@ public sealed class DirectoryCheckTests : IDisposable
 
     /// <summary>The WAL and the database list the same members in this test.</summary>
     [Fact]
-    public void A_missing_snap_file_is_reported_as_a_problem_for_etcd_3_6_but_not_for_3_7()
+    public void Etcdutl_check_reports_a_missing_snap_file_as_a_problem_for_etcd_3_6_but_not_for_3_7()
     {
         DirectoryReport report = DirectoryReader.Read(_path, "", TimeSpan.Zero);
 
@@ -36,7 +36,7 @@ public sealed class DirectoryCheckTests : IDisposable
     }
 
     [Fact]
-    public void A_missing_snap_file_is_an_error_if_the_WAL_and_the_database_list_different_members()
+    public void Etcdutl_check_fails_on_a_missing_snap_file_if_the_WAL_and_the_database_list_different_members()
     {
         using (Backend backend = OpenDatabase())
         {

@@ -88,7 +88,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task Every_handler_is_cancelled_when_a_client_cancels_thousands_of_pending_calls()
+    public async Task Every_gRPC_handler_is_cancelled_when_a_client_cancels_thousands_of_pending_calls()
     {
         const uint End = 5000;
         await BeginAsync();
@@ -108,7 +108,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_large_request_never_reaches_its_handler_if_it_is_cancelled_while_it_waits_for_a_thread()
+    public async Task The_server_skips_the_gRPC_handler_of_a_large_request_that_is_cancelled_while_queued_for_a_thread()
     {
         var scheduler = new FairScheduler(maxThreads: 0, TimeProvider.System);
         Accounts = new Accounts(scheduler, Accounts.Budget);
@@ -153,7 +153,7 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
-    public async Task The_server_notices_a_cancellation_even_if_the_client_reads_no_responses()
+    public async Task The_server_cancels_the_handler_of_a_cancelled_gRPC_call_even_if_the_client_reads_no_responses()
     {
         const uint End = 4000;
         await BeginAsync(unreadLimit: 1000);

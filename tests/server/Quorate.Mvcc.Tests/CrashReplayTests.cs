@@ -15,7 +15,7 @@ namespace Quorate.Mvcc.Tests;
 public sealed class CrashReplayTests
 {
     [Fact]
-    public void Replaying_the_log_after_crashes_gives_the_same_state_as_without_crashes()
+    public void Replaying_the_Raft_log_after_crashes_gives_the_same_MVCC_state_as_a_run_without_crashes()
     {
         int crashes = 0, quickStarts = 0;
         for (int seed = 1; seed <= 100; seed++)

@@ -93,7 +93,7 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
-    public async Task If_the_response_to_a_write_exceeds_the_memory_budget_the_error_says_that_the_write_was_applied()
+    public async Task A_write_whose_response_exceeds_the_memory_budget_returns_an_error_saying_that_the_write_was_applied()
     {
         Assert.True(_accounts.Of("a").Reserve(evict: null).TryAdd(_accounts.Budget.Limit));
         using var response = (LazyResponse)_store.Keyspace.Write(PutAndFiftyLists, hasCaller: true);

@@ -171,7 +171,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public void A_large_past_event_is_delivered_only_when_it_fits_into_the_memory_budget()
+    public void A_large_past_event_is_delivered_to_a_watcher_only_when_the_event_fits_into_the_memory_budget()
     {
         const int Size = Budget * 15 / 32;
         _store.Put("a", "small");
@@ -233,7 +233,7 @@ public sealed class WatchFairnessTests : IDisposable
     }
 
     [Fact]
-    public async Task The_sender_of_a_watch_response_is_notified_when_the_memory_of_that_response_is_reclaimed()
+    public async Task A_watch_stream_is_notified_when_its_partly_sent_response_is_dropped_to_free_memory()
     {
         var evicted = new TaskCompletionSource();
         using WatchStream stream = Open();

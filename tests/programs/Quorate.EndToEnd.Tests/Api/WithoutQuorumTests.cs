@@ -14,7 +14,7 @@ public sealed class WithoutQuorumTests
 
     /// <summary>Requests that need a quorum must fail with the same errors as in etcd.</summary>
     [Fact]
-    public async Task A_member_without_a_quorum_serves_only_local_reads()
+    public async Task A_member_without_a_quorum_serves_only_non_linearizable_reads()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember last = cluster.Members[0];

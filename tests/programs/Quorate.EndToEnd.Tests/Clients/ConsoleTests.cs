@@ -44,7 +44,7 @@ public sealed class ConsoleTests
 
     [Fact]
     [Interop]
-    public async Task The_console_is_subject_to_the_permissions_of_the_logged_in_user()
+    public async Task The_web_console_is_subject_to_the_permissions_of_the_logged_in_user()
     {
         await NeedBrowserAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4");
@@ -75,7 +75,7 @@ public sealed class ConsoleTests
 
     [Fact]
     [Interop]
-    public async Task The_console_loads_a_million_keys_incrementally()
+    public async Task The_web_console_loads_a_list_of_a_million_keys_incrementally()
     {
         const int Count = 1_000_000, InTransaction = 100, AtOnce = 16;
         await NeedBrowserAsync();

@@ -83,7 +83,7 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
     [Theory]
     [InlineData("gRPC")]
     [InlineData("proxy")]
-    public async Task Clients_receive_all_range_results_and_watch_events_even_if_the_total_exceeds_the_memory_budget(
+    public async Task Clients_receive_all_range_results_and_watch_events_even_if_these_exceed_the_server_memory_budget(
         string route)
     {
         await servers.EnsureRunningAsync();

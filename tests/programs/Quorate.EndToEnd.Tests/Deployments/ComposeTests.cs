@@ -13,7 +13,7 @@ public sealed class ComposeTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task The_compose_services_form_a_cluster_that_survives_a_change_of_all_IP_addresses()
+    public async Task The_Docker_Compose_services_form_a_cluster_that_survives_a_change_of_all_IP_addresses()
     {
         JsonObject services = await ReadServicesAsync();
         Assert.Equal(3, services.Count);

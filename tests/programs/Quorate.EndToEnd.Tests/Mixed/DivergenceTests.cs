@@ -9,7 +9,8 @@ public sealed class DivergenceTests
     [Theory]
     [InlineData("3.4", "3.4")]
     [InlineData("next", "3.5")]
-    public async Task A_member_whose_data_differs_from_that_of_two_Go_members_stops_serving(string release, string version)
+    public async Task A_Quorate_member_stops_serving_clients_if_its_data_differs_from_that_of_two_Go_etcd_members(
+        string release, string version)
     {
         string go = Programs.Go(release, "etcd");
         await using TestCluster cluster = MixedClusters.Create(version, Host.Loopbacks(3), [go, go, Programs.Etcd]);

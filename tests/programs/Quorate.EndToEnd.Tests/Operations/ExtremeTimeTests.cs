@@ -11,13 +11,14 @@ public sealed class ExtremeTimeTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public Task The_proxy_rejects_a_resolver_TTL_above_the_maximum_lease_TTL() => AssertRefusedAsync(Programs.Etcd,
+    public Task The_gRPC_proxy_rejects_a_resolver_ttl_flag_above_the_maximum_lease_TTL() => AssertRefusedAsync(Programs.Etcd,
         "invalid resolver-ttl", "grpc-proxy", "start", $"--listen-addr={_address}:23790", $"--endpoints={_address}:2379",
         $"--advertise-client-url={_address}:23790", "--resolver-prefix=p", $"--resolver-ttl={long.MaxValue}");
 
     [Fact]
-    public Task A_generated_certificate_cannot_be_valid_beyond_the_year_9999() => AssertRefusedAsync(Programs.Etcd,
-        "after the year 9999", $"--data-dir={_directory}", $"--listen-peer-urls=https://{_address}:2380", "--peer-auto-tls",
+    public Task A_member_refuses_to_start_if_its_auto_TLS_certificate_would_expire_after_the_year_9999() => AssertRefusedAsync(
+        Programs.Etcd, "after the year 9999", $"--data-dir={_directory}",
+        $"--listen-peer-urls=https://{_address}:2380", "--peer-auto-tls",
         $"--listen-client-urls=http://{_address}:2379", $"--advertise-client-urls=http://{_address}:2379",
         "--self-signed-cert-validity=9000");
 

@@ -13,7 +13,7 @@ public sealed class KillTests
     [Theory]
     [InlineData(10_000)]
     [InlineData(50)]
-    public async Task A_killed_member_loses_nothing_and_catches_up(int snapshotCount)
+    public async Task A_killed_member_has_every_acknowledged_write_after_it_restarts_and_catches_up(int snapshotCount)
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             $"--snapshot-count={snapshotCount}", "--heartbeat-interval=50", "--election-timeout=500");

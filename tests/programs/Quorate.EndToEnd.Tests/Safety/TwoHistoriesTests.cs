@@ -20,7 +20,7 @@ public sealed class TwoHistoriesTests
     /// Also checks that the wiped member logs the commands with which an operator can add it to the cluster again.
     /// </summary>
     [Fact]
-    public async Task A_wiped_initial_member_exits_when_its_old_cluster_contacts_it()
+    public async Task A_bootstrap_member_that_lost_its_data_directory_exits_when_its_old_cluster_contacts_it()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember founder = cluster.Members[0];

@@ -15,7 +15,7 @@ public sealed partial class FoundingStory
     /// <summary>The scenario adds a fourth member to the cluster and removes that member again.</summary>
     [Fact]
     [Interop]
-    public async Task Member_and_cluster_IDs_have_the_expected_values_when_the_members_have_fixed_addresses()
+    public async Task Member_and_cluster_IDs_match_hard_coded_values_when_the_members_have_fixed_IP_addresses()
     {
         Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
@@ -30,7 +30,7 @@ public sealed partial class FoundingStory
     }
 
     [Fact]
-    public async Task A_fourth_member_is_added_and_removed_on_loopback_addresses() =>
+    public async Task A_fourth_member_can_be_added_to_and_removed_from_a_cluster_on_loopback_addresses() =>
         await RunAsync(Host.Loopbacks(4), null, Programs.Etcdctl, null, null);
 
     [Theory]

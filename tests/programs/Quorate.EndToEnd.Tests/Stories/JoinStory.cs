@@ -23,7 +23,7 @@ public sealed partial class JoinStory : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Cluster_init_waits_until_every_member_has_confirmed_that_it_has_no_data()
+    public async Task Etcdctl_cluster_init_waits_until_every_member_has_confirmed_an_empty_data_directory()
     {
         Host[] hosts = Host.Loopbacks(3);
         string page = await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operating.md"));

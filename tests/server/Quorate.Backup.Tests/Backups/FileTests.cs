@@ -17,7 +17,7 @@ public sealed class FileTests
     [Theory]
     [InlineData(1)]
     [InlineData(8 << 20)]
-    public void A_backup_does_not_save_a_partly_received_revision(int valueSize)
+    public void A_backup_does_not_save_a_revision_until_all_watch_events_of_that_revision_have_arrived(int valueSize)
     {
         var store = new MemoryStore();
         using SegmentWriter writer = NewWriter(store);
@@ -94,7 +94,7 @@ public sealed class FileTests
 
     /// <summary>Also checks that a file in an unrelated folder is ignored.</summary>
     [Fact]
-    public async Task A_backup_is_loaded_without_listing_the_top_level_folder_of_the_backup_storage()
+    public async Task Loading_the_catalog_of_a_backup_does_not_list_the_top_level_folder_of_the_backup_storage()
     {
         await using var member = await BackedUpMember.StartAsync();
         member.LoadOldFormat();
@@ -104,7 +104,7 @@ public sealed class FileTests
     }
 
     [Fact]
-    public async Task A_damaged_file_affects_only_the_restores_that_need_it()
+    public async Task A_damaged_backup_file_affects_only_the_restores_that_need_that_file()
     {
         await using BackedUpMember member = await StartWithBasesAsync(3, keep: null);
         await member.StopBackupAsync();

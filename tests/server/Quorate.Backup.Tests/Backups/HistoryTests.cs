@@ -13,7 +13,7 @@ public sealed class HistoryTests
 
     /// <summary>The operator accepts the loss of the cluster's data with "etcdutl backup accept".</summary>
     [Fact]
-    public async Task Backup_data_from_before_a_cluster_wipe_is_kept_until_the_operator_accepts_the_wipe()
+    public async Task A_backup_keeps_the_data_of_a_wiped_cluster_until_the_operator_runs_etcdutl_backup_accept()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync(s_week);
@@ -45,7 +45,7 @@ public sealed class HistoryTests
 
     /// <summary>The warning appears whether the restored data is from before or after the wipe.</summary>
     [Fact]
-    public async Task A_restore_warns_about_a_cluster_wipe_that_the_operator_has_not_accepted()
+    public async Task A_restore_warns_that_the_cluster_was_wiped_if_the_operator_has_not_run_etcdutl_backup_accept()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.PutAsync("precious", "1");
@@ -68,7 +68,7 @@ public sealed class HistoryTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_backup_detects_that_its_cluster_was_replaced_even_if_the_revision_and_the_last_put_are_the_same(
+    public async Task A_backup_detects_a_replaced_cluster_even_if_the_old_and_new_cluster_share_revision_and_last_put(
         bool hasOnlyBase)
     {
         await using var member = await BackedUpMember.StartAsync();
@@ -91,7 +91,7 @@ public sealed class HistoryTests
     /// The cluster is replaced by one whose latest writes are identical. Only a hash reveals that an earlier write differs.
     /// </summary>
     [Fact]
-    public async Task Verification_detects_a_backup_that_mixes_data_from_two_clusters()
+    public async Task Backup_verification_detects_a_backup_that_mixes_data_from_two_clusters()
     {
         await using var member = await BackedUpMember.StartAsync();
         await WriteAsync("first");
@@ -150,7 +150,7 @@ public sealed class HistoryTests
     /// restored cluster has been recorded in the same backup.
     /// </summary>
     [Fact]
-    public async Task A_restore_can_be_repeated_exactly_with_the_point_flag_that_it_printed()
+    public async Task A_restore_can_be_repeated_exactly_by_passing_the_printed_value_of_the_point_flag()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();

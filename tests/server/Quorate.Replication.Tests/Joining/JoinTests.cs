@@ -128,7 +128,7 @@ public sealed class JoinTests
 
     /// <summary>The join completes after the operator adds the joining member as a learner.</summary>
     [Fact]
-    public void A_joining_member_waits_for_an_operator_if_a_member_at_another_url_has_the_same_name()
+    public void A_joining_member_waits_for_manual_intervention_if_a_member_at_another_peer_URL_has_the_same_name()
     {
         VirtualMember namesake = _cluster.AddMachine("c");
         _cluster[2].Crash();
@@ -143,7 +143,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_joining_member_waits_for_an_operator_if_a_member_with_another_name_has_the_same_peer_url()
+    public void A_joining_member_waits_for_manual_intervention_if_a_member_with_another_name_has_the_same_peer_URL()
     {
         ulong id = _cluster[2].Running.Id;
         _cluster[2].Wipe();
@@ -156,7 +156,7 @@ public sealed class JoinTests
     [Theory]
     [InlineData(true, "another running member answers")]
     [InlineData(false, "no call for member c")]
-    public void A_clone_of_a_member_does_not_replace_the_original_when_it_joins_from_another_host(
+    public void A_joining_member_on_another_host_does_not_replace_a_running_member_with_the_same_name_and_peer_URL(
         bool originalAnswers, string reason)
     {
         VirtualMember clone = _cluster.AddMachine("c");
@@ -167,7 +167,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void Start_fails_if_the_join_urls_belong_to_two_clusters()
+    public void A_member_fails_to_start_if_the_URLs_in_its_join_flag_belong_to_two_clusters()
     {
         VirtualMember stranger = _cluster.AddMachine("stranger"), added = _cluster.AddMachine("d");
         stranger.Adjust = options => options with { InitialCluster = [(stranger.Name, [stranger.PeerUrl])] };
@@ -183,7 +183,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void Start_fails_if_the_data_directory_and_the_join_urls_belong_to_different_clusters()
+    public void A_member_fails_to_start_if_its_data_directory_and_its_join_URLs_belong_to_different_clusters()
     {
         VirtualMember added = _cluster.AddMachine("d");
         added.Adjust = options => options with { InitialCluster = [(added.Name, [added.PeerUrl])] };
@@ -287,7 +287,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void The_kind_of_a_startup_exception_decides_whether_the_member_needs_a_new_id()
+    public void A_member_needs_a_new_id_only_after_startup_errors_that_show_it_has_lost_its_data()
     {
         MemberOptions options = _cluster[0].Running.Options;
         Exception shortLog = Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, []).CommitTo(1));
@@ -355,7 +355,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_member_fails_to_join_if_its_compat_version_is_below_the_cluster_version()
+    public void A_member_fails_to_join_if_its_compat_version_flag_is_below_the_cluster_version()
     {
         VirtualMember added = _cluster.AddMachine("d");
         added.CompatVersion = new Version(3, 5);

@@ -6,30 +6,30 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class BootstrapTests
 {
     [Fact]
-    public void Start_fails_if_the_member_name_is_not_in_the_initial_cluster() =>
+    public void A_member_fails_to_start_if_its_name_is_not_in_the_initial_cluster_flag() =>
         AssertStartFails("couldn't find local name \"other\" in the initial cluster configuration", options =>
             options with { Name = "other" });
 
     [Fact]
-    public void Start_fails_if_the_advertised_urls_differ_from_the_initial_cluster() => AssertStartFails(
+    public void A_member_fails_to_start_if_its_advertised_peer_URL_differs_from_the_initial_cluster_flag() => AssertStartFails(
         "--initial-cluster has a=http://10.0.0.1:2380 but missing from --initial-advertise-peer-urls=http://10.0.0.7:2380 "
             + "(resolved urls: \"http://10.0.0.7:2380\" != \"http://10.0.0.1:2380\")",
         options => options with { PeerUrls = ["http://10.0.0.7:2380"] });
 
     [Fact]
-    public void Start_fails_if_a_url_of_the_initial_cluster_is_not_advertised() => AssertStartFails(
+    public void A_member_fails_to_start_if_the_initial_cluster_flag_gives_it_an_unadvertised_peer_URL() => AssertStartFails(
         "--initial-cluster has a=http://10.0.0.2:2380 but missing from --initial-advertise-peer-urls=http://10.0.0.1:2380 "
             + "(len([\"http://10.0.0.1:2380\"]) != len([\"http://10.0.0.1:2380\" \"http://10.0.0.2:2380\"]))",
         options => options with { InitialCluster = [("a", ["http://10.0.0.1:2380", "http://10.0.0.2:2380"])] });
 
     [Fact]
-    public void Start_fails_if_an_advertised_url_is_not_in_the_initial_cluster() => AssertStartFails(
+    public void A_member_fails_to_start_if_it_advertises_a_peer_URL_that_is_not_in_the_initial_cluster_flag() => AssertStartFails(
         "--initial-advertise-peer-urls has http://10.0.0.7:2380 but missing from "
         + "--initial-cluster=a=http://10.0.0.1:2380,a=http://10.0.0.7:2380",
         options => options with { PeerUrls = ["http://10.0.0.1:2380", "http://10.0.0.7:2380"] });
 
     [Fact]
-    public void Start_accepts_different_urls_that_resolve_to_the_same_address()
+    public void A_member_starts_if_its_advertised_peer_URL_resolves_to_its_address_in_the_initial_cluster_flag()
     {
         var cluster = new VirtualCluster("a");
         cluster[0].Adjust = options => options with
@@ -42,7 +42,7 @@ public sealed class BootstrapTests
     }
 
     [Fact]
-    public void Start_fails_if_the_initial_cluster_has_a_duplicate_url() => AssertStartFails(
+    public void A_member_fails_to_start_if_the_initial_cluster_flag_has_a_duplicate_URL() => AssertStartFails(
         "initial cluster a=http://10.0.0.1:2380,b=http://10.0.0.1:2380 has duplicate url",
         options => options with { InitialCluster = [("b", ["http://10.0.0.1:2380"]), ("a", ["http://10.0.0.1:2380"])] });
 
@@ -52,7 +52,7 @@ public sealed class BootstrapTests
         options => options with { JoinsExisting = true });
 
     [Fact]
-    public void Joining_fails_if_the_initial_cluster_has_the_wrong_number_of_members()
+    public void Joining_fails_if_the_initial_cluster_flag_lists_more_members_than_the_running_cluster_has()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         VirtualMember joiner = cluster.AddMachine("b");
@@ -105,7 +105,7 @@ public sealed class BootstrapTests
     }
 
     [Fact]
-    public void Start_fails_on_a_data_directory_of_a_newer_version()
+    public void A_member_fails_to_start_on_a_data_directory_of_a_newer_etcd_version()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster[0].Stop();
@@ -117,7 +117,7 @@ public sealed class BootstrapTests
     }
 
     [Fact]
-    public void All_initial_members_write_identical_first_log_entries()
+    public void All_members_of_a_new_cluster_write_identical_first_Raft_log_entries()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Start());

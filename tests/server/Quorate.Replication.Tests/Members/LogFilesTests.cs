@@ -6,7 +6,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class LogFilesTests
 {
     [Fact]
-    public void Large_entries_trigger_a_snapshot_before_the_snapshot_count_is_reached()
+    public void Large_Raft_entries_trigger_a_snapshot_before_their_number_reaches_the_snapshot_count_flag()
     {
         var cluster = new VirtualCluster("a");
         VirtualMember machine = cluster[0];

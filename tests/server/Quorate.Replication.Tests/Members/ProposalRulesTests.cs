@@ -57,7 +57,7 @@ public sealed class ProposalRulesTests
     [InlineData("b", false, true)]
     [InlineData("b", true, true)]
     [InlineData("c", false, false)]
-    public void A_transaction_is_not_proposed_if_it_reuses_the_value_or_lease_of_a_key_that_it_deletes(
+    public void A_transaction_is_rejected_if_it_deletes_a_key_before_putting_it_with_ignore_value_or_ignore_lease(
         string deletedFrom, bool isNested, bool isRefused)
     {
         VirtualCluster cluster = Start(new(3, 5), "one", "two");
@@ -89,7 +89,7 @@ public sealed class ProposalRulesTests
     [InlineData(7, "npo", Denied, Denied)]
     [InlineData(7, "pnq", Denied, "done")]
     [InlineData(7, "npq", "done", "done")]
-    public void The_permission_check_for_an_empty_key_range_depends_on_the_cluster_version(
+    public void The_permission_check_for_a_delete_whose_range_end_is_below_its_key_depends_on_the_cluster_version(
         int minor, string ends,
         string proposed, string applied)
     {
@@ -137,7 +137,7 @@ public sealed class ProposalRulesTests
     }
 
     [Fact]
-    public void A_3_5_cluster_does_not_propose_a_put_in_a_nested_transaction_during_a_NOSPACE_alarm()
+    public void A_cluster_at_version_3_5_rejects_a_put_in_a_nested_transaction_during_a_NOSPACE_alarm()
     {
         VirtualCluster cluster = Start(new(3, 5));
         Server.Replication.Member member = cluster[0].Running;

@@ -25,7 +25,7 @@ public sealed class QuickStartTests
     }
 
     [Fact]
-    public void A_restart_loads_the_key_index_file_after_a_burst_of_writes()
+    public void A_restarted_member_loads_its_saved_MVCC_key_index_even_after_a_recent_burst_of_writes()
     {
         Write("second", 5 * StoredIndexBytes);
         long written = _machine.Running.Keyspace.Revision;
@@ -36,7 +36,7 @@ public sealed class QuickStartTests
     }
 
     [Fact]
-    public void A_restart_loads_the_key_index_file_even_after_a_recent_compaction()
+    public void A_restarted_member_loads_its_saved_MVCC_key_index_even_after_a_recent_compaction()
     {
         _cluster.Put(_machine, "key", "1");
         _cluster.Put(_machine, "key", "2");

@@ -85,7 +85,7 @@ public sealed class SlowDiskTests
     }
 
     [Fact]
-    public void A_leader_with_a_stalled_applier_transfers_leadership_so_that_leases_expire()
+    public void A_leader_with_a_stalled_apply_loop_transfers_leadership_so_that_leases_can_still_expire()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, other = cluster.Machines.First(machine => machine != leader);
@@ -100,7 +100,7 @@ public sealed class SlowDiskTests
     }
 
     [Fact]
-    public void A_leader_keeps_leadership_if_the_appliers_of_all_members_are_stalled()
+    public void A_leader_keeps_leadership_if_the_apply_loops_of_all_members_are_stalled()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         ulong term = cluster.Leader.Running.Term;

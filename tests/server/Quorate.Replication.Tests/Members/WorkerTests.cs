@@ -9,7 +9,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class WorkerTests
 {
     [Fact]
-    public void Short_work_for_a_sleeping_worker_runs_on_the_thread_that_queues_it()
+    public void A_short_work_item_for_an_idle_worker_loop_runs_inline_on_the_thread_that_queues_it()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -22,7 +22,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void Long_work_runs_on_the_thread_of_the_worker()
+    public void A_long_work_item_runs_on_the_dedicated_thread_of_the_worker_loop()
     {
         var loop = new Loop();
         loop.StartThread();
@@ -36,7 +36,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void A_worker_does_not_lose_work_that_is_queued_while_the_worker_runs_on_a_callers_thread()
+    public void A_worker_loop_runs_a_work_item_that_is_queued_while_another_item_runs_inline_on_a_callers_thread()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -51,7 +51,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void A_worker_fires_a_timer_that_was_set_while_the_worker_ran_on_a_callers_thread()
+    public void A_worker_loop_fires_a_timer_that_a_work_item_set_while_running_inline_on_a_callers_thread()
     {
         var loop = new Loop { CanBeShort = true };
         loop.StartThread();
@@ -65,7 +65,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void An_exception_stops_a_worker_even_if_the_work_ran_on_a_callers_thread()
+    public void A_work_item_that_throws_stops_its_worker_loop_even_if_the_item_ran_inline_on_a_callers_thread()
     {
         var loop = new Loop { CanBeShort = true };
         Exception? failure = null;
@@ -83,7 +83,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public void A_worker_runs_all_work_sequentially_when_several_threads_queue_it()
+    public void A_worker_loop_runs_one_work_item_at_a_time_even_if_several_threads_queue_items()
     {
         const int Threads = 4, Each = 20_000;
         var loop = new Loop { CanBeShort = true };

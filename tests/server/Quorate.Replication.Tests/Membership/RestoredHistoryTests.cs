@@ -34,7 +34,7 @@ public sealed class RestoredHistoryTests
     }
 
     [Fact]
-    public void Members_restored_with_different_data_or_options_count_as_different_clusters()
+    public void Members_restored_with_different_snapshot_data_or_restore_flags_count_as_different_clusters()
     {
         Action<Backend>[] changes =
         [

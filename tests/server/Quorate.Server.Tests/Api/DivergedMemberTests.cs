@@ -17,7 +17,7 @@ public sealed class DivergedMemberTests
         ((int)StatusCode.Unavailable, $"etcdserver: member has diverged: {Reason}");
 
     [Fact]
-    public async Task A_diverged_member_rejects_all_calls_except_diagnostic_ones()
+    public async Task A_member_with_diverged_data_serves_only_diagnostic_calls_such_as_Status_and_HashKV()
     {
         await using TestServer server = await TestServer.StartAsync();
         var maintenance = new Maintenance.MaintenanceClient(server.Channel);
@@ -66,7 +66,7 @@ public sealed class DivergedMemberTests
     }
 
     [Fact]
-    public async Task A_diverged_member_is_alive_but_neither_ready_nor_healthy()
+    public async Task A_member_with_diverged_data_passes_the_livez_check_but_fails_the_readyz_and_health_checks()
     {
         await using TestServer server = await TestServer.StartAsync();
         using AsyncServerStreamingCall<HealthCheckResponse> health =

@@ -116,7 +116,7 @@ public sealed class HeavyTxnTests
     }
 
     [Fact]
-    public async Task A_streamed_range_keeps_its_messages_small_when_large_values_follow_small_ones()
+    public async Task RangeStream_keeps_its_response_messages_small_when_large_values_follow_small_ones()
     {
         await using TestServer server = await TestServer.StartAsync(options => options with { MaxRequestBytes = 50_000 });
         for (int number = 0; number < 200; number++)

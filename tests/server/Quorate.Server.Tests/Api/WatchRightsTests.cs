@@ -54,7 +54,7 @@ public sealed class WatchRightsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_unauthenticated_watch_is_cancelled_when_auth_is_enabled()
+    public async Task An_open_unauthenticated_watch_is_cancelled_as_soon_as_auth_is_turned_on()
     {
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> anonymous = await WatchAsync([], "a");
         Enable();

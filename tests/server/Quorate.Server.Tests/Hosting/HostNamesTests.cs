@@ -18,7 +18,7 @@ public sealed class HostNamesTests
     [InlineData("unix://a:1", "unix://a:1")]
     [InlineData("https://six:1", "https://[::1]:1")]
     [InlineData("http://both:1", "http://10.0.0.1:1")]
-    public async Task A_host_name_is_replaced_by_its_IP_address_except_for_localhost_and_Unix_sockets(
+    public async Task The_host_name_in_a_peer_URL_is_resolved_to_an_IP_address_except_for_localhost_and_Unix_sockets(
         string url, string expected) => Assert.Equal(expected,
         await Names(name => name == "six" ? [IPAddress.IPv6Loopback] : [IPAddress.IPv6Loopback, IPAddress.Parse("10.0.0.1")])
             .ResolveAsync(url, CancellationToken.None));

@@ -25,7 +25,7 @@ public sealed class PeerClockTests
     [InlineData("2026-12-23T10:00:00.9Z", 0)]
     [InlineData("2026-12-23T10:00:01.1Z", 1)]
     [InlineData("2026-12-23T09:59:58.9Z", 1)]
-    public void A_clock_difference_above_one_second_is_logged(string time, int lines)
+    public void A_member_logs_high_clock_drift_if_the_clock_of_a_peer_is_off_by_more_than_one_second(string time, int lines)
     {
         List<string> messages = [];
         var log = new MemberLog((_, message, _) => messages.Add(message));

@@ -55,7 +55,7 @@ public sealed class PeerTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task The_peer_address_is_not_checked_when_SAN_verification_is_skipped()
+    public async Task A_peer_certificate_need_not_match_the_IP_address_of_the_peer_if_SAN_verification_is_skipped()
     {
         using X509Certificate2 wrong = _authority.Sign("wrong", IPAddress.Parse("9.9.9.9"));
         await using RunningServer server =
@@ -66,7 +66,8 @@ public sealed class PeerTlsTests : IDisposable
     [Theory]
     [InlineData("--peer-cert-allowed-cn=m1,m2", "m2", "m3")]
     [InlineData("--peer-cert-allowed-hostname=m2.example", "m2", "m3")]
-    public async Task Only_peer_certificates_with_an_allowed_name_are_accepted(string flag, string allowed, string refused)
+    public async Task A_member_accepts_only_peer_certificates_that_match_its_allowed_cn_or_allowed_hostname_flag(
+        string flag, string allowed, string refused)
     {
         using X509Certificate2 one = _authority.Sign(allowed, _place.Address, allowed + ".example"),
             other = _authority.Sign(refused, _place.Address, refused + ".example");
@@ -76,7 +77,7 @@ public sealed class PeerTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task Auto_TLS_generates_certificates_once_and_reuses_them_after_a_restart()
+    public async Task A_member_reuses_its_generated_auto_TLS_certificate_after_a_restart()
     {
         string[] flags = ["--auto-tls", "--peer-auto-tls", "--self-signed-cert-validity=3"];
         string fixtures = Path.Combine(_directory, "data", "fixtures"), serial;

@@ -143,7 +143,7 @@ public sealed class BoltShrinkerTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void DataSize_excludes_free_pages_immediately_after_a_restart(bool isCounted)
+    public void The_DataSize_of_a_bolt_database_excludes_free_pages_immediately_after_a_restart(bool isCounted)
     {
         using var directory = new TemporaryDirectory();
         long size;
@@ -181,7 +181,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void Writes_do_not_prolong_the_search_for_free_pages()
+    public void Writes_do_not_prolong_the_background_search_for_free_database_pages()
     {
         using var directory = new TemporaryDirectory();
         using (BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], s_options))
@@ -207,7 +207,7 @@ public sealed class BoltShrinkerTests
     }
 
     [Fact]
-    public void The_background_search_finds_all_free_pages_and_no_used_page_despite_concurrent_writes()
+    public void The_background_search_for_free_database_pages_finds_exactly_the_unused_pages_despite_writes()
     {
         for (int seed = 1; seed <= 40; seed++)
         {

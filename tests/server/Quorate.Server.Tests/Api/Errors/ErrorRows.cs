@@ -100,7 +100,7 @@ internal static class ErrorRows
             ["etcdserver: member ID already exist"]),
         (nameof(Tenants.LimitServiceTests.Every_kind_of_write_over_a_limit_is_rejected_with_the_name_of_the_limit),
             ["etcdserver: limit exceeded"]),
-        (nameof(DivergedMemberTests.A_diverged_member_rejects_all_calls_except_diagnostic_ones),
+        (nameof(DivergedMemberTests.A_member_with_diverged_data_serves_only_diagnostic_calls_such_as_Status_and_HashKV),
             ["etcdserver: member has diverged"]),
         (nameof(ErrorTableTests.A_put_above_the_gRPC_message_limit_is_rejected),
             ["grpc: received message larger than max"]),
