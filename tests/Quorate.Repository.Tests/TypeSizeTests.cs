@@ -8,15 +8,15 @@ public sealed class TypeSizeTests
         [.. TypeSizes.FindLarge(Checkout.Sources.Where(file => file.Path.StartsWith("src/", StringComparison.Ordinal)))];
 
     [Fact]
-    public void Only_types_on_the_exemption_list_exceed_the_line_limit() =>
+    public void Only_types_on_the_exemption_list_exceed_the_maximum_number_of_source_lines() =>
         Assert.Empty(s_large.Except(TypeSizes.Exceptions.Keys));
 
     [Fact]
-    public void Each_type_on_the_exemption_list_still_exceeds_the_line_limit() =>
+    public void Each_type_on_the_exemption_list_still_exceeds_the_maximum_number_of_source_lines() =>
         Assert.Empty(TypeSizes.Exceptions.Keys.Except(s_large));
 
     [Fact]
-    public void A_partial_type_is_reported_if_its_parts_together_exceed_the_size_limit() =>
+    public void A_partial_type_counts_as_too_large_if_its_parts_together_have_too_many_source_lines() =>
         Assert.Equal(["N.A"], TypeSizes.FindLarge([Part("p/A.cs", "N"), Part("p/A.More.cs", "N")]));
 
     [Theory]

@@ -50,7 +50,7 @@ public sealed class CacheTests : MemberTests
     }
 
     [Fact]
-    public async Task A_cache_reloads_its_range_when_missed_changes_were_compacted()
+    public async Task An_EtcdCache_reloads_its_keys_if_the_events_that_it_missed_were_compacted()
     {
         await using var relay = new Relay(Server.Endpoint);
         await using var relayed = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });
@@ -85,7 +85,7 @@ public sealed class CacheTests : MemberTests
     }
 
     [Fact]
-    public async Task GetPrefix_returns_the_matching_keys_in_order()
+    public async Task CacheView_GetPrefix_returns_the_keys_with_the_given_prefix_in_sorted_order()
     {
         foreach (string key in (string[])["a", "a/1", "a/2", "a0", "b"])
         {

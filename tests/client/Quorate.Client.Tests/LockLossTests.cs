@@ -40,7 +40,7 @@ public sealed class LockLossTests : MemberTests
     /// not notice the restore. It then keeps renewing the key's lease, so the key would never expire.
     /// </summary>
     [Fact]
-    public async Task The_key_of_a_released_lock_is_deleted_again_if_it_reappears()
+    public async Task A_session_deletes_the_key_of_a_released_lock_again_if_the_key_reappears()
     {
         var time = new FakeTimeProvider();
         await using var client = new EtcdClient(Etcd.Options with { TimeProvider = time });
@@ -57,7 +57,7 @@ public sealed class LockLossTests : MemberTests
     }
 
     [Fact]
-    public async Task A_client_that_waits_for_a_lock_is_notified_when_its_key_is_deleted()
+    public async Task LockAsync_throws_if_the_lock_key_of_the_waiting_session_is_deleted()
     {
         await using EtcdLock held = await Etcd.LockAsync("build", s_ttl);
         await using EtcdSession session = await Etcd.OpenSessionAsync(s_ttl);
@@ -183,7 +183,7 @@ public sealed class LockLossTests : MemberTests
 
     /// <summary>Also checks that a user without any permission on the keys of an election cannot campaign.</summary>
     [Fact]
-    public async Task RegisterAsync_needs_only_write_permission()
+    public async Task RegisterAsync_needs_only_write_permission_on_the_key_that_it_registers()
     {
         await Etcd.AddUserAsync("root", "secret");
         await Etcd.AddRoleAsync("root");

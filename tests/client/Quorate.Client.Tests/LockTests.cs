@@ -145,7 +145,7 @@ public sealed class LockTests : MemberTests
     }
 
     [Fact]
-    public async Task Locks_of_the_client_library_and_of_the_lock_service_exclude_each_other()
+    public async Task EtcdClient_LockAsync_and_the_Lock_RPC_of_the_server_exclude_each_other()
     {
         var request = new Protocol.Locks.LockRequest { Name = Google.Protobuf.ByteString.CopyFromUtf8("deploy") };
         EtcdLock held = await Etcd.LockAsync("deploy");
@@ -188,7 +188,7 @@ public sealed class LockTests : MemberTests
     /// lock becomes free only if the client retries deleting the lock key.
     /// </summary>
     [Fact]
-    public async Task A_lock_that_is_released_during_an_outage_is_free_after_the_outage()
+    public async Task A_lock_released_while_its_client_is_disconnected_becomes_free_after_the_client_reconnects()
     {
         await using var relay = new Relay(Server.Endpoint);
         await using var relayed = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint] });
@@ -207,7 +207,7 @@ public sealed class LockTests : MemberTests
     /// still has an hour left. The lock therefore becomes free only if the client revokes the lease after reconnecting.
     /// </summary>
     [Fact]
-    public async Task The_client_releases_the_locks_of_a_timed_out_session_after_an_outage_ends()
+    public async Task The_client_releases_the_locks_of_a_timed_out_session_after_it_reconnects()
     {
         var time = new FakeTimeProvider();
         TimeSpan ttl = TimeSpan.FromHours(1);

@@ -10,5 +10,6 @@ public sealed class PublicApiTests
     [InlineData("Quorate.Client", typeof(EtcdClient))]
     [InlineData("Quorate.Client.DependencyInjection", typeof(DependencyInjection.EtcdClientServices))]
     [InlineData("Quorate.Client.OpenTelemetry", typeof(OpenTelemetry.EtcdInstrumentation))]
-    public void The_public_API_matches_the_checked_in_file(string project, Type type) => PublicApi.IsUnchanged(project, type);
+    public void The_public_API_of_each_client_package_matches_its_checked_in_API_listing(string project, Type type) =>
+        PublicApi.IsUnchanged(project, type);
 }

@@ -43,7 +43,7 @@ public sealed class EarlierBinaryTests
         """;
 
     [Fact]
-    public async Task A_program_compiled_against_the_first_release_still_catches_EtcdException()
+    public async Task A_program_compiled_against_the_first_Quorate_release_still_catches_EtcdException()
     {
         string[] platform = ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator);
         MetadataReference[] references = [.. platform

@@ -71,7 +71,7 @@ public sealed class ServiceDiscoveryTests
     }
 
     [Fact]
-    public async Task An_exception_in_a_change_callback_does_not_stop_service_discovery()
+    public async Task Service_discovery_keeps_updating_endpoints_after_a_subscriber_to_endpoint_changes_throws()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         var logs = new RecordingLogs();

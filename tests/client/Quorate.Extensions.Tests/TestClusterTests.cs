@@ -36,7 +36,7 @@ public sealed class TestClusterTests
     }
 
     [Fact]
-    public async Task Members_can_be_started_one_by_one_after_all_were_stopped()
+    public async Task The_members_of_a_test_cluster_can_be_started_one_by_one_after_all_were_stopped()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync(members: 3);
         await etcd.Client.PutAsync("greeting", "hello");

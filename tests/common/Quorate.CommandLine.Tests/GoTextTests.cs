@@ -31,7 +31,7 @@ public sealed class GoTextTests
     [InlineData("61")]
     [InlineData("ff00fe")]
     [InlineData("f09f9880ed")]
-    public void Invalid_UTF8_survives_a_round_trip_through_a_string(string hex) =>
+    public void Invalid_UTF8_survives_a_round_trip_through_GoText_FromBytes_and_ToBytes(string hex) =>
         Assert.Equal(hex, Convert.ToHexStringLower(GoText.ToBytes(GoText.FromBytes(Convert.FromHexString(hex)))));
 
     [Theory]
@@ -80,7 +80,7 @@ public sealed class GoTextTests
     }
 
     [Fact]
-    public void Tables_have_centred_headers_and_right_aligned_cells()
+    public void The_table_output_format_has_centred_headers_and_right_aligned_cells()
     {
         var table = new Table("ID", "Status", "Peer Addrs");
         table.Add("1954cd4053296b68", "started", "http://127.0.0.1:21501");

@@ -32,7 +32,7 @@ public sealed class EndpointCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_status_of_a_learner_is_read_with_an_auth_token_issued_by_a_voter()
+    public async Task Endpoint_status_queries_a_learner_with_an_auth_token_issued_by_a_voter()
     {
         (int code, string output, _) = await RunAsync("endpoint", "--cluster", "status");
 
@@ -66,7 +66,7 @@ public sealed class EndpointCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Logging_in_skips_a_member_that_hangs()
+    public async Task Etcdctl_authenticates_through_the_next_endpoint_if_the_first_endpoint_hangs()
     {
         using var hanging = new TcpListener(IPAddress.Loopback, 0);
         hanging.Start();

@@ -44,7 +44,7 @@ public sealed class PasswordTests
     [InlineData("QQ==QQ==", null)]
     [InlineData("QUJD====", null)]
     [InlineData("-_-_", null)]
-    public void A_password_hash_is_decoded_as_in_etcd(string hashed, string? stored)
+    public void UserChangePassword_decodes_the_base64_of_HashedPassword_by_the_same_rules_as_etcd(string hashed, string? stored)
     {
         AuthStore store = TestStore.Create();
         store.UserAdd(new AuthUserAddRequest { Name = "u", HashedPassword = "b2xk" });
@@ -57,7 +57,7 @@ public sealed class PasswordTests
     }
 
     [Fact]
-    public void A_malformed_password_hash_is_ignored_in_a_cluster_with_etcd_3_4()
+    public void The_auth_store_tolerates_invalid_base64_in_HashedPassword_if_the_cluster_has_etcd_3_4_members()
     {
         AuthStore store = TestStore.Create();
 

@@ -34,7 +34,7 @@ public sealed class CompactionStepTests
 
     /// <summary>Also checks that the compaction step closes its read transaction.</summary>
     [Fact]
-    public void A_compaction_step_reads_only_a_few_revisions_if_values_are_large()
+    public void One_batch_of_a_compaction_scans_only_a_few_revisions_if_the_values_are_large()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int count = 0; count < 5; count++)
@@ -80,7 +80,7 @@ public sealed class CompactionStepTests
     }
 
     [Fact]
-    public void An_open_read_still_sees_revisions_that_were_compacted_after_it_began()
+    public void A_reader_of_previous_values_for_watch_events_still_sees_revisions_compacted_after_it_was_opened()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         long first = store.Put("key", "first").Header.Revision;

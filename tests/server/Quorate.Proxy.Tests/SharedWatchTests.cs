@@ -158,7 +158,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_that_the_member_never_confirms_does_not_block_later_requests()
+    public async Task The_proxy_handles_later_requests_on_a_watch_stream_even_if_the_member_never_confirms_a_new_watch()
     {
         Create(id: 1, startRevision: 1);
         await _member.Streams.Reader.ReadAsync(_ending.Token);

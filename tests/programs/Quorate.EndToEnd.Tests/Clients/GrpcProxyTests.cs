@@ -112,7 +112,7 @@ public sealed partial class GrpcProxyTests
     /// Also checks that the proxy adds its --namespace prefix to every key, even to the key that holds the proxy's address.
     /// </summary>
     [Fact]
-    public async Task The_proxy_registers_its_address_under_the_resolver_prefix()
+    public async Task The_proxy_stores_its_address_in_etcd_under_the_key_prefix_given_by_the_resolver_prefix_flag()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         await using Proxy proxy = await Proxy.StartAsync(Programs.Etcd, cluster, "--namespace=ns/", "--resolver-prefix=proxies",
@@ -187,7 +187,7 @@ public sealed partial class GrpcProxyTests
     /// </summary>
     [Fact]
     [Long]
-    public async Task A_client_that_pings_too_often_is_disconnected()
+    public async Task The_proxy_disconnects_a_client_that_sends_keepalive_pings_too_often()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         await using Proxy strict = await Proxy.StartAsync(Programs.Etcd, cluster, "--grpc-keepalive-min-time=1h");
@@ -213,7 +213,7 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    public async Task A_watch_that_requires_a_leader_fails_when_the_cluster_has_none()
+    public async Task The_proxy_ends_a_watch_stream_with_the_require_leader_option_when_the_cluster_loses_its_leader()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
         await using Proxy proxy = await Proxy.StartAsync(Programs.Etcd, cluster);

@@ -45,7 +45,7 @@ public sealed class PrometheusTests
     ];
 
     [Fact]
-    public async Task The_queries_of_the_etcd_alerts_and_dashboard_return_values()
+    public async Task Prometheus_returns_values_for_the_queries_in_etcds_alert_rules_and_Grafana_dashboard()
     {
         Needs.Require(File.Exists(Program), "Debian's prometheus is not installed");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],

@@ -7,7 +7,7 @@ namespace Quorate.EndToEnd.Tests.Interop;
 public sealed class SnapshotFiles
 {
     [Fact]
-    public async Task Both_etcdutl_implementations_read_the_databases_and_snapshots_of_both_servers()
+    public async Task The_Go_and_the_Quorate_etcdutl_both_read_the_databases_and_snapshots_of_Go_etcd_and_Quorate()
     {
         string goEtcd = Programs.Go("3.5", "etcd"), goCtl = Programs.Go("3.5", "etcdctl"), goUtl = Programs.Go("3.5", "etcdutl");
         foreach (string server in (string[])[Programs.Etcd, goEtcd])

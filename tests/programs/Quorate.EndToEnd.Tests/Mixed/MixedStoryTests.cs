@@ -18,7 +18,7 @@ public sealed partial class MixedStoryTests : IDisposable
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task Both_etcdctl_implementations_can_add_and_remove_a_member_of_a_mixed_cluster(string version)
+    public async Task The_Go_and_the_Quorate_etcdctl_can_both_add_and_remove_a_member_of_a_mixed_cluster(string version)
     {
         Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
         string go = Programs.Go(version, "etcd");

@@ -61,7 +61,7 @@ public sealed class JoinUnderLoadTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task The_leader_is_replaced_by_a_member_of_the_same_name_on_another_host(bool isDead)
+    public async Task Etcdctl_member_replace_replaces_the_leader_with_a_member_of_the_same_name_on_another_host(bool isDead)
     {
         await FoundAsync("m1", "m2", "m3");
         await using var load = new WriteLoad([.. Members], writers: 2);

@@ -51,7 +51,7 @@ public sealed class OperatorLogTests
     ];
 
     [Fact]
-    public async Task Cluster_events_are_logged_with_the_expected_messages_and_fields()
+    public async Task The_server_logs_the_expected_messages_and_fields_for_operations_such_as_compaction_or_member_removal()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             "--snapshot-count=50", "--snapshot-catchup-entries=1");

@@ -30,7 +30,7 @@ public sealed class SameRefusals
 
     [Fact]
     [Interop]
-    public async Task Invalid_settings_are_rejected_with_the_same_error_as_in_Go_etcd()
+    public async Task The_server_rejects_invalid_flags_with_the_same_error_as_Go_etcd()
     {
         string go = Programs.Go("3.5", "etcd");
         await Parallel.ForEachAsync(s_cases, new ParallelOptions { MaxDegreeOfParallelism = 2 }, async (arguments, _) =>

@@ -17,7 +17,7 @@ public sealed partial class EverySystemTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public async Task A_member_keeps_its_writes_through_a_kill_a_defragmentation_and_a_restore()
+    public async Task A_member_keeps_its_data_through_a_process_kill_a_defragmentation_and_a_snapshot_restore()
     {
         string data = Path.Combine(_directory, "data"), restored = Path.Combine(_directory, "restored");
         string snapshot = Path.Combine(_directory, "snapshot.db");

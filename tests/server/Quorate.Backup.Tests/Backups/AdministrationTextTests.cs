@@ -11,7 +11,7 @@ public sealed class AdministrationTextTests
 {
     /// <summary>Also checks that special characters in names and keys are escaped.</summary>
     [Fact]
-    public void The_diff_of_users_and_roles_has_one_line_for_each_changed_user_or_role()
+    public void AdministrationText_Compare_returns_one_line_for_each_changed_user_or_role()
     {
         var all = new Permission { Key = ByteString.CopyFromUtf8("a\n"), RangeEnd = ByteString.CopyFrom(0) };
         var before = new Administration { AuthRevision = 5 };

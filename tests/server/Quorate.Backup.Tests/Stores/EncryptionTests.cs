@@ -21,7 +21,7 @@ public sealed class EncryptionTests
     [InlineData(FileCipher.ChunkLength)]
     [InlineData(FileCipher.ChunkLength + 1)]
     [InlineData(3 * FileCipher.ChunkLength)]
-    public void Files_whose_size_is_near_a_chunk_boundary_are_read_back_correctly(int length)
+    public void An_encrypted_file_is_read_back_correctly_if_its_size_is_near_a_multiple_of_the_cipher_chunk_size(int length)
     {
         Store.Write("a", StoreExtensions.RandomBytes(length));
         Assert.Equal(StoreExtensions.RandomBytes(length), Store.Read("a"));
@@ -67,7 +67,7 @@ public sealed class EncryptionTests
     }
 
     [Fact]
-    public void Replacing_an_encrypted_file_with_another_file_is_detected()
+    public void Reading_an_encrypted_backup_file_fails_if_the_file_was_replaced_with_another_file()
     {
         Store.Write("b", "other"u8);
         AssertDamaged(_files.Files["b.enc"]);
@@ -139,8 +139,9 @@ public sealed class EncryptionTests
     [InlineData(31, 'k')]
     [InlineData(64, '\n')]
     [InlineData(4097, 'k')]
-    public void A_key_file_that_is_too_short_or_too_long_is_rejected(int count, char letter) => Assert.Contains("openssl rand",
-        Assert.Throws<BackupException>(() => Key(Encoding.ASCII.GetBytes(new string(letter, count)))).Message);
+    public void An_encryption_key_file_that_is_too_short_or_too_long_is_rejected(int count, char letter) =>
+        Assert.Contains("openssl rand",
+            Assert.Throws<BackupException>(() => Key(Encoding.ASCII.GetBytes(new string(letter, count)))).Message);
 
     private static EncryptionKey Key(byte[] content) => new(content, "key");
 

@@ -31,7 +31,7 @@ public sealed class FolderStoreTests : IDisposable
         StoreContract.Check(new MemoryStore(), largeLength: 1000);
 
     [Fact]
-    public void A_second_writer_cannot_lock_the_backup_folder_until_the_first_writer_unlocks_it()
+    public void A_FolderStore_cannot_lock_the_backup_folder_until_another_FolderStore_releases_its_lock()
     {
         using FolderStore first = new(Folder), second = new(Folder);
         using (first.Claim())
@@ -46,7 +46,7 @@ public sealed class FolderStoreTests : IDisposable
     }
 
     [Fact]
-    public void Opening_a_folder_for_writing_removes_the_unfinished_files_of_a_killed_writer()
+    public void Locking_a_backup_folder_for_writing_removes_the_unfinished_files_of_a_killed_process()
     {
         Directory.CreateDirectory($"{Folder}/.unfinished-1");
         File.WriteAllText($"{Folder}/.unfinished-1/x", "half");

@@ -21,7 +21,7 @@ public sealed class StoreFlagsTests : IDisposable
     [InlineData("--compression=none", "history-1/base.db")]
     [InlineData("--encryption-key-file=ROOT/key", "history-1/base.db.gz.enc")]
     [InlineData("--encryption-key-file=ROOT/key --compression=none", "history-1/base.db.enc")]
-    public void Backup_extract_accepts_a_file_name_with_the_suffixes_for_compression_and_encryption(string flags, string stored)
+    public void The_backup_extract_command_accepts_a_file_name_that_ends_in_gz_or_enc(string flags, string stored)
     {
         using IBackupStore store = Open("ROOT/backup", flags);
         store.Claim();

@@ -23,7 +23,7 @@ public sealed class FairLogTests
     [InlineData(true, 6000, 100, 300)]
     [InlineData(false, 20, 300_000, 1)]
     [InlineData(true, 20, 300_000, 1)]
-    public void A_small_put_overtakes_the_queued_puts_of_another_caller(bool atFollower, int count, int size, int mostAhead)
+    public void A_small_put_overtakes_the_queued_puts_of_another_client(bool atFollower, int count, int size, int mostAhead)
     {
         VirtualMember machine = atFollower ? Follower : _cluster.Leader;
         Task<object>[] flood = Flood(machine, _greedy, count, () => Put(size));
@@ -32,21 +32,21 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void A_small_put_overtakes_the_large_puts_of_the_same_caller()
+    public void A_small_put_overtakes_the_queued_large_puts_of_the_same_client()
     {
         Flood(_cluster.Leader, _greedy, 20, () => Put(300_000));
         Assert.Equal(1, WritesAheadOf(Propose(_cluster.Leader, _greedy, Put(1))));
     }
 
     [Fact]
-    public void A_large_put_is_not_starved_by_small_ones()
+    public void A_large_put_is_not_starved_by_a_flood_of_small_puts()
     {
         Flood(_cluster.Leader, _greedy, 3000, () => Put(1));
         Assert.InRange(WritesAheadOf(Propose(_cluster.Leader, _greedy, Put(1_000_000))), 1, 600);
     }
 
     [Fact]
-    public void Two_callers_at_full_load_get_the_same_number_of_bytes_into_the_log()
+    public void Two_clients_that_flood_the_leader_with_puts_get_equal_shares_of_the_Raft_log_in_bytes()
     {
         Task<object>[] large = Flood(_cluster.Leader, _greedy, 40, () => Put(400_000));
         Task<object>[] smaller = Flood(_cluster.Leader, _other, 40, () => Put(100_000));
@@ -55,7 +55,7 @@ public sealed class FairLogTests
     }
 
     [Fact]
-    public void Writes_that_take_long_to_apply_enter_the_log_one_at_a_time()
+    public void Writes_that_take_long_to_apply_enter_the_Raft_log_one_at_a_time()
     {
         VirtualMember leader = _cluster.Leader;
         var ahead = new List<ulong>();
@@ -75,7 +75,7 @@ public sealed class FairLogTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_call_that_is_cancelled_while_it_is_queued_is_never_proposed(bool byToken)
+    public void A_put_is_never_proposed_to_Raft_if_it_is_cancelled_while_it_is_queued(bool byToken)
     {
         Task<object>[] flood = Flood(_cluster.Leader, _greedy, 3, () => Put(300_000));
         using var cancellation = new CancellationTokenSource();
@@ -140,7 +140,7 @@ public sealed class FairLogTests
 
     /// <summary>The member throttles only the caller that sends the flood.</summary>
     [Fact]
-    public void A_flood_of_puts_does_not_block_another_caller_when_database_commits_stall()
+    public void A_flood_of_puts_does_not_block_another_client_when_database_commits_stall()
     {
         VirtualMember leader = _cluster.Leader;
         leader.MayRun = loop => loop != "committer";

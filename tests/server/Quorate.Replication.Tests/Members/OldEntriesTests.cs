@@ -12,7 +12,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class OldEntriesTests
 {
     [Fact]
-    public void An_upgrade_from_3_4_to_3_7_removes_all_v2_entries_from_the_log()
+    public void An_upgrade_from_3_4_to_3_7_removes_all_v2_requests_from_the_Raft_log()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.CompatVersion = new Version(3, 4));

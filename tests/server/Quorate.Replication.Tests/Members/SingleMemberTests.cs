@@ -37,7 +37,7 @@ public sealed class SingleMemberTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Keys_survive_a_restart(bool crashes)
+    public void A_single_member_keeps_its_keys_through_a_restart(bool crashes)
     {
         VirtualCluster cluster = VirtualCluster.Started("alone");
         for (int number = 0; number < 50; number++)
@@ -89,7 +89,7 @@ public sealed class SingleMemberTests
     }
 
     [Fact]
-    public void A_request_over_the_size_limit_is_rejected()
+    public void A_member_rejects_a_put_that_exceeds_the_maximum_request_size()
     {
         VirtualCluster cluster = VirtualCluster.Started("alone");
         EtcdException error = Assert.Throws<EtcdException>(() => cluster.Put(cluster[0], "big", new string('x', 1_572_864)));
@@ -119,7 +119,7 @@ public sealed class SingleMemberTests
 
     /// <summary>The alarm blocks puts but not deletes.</summary>
     [Fact]
-    public void Exceeding_the_quota_raises_a_NOSPACE_alarm()
+    public void Exceeding_the_backend_quota_raises_a_NOSPACE_alarm()
     {
         var cluster = new VirtualCluster("alone");
         cluster[0].Adjust = options => options with { QuotaBackendBytes = 60_000 };

@@ -42,7 +42,7 @@ public sealed class LostSnapshotFileTests
     /// members of the old cluster in that list.
     /// </summary>
     [Fact]
-    public void Start_without_a_snap_file_fails_if_the_database_lists_fewer_members_than_the_WAL()
+    public void A_member_without_its_snap_file_fails_to_start_if_its_database_lists_fewer_members_than_its_WAL()
     {
         using (Backend backend = Backend.Open(_options.Files, _options.DatabasePath))
         {
@@ -61,7 +61,7 @@ public sealed class LostSnapshotFileTests
     [InlineData(null, false)]
     [InlineData(ConfChangeType.UpdateNode, false)]
     [InlineData(ConfChangeType.AddNode, true)]
-    public void Without_a_snap_file_a_learners_promotion_is_trusted_only_if_the_WAL_records_it(
+    public void A_member_without_its_snap_file_trusts_a_learner_promotion_in_its_database_only_if_the_WAL_has_it_too(
         ConfChangeType? later, bool isTrusted)
     {
         Dictionary<ulong, ClusterMember> members =
@@ -84,7 +84,7 @@ public sealed class LostSnapshotFileTests
     [InlineData("1 9", "1", "AddLearnerNode 9", true)]
     [InlineData("1 9", "1 9", "", false)]
     [InlineData("1 9", "1", "AddNode 9", false)]
-    public void Without_a_snap_file_the_member_list_in_the_database_is_trusted_only_if_it_matches_the_WAL(
+    public void A_member_without_its_snap_file_trusts_the_member_list_in_its_database_only_if_it_matches_the_WAL(
         string stored, string? recorded, string change,
         bool isTrusted)
     {

@@ -10,7 +10,7 @@ namespace Quorate.Replication.Tests.Upkeep;
 public sealed class CorruptionTests
 {
     [Fact]
-    public void Members_with_identical_data_raise_no_alarm()
+    public void The_corruption_checks_raise_no_alarm_if_all_members_have_identical_data()
     {
         VirtualCluster cluster = StartWithKeys();
         Check(cluster, checks => checks.CheckPeriodicallyAsync(CancellationToken.None));
@@ -59,7 +59,7 @@ public sealed class CorruptionTests
     /// etcd before 3.5.5 does not store compaction hashes. It would hash its whole keyspace each time the leader asks for one.
     /// </summary>
     [Fact]
-    public void With_cluster_version_3_5_the_compaction_hash_check_is_skipped_if_its_alarm_is_disabled()
+    public void A_3_5_cluster_skips_the_compaction_hash_check_if_the_corruption_alarm_is_disabled()
     {
         VirtualCluster cluster = StartWithKeys(differs: machine => !machine.Running.IsLeader, version: new Version(3, 5));
         Compact(cluster, 4);

@@ -108,7 +108,7 @@ public sealed partial class ServiceTableTests : IAsyncLifetime
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Every_method_returns_the_expected_response_over_gRPC_and_JSON(bool isJson)
+    public async Task Every_RPC_returns_the_expected_response_over_gRPC_and_through_the_JSON_gateway(bool isJson)
     {
         HashSet<string> left = [.. s_methods.Keys.Where(method => !isJson || GatewayRoutes.Paths.ContainsKey(method))];
         foreach ((string name, string request, string expected) in s_calls)

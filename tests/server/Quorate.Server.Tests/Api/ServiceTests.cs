@@ -87,7 +87,7 @@ public sealed class ServiceTests : IAsyncLifetime
 
     /// <summary>Also checks that the status response lists the active alarms.</summary>
     [Fact]
-    public void Active_alarms_block_writes()
+    public void An_active_NOSPACE_or_CORRUPT_alarm_makes_writes_fail()
     {
         StatusResponse status = _maintenance.Status(new StatusRequest());
         Assert.Equal("3.7.0", status.StorageVersion);
@@ -197,7 +197,7 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_health_check_accepts_only_the_empty_service_name()
+    public void The_gRPC_health_check_accepts_only_the_empty_service_name()
     {
         var health = new Health.HealthClient(_server.Channel);
         Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, health.Check(new HealthCheckRequest()).Status);
@@ -205,7 +205,7 @@ public sealed class ServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_health_watch_receives_each_status_change()
+    public async Task The_Watch_RPC_of_the_gRPC_health_service_reports_each_change_of_the_serving_status()
     {
         using var ended = new CancellationTokenSource();
         var service = new HealthService(new ServiceContext(_server.Member, new ApiOptions()));

@@ -44,7 +44,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
     [InlineData("grpc")]
     [InlineData("gzip")]
     [InlineData("json")]
-    public async Task A_watcher_that_keeps_reading_does_not_count_as_stalled(string route)
+    public async Task The_server_does_not_reset_a_slow_watch_stream_to_free_memory_while_its_client_keeps_reading(string route)
     {
         ByteString value = await PutAsync("a", 4 * ValueSize);
         Stream body = await WatchAsync(route, new WatchCreateRequest { Key = Bytes("a"), StartRevision = 2 });
@@ -115,7 +115,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_JSON_watch_response_that_spans_many_chunks_has_the_same_content_as_the_gRPC_response()
+    public async Task A_large_watch_response_has_the_same_content_through_the_JSON_gateway_as_over_gRPC()
     {
         var lease = new Lease.LeaseClient(_server.Channel);
         long id = (await lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 3600 })).ID;

@@ -21,7 +21,7 @@ public sealed class WatchScaleTests : IAsyncLifetime
 
     /// <summary>Also checks that the slow watcher does not block another watcher.</summary>
     [Fact]
-    public async Task A_slow_watcher_misses_no_event_although_its_queue_is_bounded()
+    public async Task A_slow_watcher_misses_no_event_although_the_server_limits_its_queue_of_unsent_events()
     {
         const int Puts = 3000;
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> slow = await WatchAsync(), quick = await WatchAsync();

@@ -36,7 +36,7 @@ public sealed class WebTokenTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_role_change_invalidates_a_JWT_for_reads_and_admin_requests()
+    public void Reads_and_admin_requests_fail_with_a_JWT_that_was_issued_before_a_role_was_added()
     {
         string token = _auth.Authenticate(new AuthenticateRequest { Name = "root", Password = "p" }).Token;
         var range = new RangeRequest { Key = Bytes("a") };

@@ -11,7 +11,7 @@ public sealed class MemberHistoryTests
     /// every query added a record, frequent queries would evict the older records.
     /// </summary>
     [Fact]
-    public void A_query_for_revision_timestamps_includes_the_current_revision_without_storing_a_timestamp_for_it()
+    public void MemberHistory_reports_the_current_revision_without_adding_it_to_its_stored_revision_timestamps()
     {
         var cluster = VirtualCluster.Started("a");
         var history = new MemberHistory(cluster[0].Running);

@@ -12,7 +12,7 @@ namespace Quorate.Server.Tests.Hosting;
 public sealed class FlagDefaultTests
 {
     [Fact]
-    public void Default_flags_give_the_defaults_of_MemberOptions()
+    public void The_defaults_of_the_server_flags_match_the_defaults_of_MemberOptions()
     {
         MemberOptions fromFlags = ComponentOptions.ForMember(new EtcdOptions(), isInitialized: false, EtcdLog.Default);
         var defaults = new MemberOptions
@@ -30,7 +30,7 @@ public sealed class FlagDefaultTests
     }
 
     [Fact]
-    public void Default_flags_give_the_defaults_of_ApiOptions()
+    public void The_defaults_of_the_server_flags_match_the_defaults_of_ApiOptions()
     {
         var defaults = new ApiOptions { Console = Quorate.Server.Browser.ConsoleMode.On };
 

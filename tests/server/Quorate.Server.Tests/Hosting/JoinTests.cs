@@ -60,7 +60,7 @@ public sealed class JoinTests : IDisposable
         "--listen-peer-urls=http://0.0.0.0:7", "--listen-client-urls=http://10.0.0.1:8")]
     [InlineData("http://0.0.0.0:7 http://m.example:7 http://10.0.0.1:8 http://10.0.0.1:8",
         "--initial-advertise-peer-urls=http://m.example:7", "--advertise-client-urls=http://10.0.0.1:8")]
-    public async Task A_joining_member_derives_missing_listen_and_advertise_urls_from_the_given_urls(
+    public async Task A_joining_member_derives_omitted_listen_and_advertise_urls_from_its_other_flags(
         string expected, params string[] flags)
     {
         (EtcdOptions options, _) =
@@ -71,7 +71,7 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_joining_member_uses_its_saved_IP_address_instead_of_waiting_for_its_join_urls_to_resolve()
+    public async Task A_joining_member_reuses_the_IP_address_that_it_advertised_before_if_its_join_urls_do_not_resolve()
     {
         // The member needs a join URL to find out which IP address to advertise. The host name of the first URL is too long to
         // resolve. The second URL does not help, because it points to the member's own host.

@@ -9,7 +9,7 @@ namespace Quorate.Server.Tests.Hosting;
 public sealed class ManualTests
 {
     [Fact]
-    public void The_manual_lists_every_flag_with_its_current_default_and_help_text()
+    public void The_docs_page_of_the_etcd_server_lists_every_flag_with_its_current_default_and_help_text()
     {
         DirectoryInfo folder = new(AppContext.BaseDirectory);
         while (!File.Exists(Path.Combine(folder.FullName, "Quorate.slnx")))

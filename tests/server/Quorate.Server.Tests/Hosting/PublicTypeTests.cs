@@ -10,7 +10,7 @@ public sealed class PublicTypeTests
     /// earlier release exposed them, or because two assemblies share them.
     /// </summary>
     [Fact]
-    public void IntelliSense_offers_only_the_types_for_embedding_a_server()
+    public void The_server_assemblies_show_IntelliSense_only_the_types_needed_to_embed_a_server()
     {
         string[] projects = ["Server", "Replication", "Auth", "Mvcc", "Storage", "Raft", "Http", "Diagnostics"];
 

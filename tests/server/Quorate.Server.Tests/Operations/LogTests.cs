@@ -25,7 +25,7 @@ public sealed class LogTests : IDisposable
     }
 
     [Fact]
-    public void The_console_format_puts_the_logger_name_in_its_own_column() =>
+    public void The_console_log_format_puts_the_logger_name_in_its_own_column() =>
         Assert.EndsWith("\tinfo\traft\tquorate/server\tmessage\n",
             Written(true, log => log.Write("info", "message", [("logger", "raft")])));
 

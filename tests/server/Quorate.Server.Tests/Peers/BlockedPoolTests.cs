@@ -24,7 +24,7 @@ public sealed class BlockedPoolTests : IDisposable
     [Theory]
     [InlineData("http")]
     [InlineData("https")]
-    public async Task Heartbeats_appends_and_votes_do_not_wait_for_the_thread_pool(string scheme)
+    public async Task Raft_heartbeats_appends_and_votes_are_delivered_even_if_the_thread_pool_is_blocked(string scheme)
     {
         Place[] places = [Place.Find(), Place.Find(), Place.Find()];
         string[] urls = [.. places.Select(place => $"{scheme}://{place.Address}:{place.PeerPort}")];

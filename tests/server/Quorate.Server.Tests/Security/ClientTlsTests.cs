@@ -41,7 +41,8 @@ public sealed class ClientTlsTests : IDisposable
     [Theory]
     [InlineData("--tls-min-version=TLS1.3", SslProtocols.Tls13, SslProtocols.Tls12)]
     [InlineData("--tls-max-version=TLS1.2", SslProtocols.Tls12, SslProtocols.Tls13)]
-    public async Task TLS_versions_outside_the_allowed_range_are_rejected(string flag, SslProtocols allowed, SslProtocols refused)
+    public async Task The_server_rejects_TLS_versions_below_tls_min_version_or_above_tls_max_version(
+        string flag, SslProtocols allowed, SslProtocols refused)
     {
         await using RunningServer server = await StartAsync(flag);
         Assert.Equal(allowed, (await server.ConnectAsync(_place.ClientPort, protocol: allowed)).Protocol);
@@ -146,7 +147,7 @@ public sealed class ClientTlsTests : IDisposable
     }
 
     [Fact]
-    public async Task Startup_fails_without_creating_the_data_directory_if_the_port_is_in_use()
+    public async Task Startup_fails_without_creating_the_data_directory_if_the_client_port_is_in_use()
     {
         using var other = new TcpListener(_place.Address, _place.ClientPort);
         other.Start();

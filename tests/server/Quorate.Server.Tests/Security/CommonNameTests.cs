@@ -14,7 +14,8 @@ public sealed class CommonNameTests
     [InlineData("E=root@example.com, OU=root", "")]
     [InlineData("", "")]
     [InlineData("CN=Jürgen, O=x", "Jürgen")]
-    public void The_user_name_is_taken_only_from_the_common_name_in_the_certificate_subject(string subject, string name)
+    public void The_etcd_user_name_is_taken_only_from_the_common_name_in_the_subject_of_a_client_certificate(
+        string subject, string name)
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest(subject, key, HashAlgorithmName.SHA256);

@@ -58,7 +58,7 @@ public sealed partial class UnreadableFileTests
     /// Reading an unreadable page must not crash the process. Recheck makes the database verify each page again on its next use.
     /// </summary>
     [Fact]
-    public void Reading_a_page_that_became_unreadable_throws_a_BoltException_after_a_call_to_Recheck()
+    public void Reading_a_database_page_that_became_unreadable_throws_a_BoltException_after_BoltDatabase_Recheck()
     {
         SimulatedDisk disk = Fill();
         Exception? reported = null;
@@ -123,7 +123,7 @@ public sealed partial class UnreadableFileTests
     [InlineData(1000)]
     [InlineData(64 * 1024)]
     [InlineData(3 * PageSize)]
-    public void A_database_copied_in_chunks_of_any_size_has_the_same_content(int length)
+    public void A_copy_of_a_database_is_intact_regardless_of_the_chunk_size_used_for_copying(int length)
     {
         SimulatedDisk disk = Fill();
         SimulatedFileSystem files = disk.Mount();

@@ -21,7 +21,7 @@ public sealed class Crc32CTests
     [InlineData(4088)]
     [InlineData(32)]
     [InlineData(8)]
-    public void The_page_checksum_interleaves_four_CRCs_over_8_byte_words(int length)
+    public void The_checksum_of_a_database_page_interleaves_four_CRCs_over_8_byte_words(int length)
     {
         byte[] page = new byte[length];
         new Random(length).NextBytes(page);

@@ -18,7 +18,7 @@ public sealed class LinuxFileTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
-    public void A_full_disk_is_reported_with_the_name_of_the_file()
+    public void The_IOException_for_a_full_disk_names_the_file_that_could_not_grow()
     {
         // Use tmpfs, which rejects an oversized allocation at once. A real disk would fill up first.
         var memory = new DriveInfo("/dev/shm");
@@ -32,7 +32,7 @@ public sealed class LinuxFileTests : IDisposable
     }
 
     [Fact]
-    public void A_full_disk_is_recognized_by_the_error_code_and_not_by_the_message()
+    public void IsDiskFull_checks_the_error_code_of_an_IOException_and_not_its_message()
     {
         IOException error = Assert.Throws<IOException>(() => File.WriteAllBytes("/dev/full", [1]));
         Assert.True(FileErrors.IsDiskFull(error));
@@ -49,7 +49,7 @@ public sealed class LinuxFileTests : IDisposable
     }
 
     [Fact]
-    public void The_memory_map_of_the_database_takes_only_a_small_part_of_a_limited_address_space()
+    public void The_database_maps_only_a_small_part_of_the_address_space_if_the_process_has_an_address_space_limit()
     {
         using var database = BoltDatabase.Open(s_files, _directory["db"], new BoltOptions { AddressSpaceLeft = () => 11L << 30 });
         Assert.InRange(database.MapSize, 1L << 30, 3L << 30);
@@ -95,7 +95,7 @@ public sealed class LinuxFileTests : IDisposable
     }
 
     [Fact]
-    public Task The_WAL_is_locked_even_on_a_kernel_without_OFD_record_locks() => Task.Factory.StartNew(() =>
+    public Task An_open_WAL_cannot_be_opened_again_even_on_a_kernel_without_F_OFD_SETLK() => Task.Factory.StartNew(() =>
     {
         RefuseRecordLocksOnThisThread();
         using (WriteAheadLog.Create(s_files, _directory["wal"], [], segmentLimit: 4096))

@@ -43,7 +43,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
     /// Opening must not lock the file implicitly, because on NFS such a lock would conflict with the WAL's fcntl record locks.
     /// </summary>
     [Fact]
-    public void Opening_a_file_takes_no_lock()
+    public void Opening_a_file_does_not_lock_the_file()
     {
         using IFile reader = _files.Open(_directory["file"], OpenMode.Create);
         using IFile holder = _files.Open(_directory["file"], OpenMode.ReadWrite);
@@ -56,7 +56,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
     [Theory]
     [InlineData(LockKind.Whole)]
     [InlineData(LockKind.Record)]
-    public void A_file_lock_excludes_other_locks_until_the_file_is_closed(LockKind kind)
+    public void A_file_cannot_be_locked_through_a_second_handle_until_the_handle_that_holds_the_lock_is_closed(LockKind kind)
     {
         using IFile holder = _files.Open(_directory["file"], OpenMode.Create);
         using IFile other = _files.Open(_directory["file"], OpenMode.ReadWrite);
@@ -109,7 +109,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
     /// <summary>Syncing /dev/null fails with EINVAL. .NET's own flush ignores that error, and also EIO and ENOSPC.</summary>
     [Fact]
     [LinuxOnly]
-    public void A_failed_sync_is_reported()
+    public void Syncing_a_file_throws_an_IOException_if_fsync_fails()
     {
         using IFile file = _files.Open("/dev/null", OpenMode.ReadWrite);
         Assert.EndsWith("sync /dev/null: Invalid argument", Assert.Throws<IOException>(file.Sync).Message);

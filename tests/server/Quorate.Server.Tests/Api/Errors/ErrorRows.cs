@@ -11,7 +11,7 @@ internal static class ErrorRows
     /// <summary>Maps the text of an error to the name of the test that produces it.</summary>
     public static readonly IReadOnlyDictionary<string, string> Tests = new (string Test, string[] Texts)[]
     {
-        (nameof(ErrorTableTests.Invalid_key_transaction_and_lease_requests_return_etcds_errors),
+        (nameof(ErrorTableTests.Invalid_KV_and_lease_requests_return_etcds_errors),
         [
             "etcdserver: key is not provided",
             "etcdserver: key not found",
@@ -74,8 +74,10 @@ internal static class ErrorRows
             "etcdserver: cluster has a downgrade job in progress",
             "etcdserver: no inflight downgrade job",
         ]),
-        (nameof(ErrorTableTests.A_client_API_version_that_is_not_UTF8_is_rejected), ["etcdserver: invalid client api version"]),
-        (nameof(ErrorTableTests.A_watch_that_the_client_cancels_ends_with_watch_canceled), ["etcdserver: watch canceled"]),
+        (nameof(ErrorTableTests.The_server_rejects_a_request_whose_client_api_version_header_is_not_UTF8),
+            ["etcdserver: invalid client api version"]),
+        (nameof(ErrorTableTests.The_Watch_RPC_ends_with_the_watch_canceled_error_when_the_client_cancels_the_call),
+            ["etcdserver: watch canceled"]),
         (nameof(ClusterErrorTests.A_member_whose_applied_index_stays_far_behind_its_commit_index_rejects_writes),
             ["etcdserver: too many requests"]),
         (nameof(ClusterErrorTests.Requests_return_ErrNotCapable_until_the_cluster_version_is_known), ["etcdserver: not capable"]),
@@ -102,7 +104,7 @@ internal static class ErrorRows
             ["etcdserver: limit exceeded"]),
         (nameof(DivergedMemberTests.A_member_with_diverged_data_serves_only_diagnostic_calls_such_as_Status_and_HashKV),
             ["etcdserver: member has diverged"]),
-        (nameof(ErrorTableTests.A_put_above_the_gRPC_message_limit_is_rejected),
+        (nameof(ErrorTableTests.The_server_rejects_a_put_that_exceeds_the_maximum_gRPC_message_size),
             ["grpc: received message larger than max"]),
         (nameof(ErrorTableTests.A_lock_request_fails_if_its_lease_is_revoked_while_it_waits),
             ["mutex: session is expired"]),

@@ -18,7 +18,7 @@ public sealed class ErrorTableTests
     private readonly HashSet<string> _produced = [];
 
     [Fact]
-    public async Task Invalid_key_transaction_and_lease_requests_return_etcds_errors()
+    public async Task Invalid_KV_and_lease_requests_return_etcds_errors()
     {
         await using TestServer server = await TestServer.StartAsync();
         var leases = new Lease.LeaseClient(server.Channel);
@@ -220,7 +220,7 @@ public sealed class ErrorTableTests
     }
 
     [Fact]
-    public async Task A_client_API_version_that_is_not_UTF8_is_rejected()
+    public async Task The_server_rejects_a_request_whose_client_api_version_header_is_not_UTF8()
     {
         await using TestServer server = await TestServer.StartAsync();
         using var client = new FrameClient(server.Connect("h2"));
@@ -234,7 +234,7 @@ public sealed class ErrorTableTests
     /// The client never receives the "watch canceled" error, because it has cancelled the call. Only metrics and logs show it.
     /// </summary>
     [Fact]
-    public async Task A_watch_that_the_client_cancels_ends_with_watch_canceled()
+    public async Task The_Watch_RPC_ends_with_the_watch_canceled_error_when_the_client_cancels_the_call()
     {
         await using TestServer server = await TestServer.StartAsync();
         using var canceled = new CancellationTokenSource();
@@ -248,7 +248,7 @@ public sealed class ErrorTableTests
     }
 
     [Fact]
-    public async Task A_put_above_the_gRPC_message_limit_is_rejected()
+    public async Task The_server_rejects_a_put_that_exceeds_the_maximum_gRPC_message_size()
     {
         await using TestServer server = await TestServer.StartAsync();
         (int code, string text) =
