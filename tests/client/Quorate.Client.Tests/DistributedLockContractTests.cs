@@ -16,7 +16,7 @@ public sealed class DistributedLockContractTests : MemberTests
     [Theory]
     [InlineData(-2)]
     [InlineData(int.MaxValue + 1L)]
-    public void An_invalid_timeout_throws_synchronously_instead_of_faulting_the_task(long milliseconds)
+    public void Acquiring_a_lock_with_an_invalid_timeout_throws_synchronously(long milliseconds)
     {
         TimeSpan timeout = TimeSpan.FromMilliseconds(milliseconds);
         IDistributedLock exclusive = new EtcdDistributedSynchronizationProvider(Etcd).CreateLock("a");

@@ -19,7 +19,7 @@ public sealed class RestoreTests : MemberTests
     [InlineData(1)]
     [InlineData(Writes)]
     [InlineData(Writes + 3)]
-    public async Task A_cache_holds_only_the_keys_of_the_restored_cluster_after_a_restore(int laterWrites)
+    public async Task An_EtcdCache_holds_only_the_keys_of_the_restored_cluster_after_a_restore(int laterWrites)
     {
         await PutAsync(Etcd, "c/before", Writes);
         await using var relay = new Relay(Server.Endpoint);

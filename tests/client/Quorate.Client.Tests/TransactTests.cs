@@ -28,7 +28,7 @@ public sealed class TransactTests : MemberTests
 
     /// <summary>Also checks that the transaction sees its own writes.</summary>
     [Fact]
-    public async Task A_transaction_reads_all_keys_at_a_single_revision()
+    public async Task TransactAsync_reads_all_keys_at_a_single_revision()
     {
         await Etcd.PutAsync("a", "1");
         await Etcd.PutAsync("b", "1");

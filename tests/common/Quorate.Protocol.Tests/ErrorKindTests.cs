@@ -6,7 +6,7 @@ namespace Quorate.Protocol.Tests;
 public sealed class ErrorKindTests
 {
     [Fact]
-    public void EtcdErrors_and_EtcdErrorKind_match_one_to_one_by_name()
+    public void Each_error_in_EtcdErrors_has_an_EtcdErrorKind_of_the_same_name()
     {
         PropertyInfo[] errors = typeof(EtcdErrors).GetProperties();
 

@@ -9,7 +9,7 @@ namespace Quorate.Tools.Tests;
 public sealed class FlagPositionTests
 {
     [Fact]
-    public void Every_global_flag_is_accepted_before_between_and_after_the_words_of_every_command()
+    public void Etcdctl_and_etcdutl_accept_every_global_flag_before_between_and_after_subcommand_names()
     {
         AssertGlobalFlags(CtlProgram.Table);
         AssertGlobalFlags(UtlProgram.Table);
@@ -24,7 +24,7 @@ public sealed class FlagPositionTests
     [InlineData("--cluster=true endpoint health", "endpoint health")]
     [InlineData("--cluster --hex endpoint status", "endpoint status")]
     [InlineData("endpoint health --cluster", "endpoint health")]
-    public void A_flag_of_a_command_group_may_precede_the_subcommand(string line, string expected)
+    public void Etcdctl_endpoint_accepts_the_cluster_flag_before_or_after_its_subcommand(string line, string expected)
     {
         (CtlCommand? command, _, IReadOnlyList<string> others) = CtlProgram.Table.Find(line.Split(' '));
 

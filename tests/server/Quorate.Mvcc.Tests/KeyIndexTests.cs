@@ -13,7 +13,7 @@ public sealed class KeyIndexTests
         new(StringComparer.Ordinal);
 
     [Fact]
-    public void Current_and_old_snapshots_of_the_key_index_match_a_simple_model()
+    public void Current_and_old_views_of_the_key_index_match_a_reference_implementation_after_random_operations()
     {
         int packed = 0;
         for (int seed = 1; seed <= 30; seed++)

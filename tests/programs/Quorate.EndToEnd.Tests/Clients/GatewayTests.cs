@@ -6,7 +6,7 @@ namespace Quorate.EndToEnd.Tests.Clients;
 public sealed class GatewayTests
 {
     [Fact]
-    public async Task The_gateway_forwards_requests_to_a_live_member_when_another_member_is_dead()
+    public async Task The_TCP_gateway_forwards_connections_to_a_live_member_when_another_member_is_dead()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             "--heartbeat-interval=50", "--election-timeout=500");

@@ -14,7 +14,7 @@ public sealed class BackupTests : IDisposable
     [InlineData("")]
     [InlineData("3.4", Traits = [Needs.Key, Needs.Interop])]
     [InlineData("3.5", Traits = [Needs.Key, Needs.Interop])]
-    public async Task A_continuous_backup_keeps_recording_after_the_cluster_is_restarted_compacted_and_restored(string version)
+    public async Task A_continuous_backup_keeps_recording_across_cluster_restarts_compactions_and_restores(string version)
     {
         await using TestCluster cluster =
             await TestCluster.StartAsync([version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd")]);
@@ -105,7 +105,7 @@ public sealed class BackupTests : IDisposable
     }
 
     [Fact]
-    public async Task Backup_commands_with_invalid_arguments_fail_without_changing_any_file()
+    public async Task Etcdutl_backup_commands_reject_invalid_arguments_without_changing_any_file()
     {
         string other = $"{_folder}/other", nowhere = "--endpoints=127.0.0.1:1";
         Directory.CreateDirectory(other);

@@ -23,7 +23,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     [InlineData("etcd", "--version")]
     [InlineData("etcdctl", "--help")]
     [InlineData("etcdutl", "--help")]
-    public async Task Each_program_exits_with_code_1_if_its_output_goes_to_a_full_disk(string name, string flag)
+    public async Task Etcd_etcdctl_and_etcdutl_exit_with_code_1_if_stdout_goes_to_a_full_disk(string name, string flag)
     {
         string line = $"\"{Programs.Ours(name)}\" {flag} > /dev/full";
         Command command = await member.TypeAsync(line);
@@ -54,7 +54,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    public async Task Keys_and_values_may_be_any_bytes()
+    public async Task Etcdctl_accepts_keys_and_values_that_are_not_valid_UTF8()
     {
         Command command = await member.TypeAsync(
             "key=$(printf 'bytes\\377\\001')\netcdctl put \"$key\" \"$(printf '\\200')\"; etcdctl get --hex \"$key\"");
@@ -125,7 +125,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     [InlineData("elect chair me", 1)]
     [InlineData("elect -l chair", 0)]
     [InlineData("watch a", ByInterrupt)]
-    public async Task Etcdctl_exits_on_the_first_interrupt_while_it_waits_for_a_connection(string line, int code)
+    public async Task Etcdctl_exits_on_the_first_SIGINT_while_it_waits_for_a_connection(string line, int code)
     {
         string endpoint = $"{Host.Loopback().Address}:2379";
         await using RunningProgram waiting = RunningProgram.Start(Programs.Etcdctl,

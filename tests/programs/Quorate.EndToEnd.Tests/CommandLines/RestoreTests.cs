@@ -11,7 +11,7 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
     private const string Truncated = "the snapshot file may be truncated or damaged";
 
     [Fact]
-    public async Task A_rejected_restore_leaves_no_files_behind()
+    public async Task Etcdutl_snapshot_restore_leaves_no_files_behind_when_it_rejects_its_input()
     {
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
         try
@@ -54,7 +54,7 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
     }
 
     [Fact]
-    public async Task A_restore_accepts_mount_points_as_data_and_WAL_directories()
+    public async Task Etcdutl_snapshot_restore_accepts_mount_points_as_data_and_WAL_directories()
     {
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
         try
@@ -93,7 +93,7 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
     /// Also checks that "etcdutl backup run" keeps the base snapshot when it is restarted without the incremental files.
     /// </summary>
     [Fact]
-    public async Task A_base_snapshot_can_be_restored_even_if_all_incremental_backup_files_are_lost()
+    public async Task Etcdutl_backup_restore_restores_the_full_snapshot_even_if_all_incremental_files_are_lost()
     {
         const int User1 = 10;
         string folder = member.DataDirectory + ".backup";

@@ -81,7 +81,7 @@ public sealed class OperatorHabitTests
     /// <summary>A machine that was rolled back, for example to a VM snapshot, has lost entries that it acknowledged.</summary>
     [Fact]
     [Long]
-    public async Task A_member_exits_with_recovery_advice_if_its_data_directory_was_rolled_back()
+    public async Task A_member_exits_with_recovery_advice_if_its_data_directory_was_replaced_by_an_older_copy()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         ClusterMember set = cluster.Members[2];

@@ -106,7 +106,7 @@ public sealed class TlsClusterTests : IDisposable
     [InlineData("TLS1.2", "", true)]
     [InlineData("TLS1.3", "", true)]
     [InlineData("TLS1.2", "next", false, Traits = [Needs.Key, Needs.Interop])]
-    public async Task A_member_logs_the_failure_when_a_peer_rejects_the_common_name_of_its_certificate(
+    public async Task A_member_logs_the_TLS_error_when_a_peer_rejects_the_common_name_in_the_members_certificate(
         string protocol, string version, bool isMutual)
     {
         await using var cluster = new TestCluster();
@@ -130,7 +130,7 @@ public sealed class TlsClusterTests : IDisposable
     [Theory]
     [InlineData(1, "connection refused")]
     [InlineData(2, "refuses an RSA key of 1024 bits")]
-    public async Task A_short_RSA_key_is_rejected_only_if_the_OpenSSL_security_level_forbids_it(int level, string expected)
+    public async Task Etcdctl_rejects_a_1024_bit_RSA_key_only_if_the_OpenSSL_security_level_forbids_it(int level, string expected)
     {
         using var key = RSA.Create(1024);
         using X509Certificate2 certificate = new CertificateRequest("CN=a", key, HashAlgorithmName.SHA256,

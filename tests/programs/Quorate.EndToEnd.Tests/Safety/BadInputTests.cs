@@ -68,7 +68,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_second_process_waits_for_a_locked_data_directory_without_disturbing_the_running_member()
+    public async Task A_second_etcd_process_waits_for_a_locked_data_directory_without_disturbing_the_running_member()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember owner = cluster.Members[0];
@@ -93,7 +93,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_request_over_the_size_limit_is_rejected()
+    public async Task A_member_rejects_a_put_that_exceeds_max_request_bytes()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         Command put = await Ctl.To(cluster.Members[0]).TryWithInputAsync(new string('v', 1_700_000), "put", "large");

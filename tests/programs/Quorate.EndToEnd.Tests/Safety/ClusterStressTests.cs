@@ -25,7 +25,7 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
     private long _snapshots;
 
     [Fact]
-    public async Task Watch_events_and_responses_agree_with_the_stored_revisions_despite_member_failures()
+    public async Task Clients_get_only_responses_and_watch_events_that_match_the_MVCC_history_despite_member_failures()
     {
         _ = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_STRESS_SECONDS"), out int seconds);
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],

@@ -62,7 +62,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_restore_accepts_only_times_that_the_backup_covers()
+    public async Task A_restore_accepts_only_points_in_time_that_the_backup_covers()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.StartBackupAsync();
@@ -100,7 +100,7 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public async Task A_restore_to_a_time_between_two_backup_runs_works_even_if_the_clock_was_later_set_back()
+    public async Task A_restore_accepts_a_time_at_which_the_backup_process_was_down_even_if_the_clock_was_later_set_back()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.PutAsync("a", "1");

@@ -64,7 +64,7 @@ public sealed partial class ChangesTests
     }
 
     [Fact]
-    public void The_time_of_a_revision_is_the_earliest_time_that_any_member_reports_for_it()
+    public void The_timestamp_of_a_revision_is_the_earliest_time_at_which_any_member_had_reached_the_revision()
     {
         var times = new RevisionTimes([(100, 10), (900, 50)], [(110, 10), (200, 30), (800, 50)], [(700, 30), (801, 50)], []);
         var time = DateTimeOffset.FromUnixTimeSeconds(500);

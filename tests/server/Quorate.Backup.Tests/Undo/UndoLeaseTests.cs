@@ -27,7 +27,7 @@ public sealed class UndoLeaseTests
     [Theory]
     [InlineData("permanent", "(no lease in place of lease 0000000000000002)", 0)]
     [InlineData("2h", "(a new lease in place of lease 0000000000000002)", 2)]
-    public async Task Undo_can_restore_a_key_whose_lease_has_ended(string choice, string shown, int hours)
+    public async Task Undo_can_recreate_a_key_whose_lease_no_longer_exists(string choice, string shown, int hours)
     {
         await using UndoCluster etcd = await StartAsync();
         string[] command = ["undo", "/p/", "--revision=3", "--yes", $"--ended-leases={choice}"];

@@ -9,7 +9,7 @@ public sealed class UndoTests
 {
     /// <summary>Undo also prints a command that reverts the undo.</summary>
     [Fact]
-    public async Task Undo_restores_the_keys_under_a_prefix()
+    public async Task Undo_reverts_the_keys_under_a_prefix_to_an_earlier_revision()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         string output = await etcd.OutputAsync("undo", "/p/", "--revision=5", "--yes");
@@ -162,7 +162,7 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task An_undo_dry_run_shortens_long_values_to_the_part_that_would_change()
+    public async Task A_dry_run_of_undo_prints_only_the_differing_part_of_long_old_and_new_values()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         string same = new('x', 100);
@@ -173,7 +173,7 @@ public sealed class UndoTests
 
     /// <summary>The output of undo must not contain the password.</summary>
     [Fact]
-    public async Task Undo_needs_permission_only_for_the_given_prefix()
+    public async Task Undo_needs_read_and_write_permission_only_for_the_key_prefix_that_it_reverts()
     {
         await using UndoCluster etcd = await StartWithMistakeAsync();
         foreach (string name in (string[])["root", "ann"])

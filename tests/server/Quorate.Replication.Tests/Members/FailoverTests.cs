@@ -137,7 +137,7 @@ public sealed class FailoverTests
     [Theory]
     [InlineData(3)]
     [InlineData(5)]
-    public void A_follower_that_campaigned_early_grants_pre_votes_to_others_after_the_election_timeout(
+    public void A_follower_that_campaigned_before_its_election_timeout_grants_pre_votes_after_that_timeout(
         int size)
     {
         (VirtualCluster cluster, VirtualMember leader, VirtualMember[] followers) = Start(size);

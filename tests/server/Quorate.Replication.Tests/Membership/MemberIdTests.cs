@@ -5,7 +5,7 @@ namespace Quorate.Replication.Tests.Membership;
 public sealed class MemberIdTests
 {
     [Fact]
-    public void A_three_member_cluster_gets_the_same_ids_as_in_etcd()
+    public void A_three_member_cluster_gets_the_same_member_ids_and_cluster_id_as_in_etcd()
     {
         ulong[] members = [.. new[] { 109, 110, 114 }.Select(host =>
             MemberIds.OfMember([$"http://192.168.10.{host}:2380"], "etcd-cluster-1"))];
@@ -29,6 +29,6 @@ public sealed class MemberIdTests
     [InlineData("http://127.0.0.1:21132", 1795482475, 0xd8ffc14d1d672bc8UL)]
     [InlineData("http://127.0.0.1:2380", 1700000000, 0x71b3e183c260adbeUL)]
     [InlineData("http://127.0.0.1:21233", 1795479765, 0x9c5457f707856a9cUL)]
-    public void The_id_of_an_added_member_is_derived_from_its_url_and_the_time(string url, long seconds, ulong id) =>
+    public void The_id_of_an_added_member_is_derived_from_its_peer_url_and_the_current_time(string url, long seconds, ulong id) =>
         Assert.Equal(id, MemberIds.OfAddedMember([url], DateTimeOffset.FromUnixTimeSeconds(seconds)));
 }

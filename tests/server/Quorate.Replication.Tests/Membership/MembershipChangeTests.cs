@@ -9,7 +9,7 @@ public sealed class MembershipChangeTests
     private static readonly TimeSpan s_untilHealthy = TimeSpan.FromSeconds(6);
 
     [Fact]
-    public void A_member_is_added_and_joins()
+    public void A_newly_added_member_joins_a_three_member_cluster()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.Put(cluster[0], "key", "value");
@@ -213,7 +213,7 @@ public sealed class MembershipChangeTests
     }
 
     [Fact]
-    public void Concurrent_member_updates_are_all_applied()
+    public void Concurrent_MemberUpdate_requests_are_all_applied()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         Task[] changes = [.. cluster.Machines.Select(machine => cluster[0].Running.UpdateMemberAsync(

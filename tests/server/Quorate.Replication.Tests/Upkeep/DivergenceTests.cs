@@ -91,7 +91,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_revision_mismatch_is_detected_even_if_the_database_is_too_large_to_hash()
+    public void A_member_detects_that_its_revision_differs_from_its_peers_even_if_the_database_is_too_large_to_hash()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2",
             machine => machine.Adjust = options => options with { DivergenceHashBytes = 1 });
@@ -114,7 +114,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void In_a_large_database_a_diverged_value_is_detected_by_comparing_compaction_hashes()
+    public void A_member_detects_a_diverged_value_from_compaction_hashes_if_the_database_is_too_large_to_hash()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2",
             machine => machine.Adjust = options => options with { DivergenceHashBytes = 1 });
@@ -134,7 +134,7 @@ public sealed class DivergenceTests
     [InlineData("q go1", "No majority of the voters is known to agree")]
     [InlineData("q1 q2 go1 go2", "No majority of the voters is known to agree")]
     [InlineData("q1 q2 go1", "`etcdctl member replace go1`")]
-    public void A_member_keeps_serving_if_the_peers_that_differ_from_it_are_not_a_majority(string names, string remedy)
+    public void A_member_keeps_serving_if_the_peers_with_different_data_are_not_a_majority(string names, string remedy)
     {
         VirtualCluster cluster = MixedClusters.Start(names);
         cluster.MoveLeader(cluster[0]);
@@ -245,7 +245,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void A_diverged_leader_sends_no_snapshot()
+    public void A_leader_with_diverged_data_sends_no_Raft_snapshot_to_a_lagging_follower()
     {
         VirtualCluster cluster = Diverged(machine => machine.Adjust = options =>
             options with { SnapshotCount = 10, SnapshotCatchUpEntries = 2 });

@@ -13,7 +13,7 @@ public sealed class FalseDivergenceTests
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
-    public void Lagging_peers_that_have_not_applied_a_compaction_yet_raise_no_alarm(int minor)
+    public void Peers_that_have_not_applied_a_compaction_yet_cause_no_corruption_alarm(int minor)
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2", machine => machine.CompatVersion = new Version(3, minor));
         cluster.MoveLeader(cluster[0]);
@@ -59,7 +59,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void Hashes_at_the_compacted_revision_are_not_compared()
+    public void The_divergence_check_ignores_HashKV_results_for_exactly_the_compacted_revision()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Compact(21);
@@ -70,7 +70,7 @@ public sealed class FalseDivergenceTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Hashes_are_not_compared_if_all_keys_were_deleted_since_the_last_compaction(bool putsAgain)
+    public void The_divergence_check_ignores_HashKV_results_if_all_keys_were_deleted_since_the_last_compaction(bool putsAgain)
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster.Compact(10);
@@ -110,7 +110,7 @@ public sealed class FalseDivergenceTests
     }
 
     [Fact]
-    public void Hashes_are_not_compared_if_their_compacted_revisions_differ()
+    public void The_divergence_check_ignores_HashKV_results_from_peers_with_a_different_compacted_revision()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");
         cluster[1].ReportedHash = cluster[2].ReportedHash = hash => hash with { Hash = 1, CompactRevision = 5 };

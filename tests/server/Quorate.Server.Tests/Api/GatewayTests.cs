@@ -93,7 +93,8 @@ public sealed class GatewayTests : IAsyncLifetime
     [InlineData("/v3/nope", "{}", 404, """{"code":5, "message":"Not Found"}""")]
     [InlineData("/v3/kv/range/", "{}", 404, """{"code":5, "message":"Not Found"}""")]
     [InlineData("/v3alpha/kv/range", "{}", 404, "404 page not found\n")]
-    public async Task Errors_have_etcds_HTTP_status_and_body(string path, string json, int status, string body)
+    public async Task The_JSON_gateway_returns_errors_with_the_same_HTTP_status_and_body_as_etcd(
+        string path, string json, int status, string body)
     {
         using HttpResponseMessage response = await _server.Http.PostAsync(path, new StringContent(json));
         Assert.Equal(status, (int)response.StatusCode);
@@ -133,7 +134,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_GET_request_returns_501_Not_Implemented()
+    public async Task The_JSON_gateway_answers_a_GET_request_with_501_Not_Implemented()
     {
         using HttpResponseMessage response = await _server.Http.GetAsync("/v3/kv/range");
         Assert.Equal(501, (int)response.StatusCode);
@@ -178,7 +179,7 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_over_a_WebSocket_streams_requests_and_responses()
+    public async Task A_single_WebSocket_carries_multiple_watch_requests_and_their_responses()
     {
         using ClientWebSocket socket = await ConnectAsync("/v3/watch");
         await SendAsync(socket, """{"create_request":{"key":"YQ=="}}""");
@@ -236,7 +237,7 @@ public sealed class GatewayTests : IAsyncLifetime
 
     /// <summary>A timeout of zero is valid and means no timeout.</summary>
     [Fact]
-    public async Task The_gateway_rejects_a_malformed_timeout_header()
+    public async Task The_JSON_gateway_rejects_a_malformed_Grpc_Timeout_header()
     {
         using HttpResponseMessage malformed = await SendAsync("/v3/kv/range", """{"key":"YQ"}""", "Grpc-Timeout", "zz");
         Assert.Equal("""{"code":3,"message":"invalid grpc-timeout: zz"}""", await malformed.Content.ReadAsStringAsync());

@@ -70,7 +70,7 @@ public sealed class HttpEndpointTests
     }
 
     [Fact]
-    public async Task Alarms_fail_health_checks_unless_they_are_excluded()
+    public async Task An_active_alarm_fails_the_health_check_unless_the_exclude_parameter_names_the_alarm()
     {
         await using TestServer server = await TestServer.StartAsync();
         var maintenance = new Maintenance.MaintenanceClient(server.Channel);
@@ -142,7 +142,8 @@ public sealed class HttpEndpointTests
     [InlineData("http://a.example:80", "http://evil.example", 403)]
     [InlineData("http://a.example:80", "http://a.example", 200)]
     [InlineData("http://a.example:80", "", 200)]
-    public async Task Web_pages_of_origins_not_allowed_by_CORS_cannot_write(string cors, string origin, int expected)
+    public async Task A_put_over_HTTP_is_rejected_if_the_cors_flag_does_not_allow_its_Origin_header(
+        string cors, string origin, int expected)
     {
         await using TestServer server = await TestServer.StartAsync(api: new ApiOptions { CorsOrigins = [cors] });
         using var request = new HttpRequestMessage(HttpMethod.Post, "/v3/kv/put")

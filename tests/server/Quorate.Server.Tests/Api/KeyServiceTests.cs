@@ -111,7 +111,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void An_invalid_range_is_rejected_with_etcds_code_and_text()
+    public void An_invalid_Range_request_is_rejected_with_etcds_status_code_and_message()
     {
         Put("a", "1");
         Assert.Equal((3, "etcdserver: key is not provided"), Failure(() => _server.Keys.Range(new RangeRequest())));
@@ -131,7 +131,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_range_with_a_sort_target_but_no_order_applies_the_limit_before_sorting()
+    public void A_Range_request_with_a_sort_target_but_no_sort_order_applies_its_Limit_before_sorting()
     {
         Put("c", "");
         Put("a", "");
@@ -151,7 +151,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void An_invalid_put_or_delete_is_rejected_with_etcds_code_and_text()
+    public void An_invalid_put_or_delete_is_rejected_with_etcds_status_code_and_message()
     {
         Assert.Equal((3, "etcdserver: key is not provided"), Failure(() => _server.Keys.Put(new PutRequest())));
         Assert.Equal((3, "etcdserver: value is provided"),
@@ -200,7 +200,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void The_gRPC_message_limit_also_applies_outside_the_KV_service()
+    public void The_gRPC_message_size_limit_also_applies_outside_the_KV_service()
     {
         var leases = new Lease.LeaseClient(_server.Channel);
         var users = new Protocol.Auth.AuthClient(_server.Channel);
@@ -336,7 +336,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_unknown_method_or_service_is_rejected_with_an_error_that_names_it()
+    public async Task A_call_to_an_unknown_gRPC_method_or_service_fails_with_an_error_that_includes_the_unknown_name()
     {
         Assert.Equal((12, "unknown method Nope for service etcdserverpb.KV"),
             await FailureAsync(() => CallAsync("etcdserverpb.KV", "Nope")));

@@ -64,7 +64,7 @@ public sealed class StallTests
     /// and would be applied again after the restart.
     /// </summary>
     [Fact]
-    public async Task A_slowly_applied_entry_fails_the_readiness_check_but_not_the_liveness_check()
+    public async Task A_slowly_applied_Raft_entry_fails_the_readiness_check_but_not_the_liveness_check()
     {
         await using TestServer server = await TestServer.StartAsync(options => options with
         {
@@ -112,7 +112,7 @@ public sealed class StallTests
     }
 
     [Fact]
-    public async Task Blocked_log_output_fails_the_readiness_check_but_not_the_liveness_check()
+    public async Task A_blocked_write_to_the_diagnostic_log_fails_the_readiness_check_but_not_the_liveness_check()
     {
         TimeSpan duration = TimeSpan.Zero;
         await using TestServer server = await TestServer.StartAsync(options => options with { LogStepDuration = () => duration });

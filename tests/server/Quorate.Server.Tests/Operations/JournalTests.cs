@@ -21,7 +21,7 @@ public sealed unsafe partial class JournalTests : IDisposable
     [InlineData(10)]
     [InlineData(5_000_000)]
     [LinuxOnly]
-    public void A_log_line_of_any_length_reaches_the_journal_intact(int length)
+    public void A_log_line_of_any_length_reaches_the_systemd_journal_intact(int length)
     {
         using Socket journal = Listen();
         using var output = new JournalOutput(Address);

@@ -135,7 +135,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public async Task Commits_compactions_and_watch_responses_record_their_durations()
+    public async Task Backend_commits_compactions_and_watch_responses_update_their_duration_histograms()
     {
         await using TestServer server = await TestServer.StartAsync();
         server.Keys.Put(new PutRequest { Key = ByteString.CopyFromUtf8("a") });

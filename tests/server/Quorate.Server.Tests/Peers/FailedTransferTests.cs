@@ -16,7 +16,7 @@ public sealed class FailedTransferTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task The_reason_for_an_aborted_database_transfer_is_logged(bool isSnapshot)
+    public async Task A_member_logs_the_reason_when_it_fails_to_send_its_database_to_a_peer(bool isSnapshot)
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         var logged = new TaskCompletionSource<object?>(TaskCreationOptions.RunContinuationsAsynchronously);

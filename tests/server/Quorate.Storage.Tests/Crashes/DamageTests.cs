@@ -114,7 +114,7 @@ public sealed class DamageTests
 
     /// <summary>Edits a page in place without updating its checksum, as "bbolt surgery clear-page-elements" does.</summary>
     [Fact]
-    public void The_error_for_a_page_edited_by_another_tool_names_the_page_and_suggests_bbolt_compact()
+    public void The_checksum_error_for_a_database_page_edited_by_another_tool_suggests_bbolt_compact()
     {
         const int PageSize = 4096, Count = 10, Kind = 8, Leaf = 2;
         using var directory = new TemporaryDirectory();
@@ -141,7 +141,7 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public void A_flipped_bit_in_a_snapshot_file_is_detected_or_has_no_effect()
+    public void A_flipped_bit_in_a_Raft_snapshot_file_is_detected_on_loading_or_has_no_effect()
     {
         using var directory = new TemporaryDirectory();
         var snapshots = new SnapshotFiles(LocalFileSystem.Instance, directory.Path);

@@ -15,7 +15,7 @@ public sealed class DatabaseCrashes
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void The_database_recovers_to_a_complete_commit_after_a_crash_at_any_disk_operation(bool isLikeWindows)
+    public void The_database_recovers_to_a_fully_committed_transaction_after_a_crash_at_any_disk_operation(bool isLikeWindows)
     {
         var random = new Random(5);
         var disk = new SimulatedDisk(5) { IsLikeWindows = isLikeWindows };

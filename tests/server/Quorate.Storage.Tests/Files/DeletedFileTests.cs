@@ -52,7 +52,7 @@ public sealed class DeletedFileTests : IDisposable
     }
 
     [Fact]
-    public async Task A_deleted_file_is_not_truncated_if_it_has_another_hard_link()
+    public async Task Gradual_file_deletion_does_not_truncate_a_file_that_has_another_hard_link()
     {
         using (Process link = Process.Start("ln", [_path, _directory["backup"]]))
         {
@@ -65,7 +65,7 @@ public sealed class DeletedFileTests : IDisposable
 
     /// <summary>Some FUSE file systems report a link count of zero for every file.</summary>
     [Fact]
-    public async Task A_deleted_file_is_not_truncated_if_the_file_system_reports_no_link_counts()
+    public async Task Gradual_file_deletion_does_not_truncate_a_file_if_the_file_system_reports_no_hard_link_counts()
     {
         string alias = _directory["alias"];
         File.Delete(_path);
@@ -80,7 +80,7 @@ public sealed class DeletedFileTests : IDisposable
     }
 
     [Fact]
-    public async Task A_deleted_file_is_truncated_only_after_its_last_reader_closes_it()
+    public async Task Gradual_file_deletion_truncates_a_file_only_after_the_last_reader_has_closed_the_file()
     {
         Task freed;
         using (SafeFileHandle reader = Posix.Open(_path, OpenMode.Read))

@@ -127,7 +127,7 @@ public sealed class TenantLimitsTests
     /// if those limits are zero.
     /// </summary>
     [Fact]
-    public void A_tenant_limit_counts_only_the_transaction_branch_that_has_more_puts()
+    public void Only_the_transaction_branch_with_more_puts_counts_towards_a_tenants_maximum_key_count()
     {
         static RequestOp Op(string key) => new() { RequestPut = Put(key).Put };
         InternalRaftRequest Txn() => new()
