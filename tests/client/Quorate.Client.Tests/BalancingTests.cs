@@ -42,7 +42,7 @@ public sealed class BalancingTests
     }
 
     [Fact]
-    public async Task NeverReadsBackwards_skips_a_member_with_an_older_revision()
+    public async Task A_client_with_NeverReadsBackwards_skips_a_member_that_responds_with_an_older_revision()
     {
         Keys ahead = new(9), behind = new(5);
         await using FakeServer first = await FakeServer.StartAsync(ahead), second = await FakeServer.StartAsync(behind);
@@ -60,7 +60,7 @@ public sealed class BalancingTests
     }
 
     [Fact]
-    public async Task UseMembers_replaces_the_endpoints_with_the_client_URLs_of_the_member_list()
+    public async Task UseMembersAsync_replaces_the_endpoints_with_the_client_URLs_from_the_member_list()
     {
         Keys one = new(5), other = new(5);
         await using FakeServer second = await FakeServer.StartAsync(other);
@@ -73,7 +73,7 @@ public sealed class BalancingTests
 
     [Fact]
     [NotUnderWine]
-    public async Task Each_address_of_a_host_name_becomes_an_endpoint()
+    public async Task Each_IP_address_of_a_host_name_becomes_an_endpoint()
     {
         var resolver = new EndpointResolver(new EtcdClientOptions());
         IReadOnlyList<EndpointAddress> found = await resolver.ResolveAsync(["localhost:1", "127.0.0.9:2", "unix:/a/b"], default);

@@ -114,7 +114,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_the_client_cannot_reach_counts_as_running_when_its_peers_can_reach_it(
+    public void A_member_replacement_treats_the_old_member_as_running_if_it_is_reachable_only_by_its_peers(
         bool tellsContacts)
     {
         var cluster = new ModelCluster(3) { TellsContacts = tellsContacts };
@@ -128,7 +128,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_member_that_fails_and_recovers_repeatedly_is_not_treated_as_dead()
+    public void A_member_replacement_does_not_treat_the_old_member_as_dead_if_it_fails_and_recovers_repeatedly()
     {
         var cluster = new ModelCluster(3);
         int steps = 0;
@@ -195,7 +195,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     [InlineData("m3", null, null, "m3 is running")]
     [InlineData("m4", NewHost, null, "m4 is a learner")]
     [InlineData("m4", null, null, "m4 is a learner")]
-    public void A_replacement_with_invalid_arguments_is_rejected_before_any_change(
+    public void A_member_replacement_with_invalid_arguments_is_rejected_before_any_membership_change(
         string member, int? host, string? name, string message)
     {
         var cluster = new ModelCluster(4);
@@ -216,7 +216,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void The_initial_cluster_flag_lists_the_old_member_by_id_if_its_replacement_has_the_same_name()
+    public void The_suggested_initial_cluster_flag_lists_the_old_member_by_id_if_the_new_member_has_the_same_name()
     {
         Replace(new ModelCluster(1), "m1", NewHost);
 
@@ -262,7 +262,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void The_health_report_counts_a_stalled_follower_as_down_only_if_it_lags_behind_the_leader()
+    public void GetVerdictAsync_counts_a_stalled_follower_as_down_only_if_it_lags_behind_the_leader()
     {
         var cluster = new ModelCluster(3);
         cluster[3].IsStalled = true;

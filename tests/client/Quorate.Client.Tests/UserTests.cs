@@ -41,7 +41,7 @@ public sealed class UserTests
     }
 
     [Fact]
-    public async Task A_permission_of_an_unknown_type_is_listed_as_granting_nothing()
+    public async Task GetPermissionsAsync_reports_no_access_for_a_permission_type_other_than_read_write_or_readwrite()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();

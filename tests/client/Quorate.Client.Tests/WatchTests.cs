@@ -63,7 +63,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task Cancelling_the_token_ends_a_watch()
+    public async Task A_watch_ends_when_its_CancellationToken_is_cancelled()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();
@@ -263,7 +263,7 @@ public sealed class WatchTests
     [InlineData(typeof(IOException))]
     [InlineData(typeof(InvalidOperationException))]
     [InlineData(typeof(ObjectDisposedException))]
-    public async Task Sending_on_a_closed_stream_throws_an_RpcException_with_Unavailable(Type type)
+    public async Task Sending_on_a_closed_gRPC_stream_throws_an_RpcException_with_status_Unavailable(Type type)
     {
         var failure = (Exception)Activator.CreateInstance(type, "gone")!;
         using var call = new AsyncDuplexStreamingCall<WatchRequest, WatchResponse>(new EndedStream(failure), null!, null!, null!,
@@ -276,7 +276,7 @@ public sealed class WatchTests
     /// A watch on a range that gets no events can advance its resume revision only through progress notifications.
     /// </summary>
     [Fact]
-    public async Task An_idle_watch_requests_progress_and_resumes_from_the_reported_revision()
+    public async Task An_idle_watch_resumes_from_the_revision_in_the_response_to_its_progress_request()
     {
         var time = new FakeTimeProvider();
         var script = new QuietWatch();

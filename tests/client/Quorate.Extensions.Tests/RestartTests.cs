@@ -6,7 +6,7 @@ public sealed class RestartTests
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
     [Fact]
-    public async Task Watches_locks_and_elections_survive_a_compaction_and_a_restart()
+    public async Task Watches_locks_and_elections_survive_a_compaction_and_a_server_restart()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         EtcdClient client = etcd.Client;

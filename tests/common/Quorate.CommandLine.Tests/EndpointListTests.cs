@@ -42,7 +42,7 @@ public sealed class EndpointListTests
     [InlineData("a:0", "\"0\" is no port")]
     [InlineData("a:70000", "from 1 to 65535")]
     [InlineData("a!b:1", "\"a!b\" is neither a host name nor an address")]
-    public void An_invalid_endpoint_is_rejected_with_the_reason(string typed, string cause)
+    public void Parsing_an_invalid_endpoint_fails_with_a_message_that_says_what_is_wrong(string typed, string cause)
     {
         CommandException error = Assert.Throws<CommandException>(() => EndpointList.Parse(typed));
         Assert.Equal(ExitCodes.BadArguments, error.ExitCode);

@@ -36,7 +36,7 @@ public sealed class ClusterVerdictTests
     [InlineData("RRRr", true, "etcdctl member promote m4 --wait=1m")]
     [InlineData("RR", true, "etcd --name NAME --join http://m1:2379,http://m2:2379")]
     [InlineData("RDD", false, "etcdutl recover DIR...")]
-    public void The_first_problem_in_a_cluster_diagnosis_includes_the_command_that_fixes_it(
+    public void ClusterVerdict_suggests_a_command_that_fixes_the_first_cluster_problem_it_lists(
         string members, bool hasLeader, string? command) =>
         Assert.Equal(command, new ClusterVerdict([.. members.Select(Member)], hasLeader).Concerns[0].Command);
 
@@ -56,7 +56,7 @@ public sealed class ClusterVerdictTests
     [InlineData(-1L, -2L, false)]
     [InlineData(100L, 200L, true)]
     [InlineData(100L, -1L, true)]
-    public void A_cluster_diagnosis_warns_if_members_have_different_backend_quotas(long first, long? second, bool differ)
+    public void ClusterVerdict_warns_if_members_have_different_backend_quotas(long first, long? second, bool differ)
     {
         MemberObservation[] members =
             [Member('R', 0), Member('R', 1) with { Quota = first }, Member('R', 2) with { Quota = second }];
@@ -65,7 +65,7 @@ public sealed class ClusterVerdictTests
     }
 
     [Fact]
-    public void An_alarm_on_several_members_is_reported_as_one_problem() => Assert.True(
+    public void ClusterVerdict_reports_the_same_alarm_on_several_members_as_one_problem() => Assert.True(
         new ClusterVerdict([Member('R', 0)], true, ["NOSPACE", "NOSPACE"]).Concerns
             is [{ Kind: ConcernKind.Alarm, IsFault: true }]);
 

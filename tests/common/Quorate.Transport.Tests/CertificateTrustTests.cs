@@ -24,7 +24,7 @@ public sealed class CertificateTrustTests : IDisposable
     [InlineData(false, X509KeyUsageFlags.KeyCertSign, false)]
     [InlineData(null, X509KeyUsageFlags.None, false)]
     [InlineData(null, X509KeyUsageFlags.KeyCertSign, false)]
-    public void A_certificate_in_the_trust_list_can_issue_other_certificates_only_if_it_is_a_CA(bool? isAuthority,
+    public void A_certificate_in_the_trusted_CA_file_can_issue_other_certificates_only_if_it_is_a_CA(bool? isAuthority,
         X509KeyUsageFlags usage, bool mayIssue)
     {
         var request = new CertificateRequest(s_trusted, _key, HashAlgorithmName.SHA256);

@@ -33,12 +33,12 @@ public sealed class WebProxiesTests
     [InlineData(".svc,.cluster.local", "etcd-0.etcd.deerror.svc.cluster.local", true)]
     [InlineData("example.org:2379", "example.org", true)]
     [InlineData("example.org:80", "example.org", false)]
-    public void Loopback_hosts_and_hosts_in_NO_PROXY_bypass_the_proxy(string direct, string host, bool isDirect) =>
+    public void Loopback_hosts_and_hosts_in_NO_PROXY_bypass_the_HTTP_proxy(string direct, string host, bool isDirect) =>
         Assert.Equal(isDirect, new WebProxies(Proxy, direct).For(host, 2379) is null);
 
     /// <summary>Also checks that the reported proxy URL does not contain the proxy's password.</summary>
     [Fact]
-    public void The_callback_that_reports_proxy_use_is_called_once_per_target_host()
+    public void WebProxies_reports_the_use_of_an_HTTP_proxy_only_once_per_target_host()
     {
         List<string> reports = [];
         var proxies = new WebProxies("proxy.example:3128", "", (proxy, target) => reports.Add($"{proxy} {target}"));
@@ -53,7 +53,8 @@ public sealed class WebProxiesTests
     [InlineData("HTTP/1.1 200 Connection established\r\nVia: x\r\n\r\nhello", null)]
     [InlineData("HTTP/1.0 407 Proxy Authentication Required\r\n\r\n", "refuses a connection to etcd.example:2379: 407 Proxy")]
     [InlineData("hello", "gives no answer of HTTP")]
-    public async Task A_tunnel_opens_only_after_the_proxy_accepts_the_CONNECT_request(string answer, string? error)
+    public async Task A_tunnel_through_an_HTTP_proxy_opens_only_after_the_proxy_accepts_the_CONNECT_request(
+        string answer, string? error)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();

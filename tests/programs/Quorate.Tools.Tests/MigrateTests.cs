@@ -18,7 +18,8 @@ public sealed class MigrateTests : IDisposable
     [InlineData("3.7", "3.8")]
     [InlineData("3.8", "3.7")]
     [InlineData("4.0", "3.7")]
-    public void Migrating_to_or_from_an_unknown_storage_version_requires_force(string stored, string target)
+    public void Etcdutl_migrate_requires_the_force_flag_if_the_current_or_target_storage_version_is_unknown(
+        string stored, string target)
     {
         Directory.CreateDirectory($"{_path}/member/snap");
         using (Backend backend = Open())

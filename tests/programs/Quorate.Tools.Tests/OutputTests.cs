@@ -86,7 +86,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_protobuf_format_prints_the_serialized_response()
+    public async Task Etcdctl_prints_the_serialized_response_if_the_output_format_is_protobuf()
     {
         (_, string output, _) = await RunAsync("get foo -w protobuf", asHex: true);
         Assert.Equal("0a1908cdeac9f7a5dbf0ca950110e8d6a59985a8b3aa191802200212100a03666f6f10021802200"
@@ -94,7 +94,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Txn_reads_comparisons_success_requests_and_failure_requests_from_standard_input()
+    public async Task Etcdctl_txn_reads_comparisons_success_requests_and_failure_requests_from_standard_input()
     {
         const string Input = "mod(\"foo\") > \"0\"\n\nput foo \"over\"\nget foo\n\nput foo 'created'\ndel bar\n\n";
         (int code, string output, string error) = await RunAsync("txn", Input);
@@ -128,7 +128,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Put_reads_its_value_unchanged_from_standard_input()
+    public async Task Etcdctl_put_reads_its_value_unchanged_from_standard_input()
     {
         await RunAsync("put ml", "a\nb\n");
         Assert.Equal("a\nb\n", _etcd.Puts.Single().Value.ToStringUtf8());
@@ -175,7 +175,8 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("make-mirror", 128, "make-mirror takes one destination argument")]
     [InlineData("get a --cert=", 128, "empty string is passed to --cert option")]
     [InlineData("get a --cert=/x", 128, "KeyFile and CertFile must both be present[key: , cert: /x]")]
-    public async Task Errors_have_the_message_and_exit_code_of_the_Go_etcdctl(string line, int code, string text)
+    public async Task Etcdctl_fails_with_the_same_error_messages_and_exit_codes_as_the_Go_etcdctl(
+        string line, int code, string text)
     {
         (int exit, string output, string error) = await RunAsync(line);
         Assert.Equal((code, "", $"Error: {text}\n"), (exit, output, error));
@@ -188,7 +189,7 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("mod(\"foo\")>\"0\"", "malformed comparison: mod(\"foo\")>\"0\"; got mod(\"foo\")  \"\"")]
     [InlineData("blah(\"foo\") > \"0\"", "malformed comparison: blah(\"foo\") > \"0\" (unknown target blah)")]
     [InlineData("mod(\"foo\") > \"abc\"", "invalid txn compare request: mod(\"foo\") > \"abc\"")]
-    public async Task Txn_rejects_a_malformed_comparison(string compare, string text)
+    public async Task Etcdctl_txn_rejects_a_malformed_comparison(string compare, string text)
     {
         (int code, string output, string error) = await RunAsync("txn", $"{compare}\n\n\n\n");
         Assert.Equal((3, "", $"Error: {text}\n"), (code, output, error));
@@ -236,7 +237,7 @@ public sealed class OutputTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_unknown_command_or_flag_fails_with_a_usage_hint_or_a_suggested_spelling()
+    public async Task Etcdctl_prints_a_usage_hint_or_a_suggested_spelling_for_an_unknown_command_or_flag()
     {
         (int code, string output, string error) = await RunAsync("bogus");
         Assert.Equal((1, "", "Error: unknown command \"bogus\" for \"etcdctl\"\nRun 'etcdctl --help' for usage.\n"),
@@ -261,7 +262,8 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("member promote b0d729fd02cd7528 --wait=1ms", "start nœud")]
     [InlineData("member promote --name=n2", "no learner is named n2, and learner b0d729fd02cd7528 has not started: start it at "
         + "http://127.0.0.1:21533,http://127.0.0.1:21534")]
-    public async Task A_failed_member_promote_prints_advice_below_the_etcd_error_message(string line, string advice) =>
+    public async Task Etcdctl_member_promote_prints_advice_below_the_error_message_if_the_learner_is_not_ready(
+        string line, string advice) =>
         Assert.Equal((1, "", $"Error: {EtcdErrors.LearnerNotReady.Message}\n{advice}\n"), await RunAsync(line));
 
     [Theory]
@@ -293,7 +295,8 @@ public sealed class OutputTests : IAsyncLifetime
         +----------+--------+------+-----+----------+
 
         """)]
-    public async Task Etcdctl_prints_the_limits_of_users_and_key_prefixes_in_each_output_format(string line, string expected) =>
+    public async Task Etcdctl_limit_prints_the_resource_quotas_of_users_and_key_prefixes_in_each_output_format(
+        string line, string expected) =>
         Assert.Equal((0, expected, ""), await RunAsync(line));
 
     [Theory]
@@ -304,7 +307,8 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("limit set prefix /a/ --bytes=x", 128, "--bytes needs a size such as 4096, 500kB, 1.5GB or 64MiB, not \"x\"")]
     [InlineData("limit delete user u watcher", 128, "a user has no limit \"watcher\", only writes-per-second, watchers, leases")]
     [InlineData("limit list", 1, "this server has no limits: use --endpoints with members that run a current version of Quorate")]
-    public async Task Etcdctl_prints_the_reason_when_its_limit_command_fails(string line, int code, string error) =>
+    public async Task The_etcdctl_limit_command_prints_an_error_for_invalid_arguments_or_a_server_that_does_not_support_it(
+        string line, int code, string error) =>
         Assert.Equal((code, "", $"Error: {error}\n"), await RunAsync(line));
 
     private Task<(int Code, string Output, string Error)> RunAsync(string line, string input = "", bool asHex = false,

@@ -33,7 +33,7 @@ public sealed class RangePermissionsTests
     }
 
     [Fact]
-    public void Permissions_of_different_roles_on_adjacent_key_ranges_are_merged()
+    public void Permissions_on_two_adjacent_key_ranges_together_cover_a_read_that_spans_both_ranges()
     {
         var permissions = Of(Grant(Read, "c", "e"), Grant(Read, "a", "c"));
         Assert.True(permissions.MayRead(Range("a", "e")));
@@ -81,7 +81,7 @@ public sealed class RangePermissionsTests
     [InlineData("d", "c", "b", false, false)]
     [InlineData("b", "d", "d", true, true)]
     [InlineData("d", "b", "\0", true, false)]
-    public void The_permission_check_for_a_reversed_key_range_depends_on_the_etcd_version(
+    public void The_permission_check_for_a_range_whose_end_is_before_its_key_depends_on_the_etcd_version(
         string first, string second, string third, bool from37, bool before37)
     {
         var permissions = Of(Grant(Both, "a", first), Grant(Both, "a", second), Grant(Both, "a", third));

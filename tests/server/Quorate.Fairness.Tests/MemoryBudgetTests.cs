@@ -14,7 +14,7 @@ public sealed class MemoryBudgetTests
     public MemoryBudgetTests() => _accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(100, _time));
 
     [Fact]
-    public void The_caller_that_holds_the_most_memory_cannot_reserve_more_when_the_budget_runs_out()
+    public void The_client_that_holds_the_most_memory_cannot_reserve_more_when_the_memory_budget_runs_out()
     {
         Reservation small = Hold("small", 20), large = Hold("large", 70);
 
@@ -23,7 +23,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task A_full_memory_budget_evicts_the_least_recently_used_reservation_of_the_caller_with_the_most_memory()
+    public async Task A_full_memory_budget_evicts_the_least_recently_used_reservation_of_the_client_with_the_most_memory()
     {
         var evicted = new TaskCompletionSource();
         Reservation active = Hold("large", 45), idle = Hold("large", 45, evicted.SetResult);
@@ -73,7 +73,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void Optional_memory_for_caches_is_refused_if_it_would_fill_more_than_half_of_the_memory_budget()
+    public void A_cache_cannot_reserve_memory_if_more_than_half_of_the_memory_budget_would_then_be_in_use()
     {
         Reservation cache = Hold("a", 40);
 

@@ -20,7 +20,7 @@ public sealed class AccountFinderTests
     [InlineData("token")]
     [InlineData("authorization")]
     [InlineData("grpc-metadata-token")]
-    public void All_calls_of_a_user_share_one_memory_and_CPU_account_across_connections_and_protocols(string header)
+    public void All_requests_of_a_user_count_towards_one_share_of_memory_and_CPU_across_connections_and_protocols(string header)
     {
         var head = new RequestHead([new(header, "valid")]);
         Assert.Same(_finder.Accounts.Of("ann"), _finder.Connect(null, null).ChargesOf(head.Token).Account);
@@ -28,7 +28,7 @@ public sealed class AccountFinderTests
     }
 
     [Fact]
-    public void Calls_without_a_valid_auth_token_share_the_memory_and_CPU_account_of_their_connection()
+    public void Requests_without_a_valid_auth_token_count_towards_their_connections_share_of_memory_and_CPU()
     {
         DefaultConnectionContext first = new(), second = new();
         Account own = AccountOf(first, "other", "");
@@ -38,7 +38,7 @@ public sealed class AccountFinderTests
     }
 
     [Fact]
-    public void All_unauthenticated_connections_share_one_memory_and_CPU_account_if_auth_is_enabled()
+    public void All_unauthenticated_connections_count_as_one_client_for_memory_and_CPU_limits_if_auth_is_enabled()
     {
         bool isOn = false;
         var finder = new AccountFinder(new Accounts()) { RequiresLogin = () => isOn };
@@ -57,7 +57,7 @@ public sealed class AccountFinderTests
 
     [Fact]
     [NotUnderWine]
-    public void Connections_with_the_same_client_certificate_share_one_memory_and_CPU_account()
+    public void Connections_with_the_same_client_certificate_count_as_one_client_for_memory_and_CPU_limits()
     {
         using X509Certificate2 first = Certificate(), second = Certificate();
         Assert.Same(_finder.Connect(first, null).Own, _finder.Connect(first, null).Own);

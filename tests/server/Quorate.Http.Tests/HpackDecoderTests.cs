@@ -8,7 +8,7 @@ public sealed class HpackDecoderTests
     private readonly HpackDecoder _decoder = new();
 
     [Fact]
-    public void Later_requests_can_refer_to_fields_in_the_dynamic_table()
+    public void A_header_block_can_refer_to_fields_that_earlier_header_blocks_added_to_the_dynamic_table()
     {
         // These are the three Huffman-coded requests of RFC 7541, appendix C.4.
         Assert.Equal(":method: GET, :scheme: http, :path: /, :authority: www.example.com",
@@ -47,7 +47,7 @@ public sealed class HpackDecoderTests
         Assert.Equal(Http2Error.Compression, Assert.Throws<Http2Exception>(() => Decode(block)).Error);
 
     [Fact]
-    public void Repeated_references_to_a_large_field_cannot_exceed_the_header_list_limit()
+    public void Decoding_stops_adding_fields_at_the_header_list_size_limit_if_a_large_field_is_referenced_repeatedly()
     {
         // Add one large field to the table, then refer to it 100 times with one byte each.
         string large = "40" + "0161" + "7f" + "811e" + string.Concat(Enumerable.Repeat("62", 0x7f + 0x81 - 0x80 + (0x1e << 7)));

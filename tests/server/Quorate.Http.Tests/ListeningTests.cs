@@ -16,14 +16,14 @@ public sealed class ListeningTests
     [InlineData("POST /v3/kv/range HT", "Http1")]
     [InlineData("\x16\x03\x01", "Tls")]
     [InlineData("INVALID CONNECTION PREFACE\r\n\r\n", null)]
-    public void The_first_bytes_of_a_connection_identify_its_protocol(string first, string? side) =>
+    public void The_first_bytes_of_a_connection_identify_it_as_HTTP1_HTTP2_or_TLS(string first, string? side) =>
         Assert.Equal(side, FirstBytes.SideOf(Encoding.Latin1.GetBytes(first))?.ToString());
 
     [Theory]
     [InlineData("http://0.0.0.0:0")]
     [InlineData("http://:0")]
     [InlineData("http://[::]:0")]
-    public async Task A_wildcard_address_accepts_both_IPv4_and_IPv6_connections(string url)
+    public async Task A_listener_on_a_wildcard_address_accepts_both_IPv4_and_IPv6_connections(string url)
     {
         using var sockets = new BoundSockets(reusesPort: false);
         sockets.Bind([EtcdUrl.Parse(url)]);
@@ -40,7 +40,7 @@ public sealed class ListeningTests
     }
 
     [Fact]
-    public async Task A_connection_beyond_the_limit_waits_until_another_one_closes()
+    public async Task A_new_connection_waits_for_another_to_close_if_the_maximum_number_of_connections_is_reached()
     {
         var limit = new ConnectionLimit(1);
         await limit.EnterAsync(TestContext.Current.CancellationToken);

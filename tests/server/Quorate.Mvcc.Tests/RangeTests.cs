@@ -15,7 +15,7 @@ public sealed class RangeTests
     [InlineData(1)]
     [InlineData(1500)]
     [InlineData(long.MaxValue)]
-    public void A_range_is_sorted_by_key_regardless_of_the_order_of_writes(long limit)
+    public void A_range_response_is_sorted_by_key_regardless_of_the_order_of_writes(long limit)
     {
         const int Keys = 3000;
         using Backend backend = Backend.Open(new SimulatedDisk(1).Mount(), "/db");
@@ -49,7 +49,7 @@ public sealed class RangeTests
     /// not be counted again for the next page.
     /// </summary>
     [Fact]
-    public void The_key_count_for_the_next_page_of_a_range_is_derived_from_the_previous_page()
+    public void A_paginated_range_request_derives_its_count_of_remaining_keys_from_the_previous_page()
     {
         const int Keys = 1000, Page = 70;
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
@@ -82,7 +82,7 @@ public sealed class RangeTests
     }
 
     [Fact]
-    public void A_range_request_between_two_puts_of_a_transaction_does_not_cache_its_key_count()
+    public void The_key_count_of_a_range_request_between_two_puts_of_a_transaction_is_not_reused_by_later_requests()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int number = 0; number < 500; number++)

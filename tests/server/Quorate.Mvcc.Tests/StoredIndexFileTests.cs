@@ -17,7 +17,7 @@ public sealed class StoredIndexFileTests
     private const string Index = "/data/index";
 
     [Fact]
-    public void After_a_crash_at_any_disk_operation_the_loaded_key_index_matches_the_database()
+    public void The_key_index_loaded_at_startup_matches_the_database_after_a_crash_at_any_disk_operation()
     {
         SimulatedDisk disk = NewDisk();
         var random = new Random(3);
@@ -90,7 +90,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void A_key_index_file_with_a_changed_or_missing_byte_is_not_used()
+    public void Startup_ignores_a_key_index_file_with_a_changed_or_missing_byte()
     {
         SimulatedDisk disk = NewDisk();
         long length = Fill(disk);
@@ -116,7 +116,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void The_key_index_file_is_ignored_if_it_does_not_belong_to_the_current_database_file()
+    public void Startup_ignores_a_key_index_file_that_does_not_belong_to_the_current_database_file()
     {
         SimulatedDisk disk = NewDisk();
         Fill(disk);
@@ -158,7 +158,7 @@ public sealed class StoredIndexFileTests
     }
 
     [Fact]
-    public void Every_corrupt_database_page_is_detected_even_if_startup_loaded_the_key_index_from_its_file()
+    public void The_MVCC_store_detects_every_corrupt_database_page_even_if_it_loaded_the_key_index_from_a_file()
     {
         SimulatedDisk disk = NewDisk();
         Fill(disk);

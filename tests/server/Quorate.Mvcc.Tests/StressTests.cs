@@ -51,7 +51,7 @@ public sealed class StressTests : IDisposable
     }
 
     [Fact]
-    public async Task Concurrent_reads_and_watch_events_match_the_recorded_history()
+    public async Task Concurrent_reads_and_watch_events_match_the_writes_that_the_test_made()
     {
         using var done = new CancellationTokenSource();
         using var served = new CancellationTokenSource();

@@ -17,7 +17,8 @@ public sealed class AnswerQueueTests
     [InlineData(100, 15, 20)]
     [InlineData(4_000, 2, 2)]
     [InlineData(50_000, 1, 1)]
-    public void A_watch_response_may_exceed_the_byte_limit_of_the_queue_only_if_the_queue_is_empty(int size, int least, int most)
+    public void The_proxys_send_queue_accepts_a_watch_response_beyond_its_byte_limit_only_if_the_queue_is_empty(
+        int size, int least, int most)
     {
         using var queue = new AnswerQueue(Capacity, _accounts.Create(), () => { });
         int count = 0;

@@ -26,7 +26,7 @@ public sealed class LargeMessagesTests
     };
 
     [Fact]
-    public async Task A_large_response_arrives_intact_without_renting_a_large_array_from_the_pool()
+    public async Task The_gRPC_proxy_receives_a_large_response_intact_without_renting_a_large_array_from_the_ArrayPool()
     {
         using var rentals = new Rentals();
 
@@ -35,7 +35,7 @@ public sealed class LargeMessagesTests
     }
 
     [Fact]
-    public async Task A_response_above_the_configured_size_limit_is_rejected()
+    public async Task The_gRPC_proxy_rejects_a_members_response_that_exceeds_the_maximum_receive_size()
     {
         RpcException error = await Assert.ThrowsAsync<RpcException>(() => ReceiveAsync(maxSize: Size));
 

@@ -32,7 +32,7 @@ public sealed class RangeCacheTests
     }
 
     [Fact]
-    public void The_oldest_responses_are_evicted_when_the_cache_exceeds_its_share_of_the_memory_budget()
+    public void The_range_cache_evicts_its_oldest_responses_when_it_exceeds_its_share_of_the_memory_budget()
     {
         using var cache = new RangeCache(_metrics, _accounts.Create(), _time);
         for (int number = 0; number < 100; number++)
@@ -47,7 +47,7 @@ public sealed class RangeCacheTests
     }
 
     [Fact]
-    public void The_cache_is_emptied_when_client_calls_need_the_memory_that_it_holds()
+    public void The_range_cache_drops_all_responses_when_client_requests_need_its_memory()
     {
         using var cache = new RangeCache(_metrics, _accounts.Create(), _time);
         Add(cache, "a", 1_000_000);

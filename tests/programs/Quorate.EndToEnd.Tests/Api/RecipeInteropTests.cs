@@ -30,7 +30,7 @@ public sealed class RecipeInteropTests
 
     [Fact]
     [Interop]
-    public async Task The_lock_service_and_etcdctl_lock_exclude_each_other()
+    public async Task The_gRPC_Lock_service_and_etcdctl_lock_cannot_hold_the_same_lock_at_the_same_time()
     {
         string go = Programs.Go("3.5", "etcdctl");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);

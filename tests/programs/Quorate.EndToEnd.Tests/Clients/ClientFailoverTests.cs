@@ -17,7 +17,7 @@ public sealed class ClientFailoverTests
     [InlineData("")]
     [InlineData("3.4", Traits = [Needs.Key, Needs.Interop])]
     [InlineData("3.5", Traits = [Needs.Key, Needs.Interop])]
-    public async Task Member_crashes_do_not_break_a_clients_watches_or_caches_or_leases_or_locks(string version)
+    public async Task The_watches_caches_leases_and_locks_of_a_client_survive_member_crashes(string version)
     {
         string program = version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd");
         await using TestCluster cluster = await TestCluster.StartAsync([program, program, program],

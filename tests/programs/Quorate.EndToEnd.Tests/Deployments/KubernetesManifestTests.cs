@@ -13,7 +13,7 @@ public sealed class KubernetesManifestTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task The_API_server_accepts_the_manifests_under_the_restricted_security_standard()
+    public async Task The_Kubernetes_API_server_accepts_Quorates_manifests_under_the_restricted_Pod_Security_Standard()
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         Directory.CreateDirectory($"{_folder}/pki");
@@ -45,7 +45,7 @@ public sealed class KubernetesManifestTests : IDisposable
 
     /// <summary>One pod returns with a new address, and another pod returns without its volume.</summary>
     [Fact]
-    public async Task The_cluster_survives_pod_replacement_and_scaling()
+    public async Task The_etcd_cluster_survives_replacing_its_pods_and_scaling_its_StatefulSet()
     {
         StatefulSet set = await StatefulSet.ReadAsync(_folder);
         await Command.OutputAsync("bash", ["-e"],

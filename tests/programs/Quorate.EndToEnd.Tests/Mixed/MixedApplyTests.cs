@@ -21,7 +21,7 @@ public sealed class MixedApplyTests(ITestOutputHelper output)
     [InlineData("3.4")]
     [InlineData("3.5")]
     [InlineData("next")]
-    public async Task Random_requests_produce_the_same_buckets_in_Quorate_and_Go_etcd(string release)
+    public async Task Random_requests_produce_the_same_bbolt_bucket_contents_in_Quorate_and_Go_etcd(string release)
     {
         PatchRules rules = await PatchRules.OfAsync(release);
         int firstSeed = Number("QUORATE_FIRST_SEED", DefaultSeed), requests = Number("QUORATE_APPLY_REQUESTS", DefaultRequests);
@@ -51,7 +51,7 @@ public sealed class MixedApplyTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Random_requests_produce_the_same_buckets_after_a_restore_with_a_revision_bump()
+    public async Task Quorate_and_Go_etcd_store_the_same_data_for_random_requests_after_a_restore_with_a_revision_bump()
     {
         PatchRules rules = await PatchRules.OfAsync("next");
         string file = Path.GetTempFileName();

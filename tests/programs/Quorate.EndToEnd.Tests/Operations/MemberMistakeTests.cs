@@ -62,7 +62,7 @@ public sealed class MemberMistakeTests
     /// The member exits twice: first because "member add" has not been run, then because --initial-cluster omits a member.
     /// </summary>
     [Fact]
-    public async Task A_new_member_logs_a_remedy_if_its_initial_cluster_differs_from_the_member_list()
+    public async Task A_new_member_logs_a_remedy_if_its_initial_cluster_flag_differs_from_the_member_list()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
         ClusterMember third = Machine("m3");

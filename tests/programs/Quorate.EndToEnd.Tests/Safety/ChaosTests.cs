@@ -16,7 +16,7 @@ public sealed class ChaosTests
 {
     [Fact]
     [Interop]
-    public async Task The_client_history_stays_linearizable_under_random_faults()
+    public async Task The_history_of_client_requests_stays_linearizable_under_randomly_injected_faults()
     {
         Needs.Require(NamespaceNetwork.IsPossible && File.Exists("/usr/sbin/nft"),
             "network namespaces need root, iproute2 and nftables");

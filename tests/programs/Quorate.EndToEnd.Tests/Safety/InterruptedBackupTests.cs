@@ -25,7 +25,7 @@ public sealed class InterruptedBackupTests : IAsyncDisposable
 
     [Fact]
     [Interop]
-    public async Task An_interrupted_backup_still_restores_any_revision_exactly()
+    public async Task Any_backed_up_revision_can_be_restored_exactly_after_the_continuous_backup_was_interrupted()
     {
         Needs.Require(NamespaceNetwork.IsPossible, "a small disk can only be mounted by root");
         Directory.CreateDirectory(Disk);

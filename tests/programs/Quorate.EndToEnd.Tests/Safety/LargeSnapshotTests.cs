@@ -14,7 +14,7 @@ public sealed class LargeSnapshotTests
     [Interop]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task An_interrupted_database_transfer_resumes_if_the_receiver_still_has_the_partial_file(bool losesPart)
+    public async Task An_interrupted_snapshot_transfer_resumes_if_the_receiving_member_still_has_the_partial_file(bool losesPart)
     {
         // Slow down the new member's disk writes, so that the test has time to interrupt the database transfer.
         using var slow = new FailingProgram(Programs.Etcd, "pwrite64:delay_enter=30000");

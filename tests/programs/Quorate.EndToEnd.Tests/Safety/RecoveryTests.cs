@@ -24,7 +24,7 @@ public sealed class RecoveryTests : IAsyncDisposable
 
     /// <summary>The commands that "etcdutl recover" prints restart the two surviving members and replace the third.</summary>
     [Fact]
-    public async Task Recover_prints_commands_that_repair_the_cluster_if_a_majority_survives()
+    public async Task Etcdutl_recover_prints_commands_that_repair_the_cluster_if_a_majority_of_the_members_survives()
     {
         ClusterMember[] members = await StartAsync(3);
         await KillAllAsync();
@@ -35,7 +35,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recover_does_not_count_a_member_that_restarted_on_an_empty_disk_towards_the_quorum()
+    public async Task Etcdutl_recover_does_not_count_a_member_that_restarted_on_an_empty_disk_towards_the_quorum()
     {
         ClusterMember[] members = await StartAsync(3);
         await _cluster!.HealthyAsync();
@@ -53,7 +53,7 @@ public sealed class RecoveryTests : IAsyncDisposable
 
     /// <summary>Also checks that a data directory with a space and an apostrophe in its path is quoted correctly.</summary>
     [Fact]
-    public async Task Recover_prints_a_working_start_command_even_if_the_client_URL_has_a_host_name()
+    public async Task Etcdutl_recover_prints_a_working_etcd_command_line_even_if_the_client_URL_has_a_host_name()
     {
         // The member will listen on all addresses, so the port must be free on all of them.
         var probe = System.Net.Sockets.TcpListener.Create(0);
@@ -76,7 +76,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     [Theory]
     [InlineData(3, "could be lost")]
     [InlineData(2, "No acknowledged write is lost")]
-    public async Task Recover_does_not_assume_that_an_uncommitted_member_removal_took_effect(int count, string claim)
+    public async Task Etcdutl_recover_does_not_assume_that_an_uncommitted_member_removal_took_effect(int count, string claim)
     {
         // The test pauses all followers. A long election timeout keeps the leader from stepping down before it receives the
         // MemberRemove request.
@@ -105,7 +105,7 @@ public sealed class RecoveryTests : IAsyncDisposable
 
     /// <summary>Also checks that the put in the corrupt WAL record survives, because the database already contains it.</summary>
     [Fact]
-    public async Task Recover_keeps_the_WAL_entries_that_follow_a_corrupt_record()
+    public async Task Etcdutl_recover_keeps_the_WAL_entries_that_follow_a_corrupt_record()
     {
         ClusterMember member = (await StartAsync(1))[0];
         await member.Program!.StopAsync();
@@ -126,7 +126,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recover_prints_a_working_restore_command_if_the_WAL_is_missing()
+    public async Task Etcdutl_recover_prints_a_working_restore_command_if_the_WAL_is_missing()
     {
         ClusterMember member = (await StartAsync(1))[0];
         await member.Program!.StopAsync();
@@ -142,7 +142,7 @@ public sealed class RecoveryTests : IAsyncDisposable
 
     /// <summary>The removed member refuses to start with --force-new-cluster and suggests etcdutl recover instead.</summary>
     [Fact]
-    public async Task Recover_can_rebuild_a_cluster_from_the_data_directory_of_a_removed_member()
+    public async Task Etcdutl_recover_can_rebuild_a_cluster_from_the_data_directory_of_a_removed_member()
     {
         ClusterMember[] members = await StartAsync(2, "--strict-reconfig-check=false");
         using var connection = new Connection(members[1]);
@@ -164,7 +164,7 @@ public sealed class RecoveryTests : IAsyncDisposable
     /// Also checks that "etcdutl recover" accepts members that were restored from different snapshot files with the same data.
     /// </summary>
     [Fact]
-    public async Task Recover_rejects_members_that_were_restored_from_different_data()
+    public async Task Etcdutl_recover_rejects_data_directories_that_were_restored_from_snapshots_with_different_data()
     {
         ClusterMember[] members = await StartAsync(2);
         await Ctl.To(members[0]).RunAsync("snapshot", "save", $"{_folder}/same.db");

@@ -79,7 +79,7 @@ public sealed class LeasesAndUsersTests
     }
 
     [Fact]
-    public async Task Users_and_passwords_are_restored_as_of_the_restore_time_even_if_no_key_changed()
+    public async Task A_point_in_time_restore_yields_the_users_and_passwords_of_that_time_even_if_no_key_changed()
     {
         await using var member = await BackedUpMember.StartAsync();
         await member.Client.AddUserAsync("root", "first");

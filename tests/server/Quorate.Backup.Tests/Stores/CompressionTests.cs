@@ -12,7 +12,7 @@ public sealed class CompressionTests
     private CompressedStore Store => new(_files, compresses: true);
 
     [Fact]
-    public void A_file_is_stored_compressed_in_the_standard_gzip_format()
+    public void A_backup_file_is_stored_compressed_in_the_standard_gzip_format()
     {
         Store.Write("h/a", s_text);
         Assert.InRange(Assert.Single(Store.List("")).Length, 1, 200);
@@ -22,7 +22,7 @@ public sealed class CompressionTests
     }
 
     [Fact]
-    public void Reading_a_compressed_file_detects_any_flipped_bit_truncation_or_appended_byte()
+    public void Reading_a_compressed_backup_file_fails_if_it_is_truncated_or_has_a_flipped_bit_or_an_extra_byte()
     {
         Store.Write("a", s_text);
         byte[] whole = _files.Files["a.gz"];

@@ -8,7 +8,7 @@ public sealed class AcknowledgementTests
     private readonly VirtualCluster _cluster = VirtualCluster.Started("a", "b", "c");
 
     [Fact]
-    public void A_follower_sends_one_append_response_for_a_put()
+    public void A_follower_sends_exactly_one_MsgAppResp_for_a_put()
     {
         _cluster.RunFor(TimeSpan.FromSeconds(10));
         VirtualMember follower = _cluster.Machines.First(machine => machine != _cluster.Leader);
@@ -19,7 +19,7 @@ public sealed class AcknowledgementTests
     }
 
     [Fact]
-    public void A_lost_append_response_is_repeated_after_a_heartbeat()
+    public void A_follower_resends_a_lost_MsgAppResp_after_a_heartbeat()
     {
         _cluster.RunFor(TimeSpan.FromSeconds(10));
         ulong follower = _cluster.Machines.First(machine => machine != _cluster.Leader).Running.Id;

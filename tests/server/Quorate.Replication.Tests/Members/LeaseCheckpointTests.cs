@@ -37,7 +37,7 @@ public sealed class LeaseCheckpointTests
     }
 
     [Fact]
-    public void An_uncommitted_checkpoint_of_a_former_leader_does_not_shorten_a_renewed_lease()
+    public void An_uncommitted_lease_checkpoint_of_a_former_leader_does_not_shorten_a_renewed_lease()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Adjust = options => options with { LeaseCheckpoint = true });

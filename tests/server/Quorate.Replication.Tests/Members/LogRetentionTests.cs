@@ -29,7 +29,7 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
-    public void Large_entries_are_dropped_from_memory_once_all_members_have_them()
+    public void Large_Raft_log_entries_are_dropped_from_memory_once_all_members_have_them()
     {
         Start(maxEntryBytes: 512 << 20);
         Write(20, 1_000_000);

@@ -73,7 +73,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void An_initial_member_can_start_for_the_first_time_after_the_other_members_have_lost_quorum()
+    public void A_member_listed_in_the_initial_cluster_can_start_for_the_first_time_after_its_peers_have_lost_quorum()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[0].Start();
@@ -105,9 +105,9 @@ public sealed class LostDiskTests
         Assert.All(cluster.Machines, machine => Assert.True(History.Differ(first, machine.Running.History)));
     }
 
-    /// <summary>Quorate's history id distinguishes clusters that have the same cluster id.</summary>
+    /// <summary>Quorate's extra cluster identifier, the history id, distinguishes clusters with the same cluster id.</summary>
     [Fact]
-    public void A_follower_whose_history_id_file_was_deleted_gets_the_history_id_from_the_leader()
+    public void A_follower_that_has_lost_Quorates_extra_cluster_identifier_gets_it_from_the_leader()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => !machine.Running.IsLeader);
@@ -121,12 +121,12 @@ public sealed class LostDiskTests
     }
 
     /// <summary>
-    /// Quorate's history id distinguishes clusters that have the same cluster id. If the history id files are missing, the
-    /// members derive a replacement id. They first wait until all members are running, because a stopped member might still have
-    /// the original history id.
+    /// Quorate's extra cluster identifier, the history id, distinguishes clusters with the same cluster id. If the history id
+    /// files are missing, the members derive a replacement id. They first wait until all members are running, because a stopped
+    /// member might still have the original history id.
     /// </summary>
     [Fact]
-    public void Members_derive_the_history_id_from_the_cluster_id_if_none_of_them_has_a_history_id_file()
+    public void Members_derive_Quorates_extra_cluster_identifier_from_etcds_cluster_id_if_all_of_them_have_lost_it()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Crash(Simulation.Disks.CrashLoss.None));
@@ -143,9 +143,9 @@ public sealed class LostDiskTests
             machine => Assert.Equal(History.Inherited(machine.Running.ClusterId), machine.Running.History));
     }
 
-    /// <summary>Quorate's history id distinguishes clusters that have the same cluster id.</summary>
+    /// <summary>Quorate's extra cluster identifier, the history id, distinguishes clusters with the same cluster id.</summary>
     [Fact]
-    public void A_leader_whose_history_id_file_was_deleted_gets_the_history_id_from_a_follower()
+    public void A_leader_that_has_lost_Quorates_extra_cluster_identifier_gets_it_from_a_follower()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         History? kept = cluster[2].Running.History;

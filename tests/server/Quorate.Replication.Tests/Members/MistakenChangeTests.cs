@@ -7,7 +7,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class MistakenChangeTests
 {
     [Fact]
-    public void A_read_sees_a_write_that_a_member_acknowledged_during_its_own_removal()
+    public void A_linearizable_read_sees_a_write_that_another_member_acknowledged_while_being_removed()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.RunFor(TimeSpan.FromSeconds(6));
@@ -35,7 +35,7 @@ public sealed class MistakenChangeTests
     }
 
     [Fact]
-    public void A_member_ignores_a_report_of_its_own_removal_if_no_peer_confirms_the_removal()
+    public void A_member_keeps_running_if_it_is_told_that_it_was_removed_but_no_peer_confirms_the_removal()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
 

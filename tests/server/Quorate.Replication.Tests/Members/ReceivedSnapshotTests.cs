@@ -95,7 +95,8 @@ public sealed class ReceivedSnapshotTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_crashes_while_replacing_its_database_completes_the_replacement_after_a_restart(bool isLikeWindows)
+    public void A_member_finishes_installing_a_received_snapshot_after_a_crash_while_replacing_its_database_file(
+        bool isLikeWindows)
     {
         _lagging.Stop();
         _lagging.Disk = _lagging.Disk.Copy(1);

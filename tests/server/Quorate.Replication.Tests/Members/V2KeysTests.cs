@@ -18,7 +18,7 @@ public sealed class V2KeysTests
     [InlineData("""{"1":{"Children":{"key":{"Children":null}}}}""", true)]
     [InlineData("""{"2":{"Children":{"users":{"Children":{}},"enabled":{"Children":null}}}}""", false)]
     [InlineData("""{"2":{"Children":{"users":{"Children":{"root":{}}}}}}""", true)]
-    public void V2_keys_and_users_in_a_snapshot_are_detected(
+    public void V2Keys_AreIn_detects_keys_and_users_of_the_v2_store_in_a_Raft_snapshot(
         string children, bool areFound) => Assert.Equal(areFound, V2Keys.AreIn(
         new Snapshot(new SnapshotMetadata(1, 1, ConfState.Empty),
             Encoding.UTF8.GetBytes($$$"""{"Root":{"Children":{{{children}}} }}"""))));
@@ -58,7 +58,7 @@ public sealed class V2KeysTests
     }
 
     [Fact]
-    public void A_joining_member_stops_if_the_log_contains_a_v2_write()
+    public void A_joining_member_stops_if_the_Raft_log_contains_a_v2_API_write()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         Propose(cluster, "PUT", "/1/key");

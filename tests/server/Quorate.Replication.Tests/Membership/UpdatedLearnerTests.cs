@@ -49,7 +49,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     [Theory]
     [InlineData(null)]
     [InlineData("3.6.0")]
-    public void Voters_and_learners_are_read_from_the_log_at_startup_if_there_is_no_snapshot(string? storageVersion)
+    public void Voters_and_learners_are_read_from_the_Raft_log_at_startup_if_there_is_no_snapshot(string? storageVersion)
     {
         ClusterStore cluster = Fill(_backend, storageVersion, 3);
 
@@ -100,7 +100,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_replayed_member_add_that_exceeds_max_learners_applies_only_if_the_database_lists_the_learner(bool wasAdded)
+    public void WAL_replay_adds_a_learner_beyond_max_learners_only_if_the_database_lists_that_learner(bool wasAdded)
     {
         ClusterStore cluster = Fill(_backend, null, SnapshotIndex + 1);
         var second = new ClusterMember(3, ["http://c:2380"], "", [], IsLearner: true);

@@ -25,7 +25,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public async Task A_stalled_request_is_aborted_with_status_429_to_free_memory_for_a_smaller_request()
+    public async Task The_JSON_gateway_aborts_a_stalled_request_with_status_429_to_free_memory_for_a_smaller_request()
     {
         await using Stream stalled = await StallAsync(1_000_000, "");
         Assert.True(SpinWait.SpinUntil(() => _server.Context.Accounts.Budget.Used >= 1_000_000, s_timeout));
@@ -43,7 +43,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_transaction_whose_response_does_not_fit_into_the_memory_budget_reports_that_it_was_applied()
+    public async Task The_error_for_a_txn_response_that_exceeds_the_memory_budget_says_that_the_txn_was_applied()
     {
         Accounts accounts = _server.Context.Accounts;
         _server.Member.Keyspace.Changed += (_, _) => accounts.Create().Reserve(evict: null).TryAdd(Limit - accounts.Budget.Used);

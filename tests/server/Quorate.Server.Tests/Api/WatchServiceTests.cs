@@ -27,7 +27,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_replays_history_before_live_events()
+    public async Task A_watch_from_a_past_revision_receives_past_events_before_new_events()
     {
         Put("a", "1");
         Put("b", "x");
@@ -81,7 +81,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_rejected_watch_does_not_affect_other_watches_on_the_stream()
+    public async Task A_rejected_watch_create_request_does_not_affect_other_watches_on_the_same_stream()
     {
         (WatchCreateRequest Request, string Reason)[] refused =
         [
@@ -147,7 +147,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Events_continue_after_the_client_half_closes_the_stream()
+    public async Task A_watch_keeps_receiving_events_after_the_client_half_closes_the_gRPC_stream()
     {
         await CreateAsync(new WatchCreateRequest { Key = Bytes("a") });
         await ReadAsync();

@@ -18,7 +18,7 @@ public sealed class LogRotationTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void A_line_that_would_take_the_log_file_over_its_size_limit_starts_a_new_file()
+    public void The_log_file_is_rotated_before_a_line_that_would_take_it_over_its_size_limit()
     {
         Write(new LogRotation(10, 0, 0, LocalTime: false, Compress: false), "12345\n", "123\n", "again\n", "longer than a file\n",
             "end\n");
@@ -53,7 +53,7 @@ public sealed class LogRotationTests : IDisposable
     [Fact]
     [System.Runtime.Versioning.UnsupportedOSPlatform("windows")]
     [NotOnWindows]
-    public void Rotated_files_keep_the_permissions_of_the_log_file()
+    public void Rotated_log_files_keep_the_Unix_permissions_of_the_original_log_file()
     {
         const UnixFileMode Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
         string path = Path.Combine(_folder, "e.log");

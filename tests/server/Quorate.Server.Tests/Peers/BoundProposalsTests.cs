@@ -12,7 +12,7 @@ public sealed class BoundProposalsTests
     /// Quorate member's peer HTTP handler converts that type back to a normal proposal.
     /// </summary>
     [Fact]
-    public async Task A_proposal_with_Quorates_own_message_type_is_ignored_if_passed_directly_to_Raft()
+    public async Task Raft_ignores_a_forwarded_proposal_with_a_Quorate_only_message_type_unless_the_type_is_converted_back()
     {
         var cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);

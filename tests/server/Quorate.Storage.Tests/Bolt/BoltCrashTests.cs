@@ -8,7 +8,7 @@ namespace Quorate.Storage.Tests.Bolt;
 public sealed class BoltCrashTests
 {
     [Fact]
-    public void After_a_crash_the_database_has_the_last_completed_commit_or_the_one_in_progress()
+    public void The_database_contains_the_last_completed_commit_or_the_interrupted_commit_after_a_crash()
     {
         for (int seed = 1; seed <= 60; seed++)
         {

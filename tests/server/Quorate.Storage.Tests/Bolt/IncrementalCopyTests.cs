@@ -63,7 +63,7 @@ public sealed class IncrementalCopyTests
     [InlineData("ffffffffffffffff00000001ff", typeof(FormatException))]
     [InlineData("7fffffffffffffff00000001ff", typeof(FormatException))]
     [InlineData("0000000000000000ffffffffff", typeof(FormatException))]
-    public async Task Malformed_records_of_an_incremental_database_copy_are_rejected(string records, Type error)
+    public async Task The_receiver_of_an_incremental_database_copy_rejects_malformed_data(string records, Type error)
     {
         using var directory = new TemporaryDirectory();
         using IFile target = LocalFileSystem.Instance.Open(directory["target"], OpenMode.CreateNew);

@@ -18,7 +18,7 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task Kubernetes_survives_a_member_crash_a_member_replacement_and_a_restore()
+    public async Task Kubernetes_survives_an_etcd_member_crash_a_member_replacement_and_a_restore_of_etcd()
     {
         int pods = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_PODS"), CultureInfo.InvariantCulture, out int given)
             ? given : DefaultPods;
