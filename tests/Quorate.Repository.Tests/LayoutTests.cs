@@ -8,10 +8,12 @@ public sealed class LayoutTests
     private static readonly string s_longText = new('x', StyleRules.MaxLineLength);
 
     [Fact]
-    public void Source_files_do_not_exceed_the_maximum_number_of_lines() => AssertNone(Checkout.Sources.SelectMany(StyleRules.FindLongFile));
+    public void Source_files_do_not_exceed_the_maximum_number_of_lines() =>
+        AssertNone(Checkout.Sources.SelectMany(StyleRules.FindLongFile));
 
     [Fact]
-    public void Lines_are_short() => AssertNone(Checkout.AllSources.SelectMany(StyleRules.FindLongLines));
+    public void Source_lines_do_not_exceed_the_maximum_length() =>
+        AssertNone(Checkout.AllSources.SelectMany(StyleRules.FindLongLines));
 
     [Fact]
     public void Conditional_expressions_are_not_nested() =>

@@ -54,7 +54,7 @@ public sealed class DiscoveryTests
     }
 
     [Fact]
-    public void Short_names_are_expanded_by_the_search_list_and_ndots_of_resolv_conf()
+    public void DNS_lookups_expand_short_domain_names_according_to_the_search_and_ndots_settings_of_resolv_conf()
     {
         var names = new NameServers(["# a comment", "nameserver 127.0.0.7", "search corp.example example.org.",
             "options ndots:4 timeout:3 attempts:1 rotate"]);

@@ -20,7 +20,7 @@ public sealed class NamespaceTests : MemberTests
     }
 
     [Fact]
-    public async Task A_namespace_applies_to_conditions_operations_and_nested_transactions()
+    public async Task A_namespace_applies_its_prefix_to_all_keys_in_a_transaction_including_nested_transactions()
     {
         EtcdClient inner = Etcd.InNamespace("app/");
         TransactionResult result = await inner.CommitAsync(new EtcdTransaction()
@@ -36,7 +36,7 @@ public sealed class NamespaceTests : MemberTests
     }
 
     [Fact]
-    public async Task A_namespace_applies_to_watches_and_locks_and_to_the_keys_of_a_lease()
+    public async Task A_namespace_applies_its_prefix_to_the_keys_of_watches_and_locks_and_leases()
     {
         EtcdClient inner = Etcd.InNamespace("app/");
         long revision = await Etcd.PutAsync("other", "0");

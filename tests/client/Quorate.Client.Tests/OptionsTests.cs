@@ -7,7 +7,7 @@ namespace Quorate.Client.Tests;
 public sealed class OptionsTests
 {
     [Fact]
-    public async Task Endpoints_from_configuration_replace_the_default_endpoint()
+    public async Task Endpoints_bound_from_IConfiguration_replace_the_default_endpoint()
     {
         IConfigurationRoot configuration = new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
         {
@@ -100,8 +100,9 @@ public sealed class OptionsTests
             new EtcdClientOptions { Endpoints = ["http://one@a:1"], User = "two" }));
     }
 
+    /// <summary>Also checks the format of ToString.</summary>
     [Fact]
-    public void EtcdPair_compares_by_content_and_has_a_readable_ToString()
+    public void Two_EtcdPairs_are_equal_if_they_have_the_same_content()
     {
         EtcdPair one = new("k"u8.ToArray(), "v"u8.ToArray(), 2, 3, 2, 0),
             same = one with { Key = "k"u8.ToArray(), Value = "v"u8.ToArray() };

@@ -11,7 +11,7 @@ public sealed class OutageTests
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(60);
 
     [Fact]
-    public async Task Service_registrations_and_elections_recover_after_their_leases_expire()
+    public async Task A_client_restores_its_service_registration_and_its_election_campaign_after_their_leases_expire()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);
@@ -46,7 +46,7 @@ public sealed class OutageTests
     }
 
     [Fact]
-    public async Task RunAsLeader_resigns_when_its_function_returns_or_throws()
+    public async Task RunAsLeader_gives_up_leadership_when_its_callback_returns_or_throws()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using EtcdClient client = member.Connect();
@@ -58,7 +58,7 @@ public sealed class OutageTests
     }
 
     [Fact]
-    public async Task Disposing_a_session_retries_the_revocation_until_the_cluster_has_a_leader()
+    public async Task Disposing_a_session_retries_revoking_its_lease_until_the_cluster_has_a_leader()
     {
         var leases = new Leaderless(refusals: 4);
         await using FakeServer server = await FakeServer.StartAsync(leases);
@@ -71,7 +71,7 @@ public sealed class OutageTests
     }
 
     [Fact]
-    public async Task An_outage_is_logged_once_when_it_begins_and_once_when_it_ends()
+    public async Task The_client_logs_only_the_start_and_the_end_of_a_cluster_outage()
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);

@@ -12,7 +12,7 @@ public sealed class ConfigurationTests
 {
     /// <summary>Also checks that deleting a key reloads the configuration.</summary>
     [Fact]
-    public async Task Keys_under_the_prefix_become_configuration_settings()
+    public async Task Etcd_keys_under_the_prefix_passed_to_AddEtcd_become_IConfiguration_settings()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         await etcd.Client.PutAsync("app/Greeting", "hello");
@@ -122,7 +122,7 @@ public sealed class ConfigurationTests
     [InlineData("Endpoints=http://a:1;Endpoints:0=http://b:2", "both as one value and as a list")]
     [InlineData("Endpoints=", "is empty")]
     [InlineData("ConnectionString=", "is empty")]
-    public void A_client_setting_with_an_unknown_name_an_empty_value_or_the_wrong_nesting_is_rejected(
+    public void An_etcd_client_setting_in_IConfiguration_is_rejected_if_it_is_unknown_or_empty_or_wrongly_nested(
         string section, string message) =>
         Assert.Contains(message, Assert.Throws<InvalidOperationException>(() => OptionsOf(section)).Message);
 
@@ -138,7 +138,7 @@ public sealed class ConfigurationTests
         new ConfigurationBuilder().AddCommandLine(["ConnectionStrings:etcd="]).Build().GetEtcdClientOptions());
 
     [Fact]
-    public void Keepalive_and_size_options_can_come_from_a_configuration_section_or_a_connection_string()
+    public void Keepalive_and_message_size_options_can_be_set_in_IConfiguration_or_in_a_connection_string()
     {
         var expected = new EtcdClientOptions
         {

@@ -13,7 +13,7 @@ public sealed class PackageTests
     [InlineData("Quorate.Extensions.ServiceDiscovery",
         typeof(Microsoft.Extensions.DependencyInjection.EtcdServiceDiscoveryExtensions))]
     [InlineData("Quorate.Testing", typeof(EtcdTestCluster))]
-    public void The_public_API_matches_the_checked_in_file(string project, Type type) =>
+    public void The_public_API_of_each_package_matches_its_checked_in_API_listing(string project, Type type) =>
         PublicApi.IsUnchanged(project, type);
 
     /// <summary>This test project references all packages, so its dependency list includes all of their dependencies.</summary>

@@ -161,7 +161,7 @@ public sealed class GoldenBytesTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void A_message_has_the_same_wire_encoding_as_in_etcd(string name, string bytes)
+    public void Each_protobuf_message_has_the_same_wire_encoding_as_in_etcd(string name, string bytes)
     {
         IMessage message = s_cases[name].Message;
         Assert.Equal(bytes, Convert.ToHexStringLower(message.ToByteArray()));

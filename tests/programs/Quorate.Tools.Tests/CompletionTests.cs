@@ -18,7 +18,7 @@ public sealed class CompletionTests
     [InlineData("get ", "")]
     [InlineData("completion ", "bash fish powershell zsh")]
     [NotOnWindows]
-    public async Task Bash_completes_commands_and_flags(string typed, string expected)
+    public async Task The_bash_completion_script_completes_etcdctl_commands_and_flags(string typed, string expected)
     {
         string script = CompletionScript.For(CtlProgram.Table, ["bash"]);
         string words = string.Join(' ', typed.Split(' ').Select(word => $"'{word}'"));

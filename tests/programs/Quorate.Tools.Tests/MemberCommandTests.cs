@@ -28,6 +28,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
+    /// <summary>An argument that is both the name of one member and the ID of another is treated as the ID.</summary>
     [Theory]
     [InlineData("member remove m1", "a1 removed")]
     [InlineData("member remove db1", "b2 removed")]
@@ -36,7 +37,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
     [InlineData("member update db1 --peer-urls=http://a:1", "b2 updated")]
     [InlineData("member promote twin", "e5 promoted")]
     [InlineData("move-leader db1", "from a1 to b2")]
-    public async Task A_member_can_be_given_by_name_unless_the_name_is_also_the_id_of_a_member(string line, string printed)
+    public async Task Etcdctl_accepts_a_member_name_in_place_of_a_member_ID(string line, string printed)
     {
         AddNamed();
 
@@ -48,7 +49,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
     [InlineData("member update twin --peer-urls=http://a:1")]
     [InlineData("member replace twin --wait=60s")]
     [InlineData("move-leader twin")]
-    public async Task A_name_that_two_members_share_is_rejected_with_an_error_that_lists_both_ids(string line)
+    public async Task Etcdctl_rejects_an_ambiguous_member_name_with_an_error_that_lists_the_matching_member_IDs(string line)
     {
         AddNamed();
 
@@ -86,7 +87,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
         Assert.Equal((0, output, ""), await RunAsync($"member status -w {format}"));
 
     [Fact]
-    public async Task Member_status_has_different_exit_codes_for_a_faulty_member_and_a_lost_quorum()
+    public async Task Etcdctl_member_status_has_different_exit_codes_for_a_member_with_an_alarm_and_for_a_lost_quorum()
     {
         _status.Errors.Add("memberID:161 alarm:NOSPACE ");
         (int code, string output, _) = await RunAsync("member status -w table");
@@ -134,9 +135,10 @@ public sealed class MemberCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Replacing_a_member_with_itself_reports_that_nothing_was_changed() => Assert.Equal(
-        (0, "Nothing was changed: m1 (a1) is a voter at http://a1:2380\n", ""),
-        await RunAsync("member replace m1 --peer-urls=http://a1:2380"));
+    public async Task Etcdctl_member_replace_reports_no_change_if_the_member_is_already_a_voter_at_the_given_peer_URL() =>
+        Assert.Equal(
+            (0, "Nothing was changed: m1 (a1) is a voter at http://a1:2380\n", ""),
+            await RunAsync("member replace m1 --peer-urls=http://a1:2380"));
 
     private void AddNamed()
     {

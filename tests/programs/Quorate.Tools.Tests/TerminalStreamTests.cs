@@ -19,7 +19,7 @@ public sealed class TerminalStreamTests
     [InlineData("\u001b[2J\u001b]0;title\u0007", "\\x1b[2J\\x1b]0;title\\x07")]
     [InlineData("safe\rfake", "safe\\x0dfake")]
     [InlineData("a\u0000b\u007fc\u009b31m", "a\\x00b\\x7fc\\x9b31m")]
-    public void Control_characters_other_than_newline_and_tab_are_escaped(string written, string shown)
+    public void Control_characters_other_than_newline_and_tab_are_escaped_in_terminal_output(string written, string shown)
     {
         var terminal = new MemoryStream();
         new TerminalStream(terminal).Write(Encoding.UTF8.GetBytes(written));

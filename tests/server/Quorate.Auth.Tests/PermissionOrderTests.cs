@@ -23,7 +23,7 @@ public sealed class PermissionOrderTests
     [InlineData("badbdcbadccacacccdcccbadcccdcccccdcbdccbbbcdcadbdccab",
         "D7B1Mjp30LZdef6lqUPASOWQKTbEIGFCcJ5Vgi9YnoH24XRh8akNm")]
     [InlineData("aaaaaaaaaaaaaaaa", "0123456789ABCDEF")]
-    public void Permissions_with_the_same_key_are_listed_in_the_same_order_as_in_etcd(string keys, string order)
+    public void A_role_lists_permissions_that_have_the_same_start_key_in_the_same_order_as_etcd_does(string keys, string order)
     {
         AuthStore store = TestStore.Create();
         store.RoleAdd(new AuthRoleAddRequest { Name = "r" });

@@ -36,7 +36,7 @@ public sealed class ThreadBatchTests
     }
 
     [Fact]
-    public void An_exception_ends_the_batch_and_discards_the_remaining_actions()
+    public void ThreadBatch_discards_the_remaining_queued_actions_if_one_action_throws()
     {
         ThreadBatch.Begin();
         ThreadBatch.Do(() => throw new InvalidOperationException());

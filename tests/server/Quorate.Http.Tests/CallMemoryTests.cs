@@ -40,7 +40,7 @@ public sealed class CallMemoryTests : CallTestBase
 
     /// <summary>Covers a new request from the caller that uses the most memory, and then one from another caller.</summary>
     [Fact]
-    public async Task A_full_memory_budget_makes_the_server_drop_a_request_of_the_caller_that_uses_the_most_memory()
+    public async Task The_server_drops_a_request_of_the_client_that_uses_the_most_memory_when_the_memory_budget_is_full()
     {
         await BeginAsync();
         for (uint stream = 1; stream <= 5; stream += 2)
@@ -58,7 +58,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task The_last_frame_of_a_request_that_was_dropped_for_lack_of_memory_does_not_start_a_call()
+    public async Task The_server_does_not_execute_a_request_whose_earlier_frames_it_dropped_for_lack_of_memory()
     {
         Accounts = new Accounts(20_000);
         var method = new SlowToRefuse();
@@ -95,7 +95,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task The_server_closes_a_connection_with_idle_streams_when_another_caller_needs_their_memory()
+    public async Task The_server_closes_a_connection_with_idle_streams_when_another_client_needs_their_memory()
     {
         var time = new FakeTimeProvider();
         Accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(Limit, time));
@@ -137,7 +137,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_response_is_refused_if_unsent_responses_leave_no_room_for_it_in_the_memory_budget()
+    public async Task A_call_is_refused_if_unsent_responses_leave_no_room_for_its_response_in_the_memory_budget()
     {
         await BeginAsync(window: 10);
         await CallAsync(1, Get, new RangeRequest { Limit = 1_500_000 });
@@ -226,7 +226,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task A_caller_can_still_make_a_unary_call_after_its_streaming_calls_are_refused_for_lack_of_memory()
+    public async Task A_client_can_still_make_a_unary_call_after_its_streaming_calls_are_refused_for_lack_of_memory()
     {
         await BeginAsync();
         for (uint stream = 1; stream < 400; stream += 2)
@@ -241,7 +241,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task If_the_response_to_a_write_is_dropped_for_lack_of_memory_the_error_says_that_the_write_was_applied()
+    public async Task The_server_reports_that_a_write_was_applied_if_it_drops_the_writes_response_for_lack_of_memory()
     {
         const string Applied = $"grpc-status=8 grpc-message={MemoryBudget.LostResponseText}";
         await BeginAsync(window: 0);
@@ -255,7 +255,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Fact]
-    public async Task If_writing_a_response_body_fails_the_incomplete_frame_is_not_sent()
+    public async Task The_server_resets_the_stream_instead_of_sending_a_partial_frame_if_writing_a_response_body_fails()
     {
         await BeginAsync(only: new FailsInSecondFrame());
         await CallAsync(1, Get, new RangeRequest());

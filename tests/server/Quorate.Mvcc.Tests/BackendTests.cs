@@ -28,7 +28,7 @@ public class BackendTests
     [Theory]
     [InlineData(0)]
     [InlineData(40_000)]
-    public void An_empty_or_oversized_database_key_is_rejected_before_the_commit(int length)
+    public void Backend_Put_immediately_rejects_an_empty_or_oversized_key(int length)
     {
         using Backend backend = Backend.Open(new SimulatedDisk(1).Mount(), "/db");
         Assert.Equal(StatusCode.InvalidArgument, Assert.Throws<EtcdException>(() =>

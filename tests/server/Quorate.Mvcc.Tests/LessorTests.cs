@@ -40,7 +40,7 @@ public sealed class LessorTests
     }
 
     [Fact]
-    public void Reloading_the_lessor_preserves_uncommitted_lease_grants_and_revocations()
+    public void Reloading_leases_from_the_backend_keeps_grants_and_revocations_that_are_not_yet_on_disk()
     {
         using Backend backend = Open();
         Lessor lessor = LessorWith(backend, 3);

@@ -34,7 +34,7 @@ public sealed class ReplacedStoreTests : IDisposable
     }
 
     [Fact]
-    public void Readers_see_the_old_data_until_a_received_snapshot_is_fully_installed()
+    public void Reads_return_the_old_data_until_a_snapshot_from_the_leader_is_fully_installed()
     {
         KeyHash before = _follower.Keyspace.HashKv(0);
         _leader.Put("k50", "after");

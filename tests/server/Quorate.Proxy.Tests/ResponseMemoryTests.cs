@@ -48,7 +48,7 @@ public sealed class ResponseMemoryTests
     }
 
     [Fact]
-    public async Task A_response_larger_than_the_whole_memory_budget_is_refused_before_its_body_is_read()
+    public async Task The_proxy_refuses_a_response_larger_than_its_whole_memory_budget_before_reading_the_body()
     {
         using var memory = new ResponseMemory(_accounts.Create(), Cancellation);
         RpcException error = await Assert.ThrowsAsync<RpcException>(() => ReadPrefixAsync(memory, Budget));
@@ -56,7 +56,7 @@ public sealed class ResponseMemoryTests
     }
 
     [Fact]
-    public async Task The_call_with_the_largest_response_is_cancelled_when_the_memory_budget_runs_low()
+    public async Task The_proxy_cancels_the_call_with_the_largest_response_when_its_memory_budget_runs_low()
     {
         using ResponseMemory large = new(_accounts.Create(), Cancellation), small = new(_accounts.Create(), Cancellation);
         await ReadPrefixAsync(large, 20 << 20);

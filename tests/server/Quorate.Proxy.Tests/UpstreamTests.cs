@@ -8,7 +8,7 @@ namespace Quorate.Proxy.Tests;
 public sealed class UpstreamTests
 {
     [Fact]
-    public async Task The_proxy_forwards_an_error_with_its_gRPC_status_and_its_troubleshooting_advice()
+    public async Task The_proxy_forwards_the_gRPC_status_and_the_troubleshooting_trailer_of_a_members_error_response()
     {
         // The test's callback throws before anything is sent, so the client never connects to this endpoint.
         await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = ["unix:unused.socket"] });

@@ -33,7 +33,7 @@ public sealed class ElectionTimeoutTests
     }
 
     [Fact]
-    public void Five_nodes_seldom_campaign_at_the_same_tick()
+    public void Fewer_than_30_percent_of_elections_among_five_nodes_start_with_simultaneous_candidates()
     {
         var random = new Random(3);
         int conflicts = Enumerable.Range(0, 1000).Count(_ =>
@@ -44,9 +44,9 @@ public sealed class ElectionTimeoutTests
         Assert.True(conflicts < 300, $"{conflicts} of 1000 elections begin with two candidates");
     }
 
-    /// <summary>Another candidate is better if it has a newer log, or an equal log and a higher node id.</summary>
+    /// <summary>The rival's node id matters only if the two logs are equal.</summary>
     [Fact]
-    public void A_candidate_with_a_slow_disk_delays_its_next_campaign_if_a_better_candidate_exists()
+    public void A_candidate_with_a_slow_disk_delays_its_next_campaign_if_a_rival_has_a_newer_log_or_a_higher_id()
     {
         int timeout = TicksToNextCampaign(syncTicks: 0, rivalIndex: 0);
 
@@ -57,7 +57,7 @@ public sealed class ElectionTimeoutTests
     }
 
     [Fact]
-    public void Repeated_vote_requests_from_a_rival_delay_a_candidates_next_campaign_no_more_than_one_request_does() =>
+    public void Repeated_vote_requests_from_a_rival_candidate_delay_a_nodes_next_campaign_only_once() =>
         Assert.Equal(TicksToNextCampaign(syncTicks: 6, rivalIndex: 1),
             TicksToNextCampaign(syncTicks: 6, rivalIndex: 1, requests: 4));
 

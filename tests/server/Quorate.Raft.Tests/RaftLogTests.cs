@@ -14,7 +14,8 @@ public sealed class RaftLogTests
     [InlineData("1,2,3", 2, 3, false)]
     [InlineData("1,2,3", 3, 3, true)]
     [InlineData("1,2,3", 4, 3, true)]
-    public void Logs_are_compared_by_last_term_and_then_by_last_index(string terms, ulong index, ulong term, bool expected) =>
+    public void IsUpToDate_compares_Raft_logs_by_last_term_and_then_by_last_index(
+        string terms, ulong index, ulong term, bool expected) =>
         Assert.Equal(expected, Log(terms).IsUpToDate(index, term));
 
     [Theory]
@@ -33,7 +34,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_conflict_with_a_committed_entry_is_fatal()
+    public void Appending_an_entry_that_conflicts_with_a_committed_entry_throws_RaftFatalException()
     {
         RaftLog log = Log("1,2,3");
         log.CommitTo(1);
@@ -70,7 +71,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_slice_of_the_log_respects_its_size_limit_but_has_at_least_one_entry()
+    public void Slice_returns_as_many_entries_as_fit_its_byte_limit_but_at_least_one()
     {
         RaftLog log = Log(string.Join(',', Enumerable.Repeat(1, 100)));
         ulong size = (ulong)RaftWire.SizeOf(log[50]);
@@ -137,7 +138,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_log_with_a_gap_or_with_decreasing_terms_is_rejected()
+    public void The_RaftLog_constructor_rejects_entries_with_an_index_gap_or_with_decreasing_terms()
     {
         Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, Entries("1@1 3@1")));
         Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, Entries("1@2 2@1")));

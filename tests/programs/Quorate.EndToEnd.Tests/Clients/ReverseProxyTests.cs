@@ -18,7 +18,7 @@ public sealed class ReverseProxyTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public async Task Clients_work_through_nginx()
+    public async Task Etcd_clients_can_call_the_cluster_through_nginx()
     {
         Needs.Require(File.Exists("/usr/sbin/nginx"), "Debian's nginx is not installed");
         await TryAsync((address, members) => RunningProgram.Start("/usr/sbin/nginx", ["-p", _folder, "-e", "stderr", "-c",
@@ -50,7 +50,7 @@ public sealed class ReverseProxyTests : IDisposable
     }
 
     [Fact]
-    public async Task Clients_work_through_haproxy()
+    public async Task Etcd_clients_can_call_the_cluster_through_haproxy()
     {
         Needs.Require(File.Exists("/usr/sbin/haproxy"), "Debian's haproxy is not installed");
         string Servers(string[] members, string protocol) => string.Concat(members.Select((member, index) =>

@@ -40,7 +40,7 @@ public sealed class ObjectStorageTests : IDisposable
 
     /// <summary>Also checks that the resulting backup can be verified and restored.</summary>
     [Fact]
-    public async Task An_encrypted_backup_to_S3_resumes_after_its_process_is_killed()
+    public async Task An_encrypted_backup_to_S3_resumes_when_etcdutl_backup_run_is_killed_and_restarted()
     {
         await using S3Server server = await S3Server.StartAsync("rclone", $"{_folder}/s3");
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);

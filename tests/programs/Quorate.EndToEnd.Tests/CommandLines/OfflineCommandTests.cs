@@ -39,7 +39,7 @@ public sealed class OfflineCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task Etcdctl_replaces_its_process_with_the_etcdutl_in_the_same_folder()
+    public async Task An_offline_etcdctl_command_execs_the_etcdutl_binary_that_is_in_the_same_folder_as_etcdctl()
     {
         string etcdctl = CopyOfEtcdctl();
         await File.WriteAllTextAsync($"{_folder}/etcdutl", "#!/bin/sh\nprintf '%s|' $$ \"$@\"\necho failed >&2\nexit 7\n");

@@ -15,7 +15,7 @@ public sealed class UndoTests : IDisposable
     [InlineData("", "the members know no times of revisions before")]
     [InlineData("3.4", "no member tells the times", Traits = [Needs.Key, Needs.Interop])]
     [InlineData("3.5", "no member tells the times", Traits = [Needs.Key, Needs.Interop])]
-    public async Task A_user_with_access_to_only_one_prefix_can_undo_a_deletion_under_that_prefix(
+    public async Task A_user_with_access_to_only_one_key_prefix_can_revert_a_deletion_there_with_etcdutl_undo(
         string version, string aboutTimes)
     {
         using var authority = new TestAuthority(_folder);

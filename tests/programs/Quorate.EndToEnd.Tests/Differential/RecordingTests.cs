@@ -19,7 +19,7 @@ public sealed class RecordingTests(ITestOutputHelper output)
     private const string Flag = "--unsafe-no-fsync";
 
     [Fact]
-    public async Task Responses_match_those_recorded_from_Go_etcd()
+    public async Task Quorate_responses_match_the_recordings_of_Go_etcd()
     {
         string? asked = Environment.GetEnvironmentVariable("QUORATE_REPLAY");
         string[] files = string.IsNullOrEmpty(asked)
@@ -31,7 +31,7 @@ public sealed class RecordingTests(ITestOutputHelper output)
 
     [Fact]
     [Interop]
-    public async Task Calls_to_Go_etcd_are_recorded_in_a_parsable_file()
+    public async Task Recording_calls_to_Go_etcd_produces_a_parsable_file()
     {
         const int Few = 100;
         string? asked = Environment.GetEnvironmentVariable("QUORATE_RECORD");

@@ -23,7 +23,7 @@ public sealed partial class DataDirectories
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
-    public async Task A_data_directory_keeps_all_data_when_Go_etcd_and_Quorate_alternate_on_it(string version)
+    public async Task A_data_directory_keeps_all_data_when_Go_etcd_and_Quorate_take_turns_using_it(string version)
     {
         string go = Programs.Go(version, "etcd");
         await using var member = new ClusterMember("m1", Host.Loopback(), go);

@@ -29,7 +29,7 @@ public sealed class S3StoreTests : S3Fixture
         Assert.Contains("s3://BUCKET/PREFIX", Assert.Throws<BackupException>(() => Open(location)).Message);
 
     [Fact]
-    public void Files_are_not_overwritten_even_if_the_S3_service_ignores_the_condition_of_a_conditional_write()
+    public void S3Store_does_not_overwrite_a_file_even_if_the_S3_service_ignores_the_IfNoneMatch_header()
     {
         Service.IgnoresConditions = true;
         using S3Store store = Open();
@@ -37,7 +37,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void Files_can_be_written_to_a_service_that_rejects_conditional_writes()
+    public void S3Store_can_write_files_even_if_the_S3_service_rejects_conditional_writes()
     {
         Service.Fault = (request, answer) =>
             request.Headers.IfNoneMatch.Count > 0 ? FakeS3.Error(501, "NotImplemented") : answer();
@@ -48,7 +48,7 @@ public sealed class S3StoreTests : S3Fixture
     [Theory]
     [InlineData(1)]
     [InlineData(2 * PartLength)]
-    public void A_file_that_another_writer_creates_just_before_an_upload_completes_is_not_overwritten(int length)
+    public void S3Store_does_not_overwrite_a_file_that_another_writer_creates_during_the_upload(int length)
     {
         using S3Store store = OpenClaimed();
         Service.Fault = (request, answer) =>
@@ -105,7 +105,7 @@ public sealed class S3StoreTests : S3Fixture
 
     /// <summary>The first upload fails after about a minute of retries, because the S3 service is unreachable.</summary>
     [Fact]
-    public void The_next_upload_deletes_the_parts_that_a_failed_upload_left_in_S3()
+    public void S3Store_deletes_the_leftover_parts_of_a_failed_multipart_upload_during_the_next_upload()
     {
         using S3Store store = OpenClaimed();
         DateTimeOffset start = Time.GetUtcNow();
@@ -126,7 +126,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void Opening_a_backup_for_writing_aborts_abandoned_multipart_uploads_only_if_they_belong_to_that_backup()
+    public void Opening_a_backup_for_writing_aborts_only_the_abandoned_multipart_uploads_of_that_backup()
     {
         foreach (string key in (string[])["p/history-1/a", "p/other", "p2/history-1/a", "p/inner/history-1/a"])
         {
@@ -192,7 +192,7 @@ public sealed class S3StoreTests : S3Fixture
     }
 
     [Fact]
-    public void An_endpoint_that_returns_a_web_page_instead_of_S3_responses_gets_a_clear_error()
+    public void S3Store_reports_a_clear_error_if_the_S3_endpoint_returns_a_web_page()
     {
         using S3Store store = Open();
         Service.Fault = (_, _) => new HttpResponseMessage

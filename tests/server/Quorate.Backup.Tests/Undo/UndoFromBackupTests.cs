@@ -18,7 +18,7 @@ public sealed class UndoFromBackupTests : IDisposable
 
     /// <summary>Also checks that the undo keeps the values that were written after the deletion.</summary>
     [Fact]
-    public async Task Undo_uses_the_backup_to_revert_a_deletion_that_the_cluster_has_compacted()
+    public async Task Etcdutl_undo_can_revert_a_deletion_from_a_backup_after_the_cluster_has_compacted_the_old_values()
     {
         await using var member = await BackedUpMember.StartAsync();
         await BackUpMistakeAsync(member);
@@ -39,7 +39,7 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     [Fact]
-    public async Task Undo_from_a_backup_succeeds_even_if_the_cluster_compacts_during_the_command()
+    public async Task Etcdutl_undo_from_a_backup_succeeds_even_if_the_cluster_compacts_during_the_command()
     {
         await using var member = await BackedUpMember.StartAsync();
         string good = Moments.Text(await BackUpMistakeAsync(member));
@@ -59,7 +59,7 @@ public sealed class UndoFromBackupTests : IDisposable
 
     /// <summary>Also checks that "etcdutl undo --other-cluster" does not restore keys that were attached to a lease.</summary>
     [Fact]
-    public async Task Undo_accepts_a_backup_of_another_cluster_only_with_the_other_cluster_flag()
+    public async Task Etcdutl_undo_accepts_a_backup_of_another_cluster_only_with_the_other_cluster_flag()
     {
         await using var member = await BackedUpMember.StartAsync();
         await BackUpMistakeAsync(member);
@@ -75,7 +75,7 @@ public sealed class UndoFromBackupTests : IDisposable
     [InlineData("/x=1", false, "it has revision 5, and this cluster is only at 2")]
     [InlineData("/x=1 /x=2 /x=3 /x=4 /x=5", false, "the key \"/q\" at revision 5 is not the same in both")]
     [InlineData("/p/x=1 /x=2 /x=3 /x=4 /x=5", true, "the key \"/p/x\" at revision 4 is not the same in both")]
-    public async Task Undo_rejects_a_backup_that_has_the_same_cluster_ID_but_a_different_key_history(
+    public async Task Etcdutl_undo_rejects_a_backup_with_the_right_cluster_ID_if_its_revisions_do_not_match_the_cluster(
         string puts, bool compacts, string expected)
     {
         await using var member = await BackedUpMember.StartAsync();

@@ -110,7 +110,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public void Cluster_init_fails_if_members_have_different_join_URLs()
+    public void Cluster_init_fails_if_members_were_started_with_different_URLs_in_the_join_flag()
     {
         _ = _joining.Start(_cluster[0], new JoinSettings([_cluster[0].ClientUrl, _cluster[2].ClientUrl]));
         _ = _joining.Start(_cluster[2], new JoinSettings([_cluster[1].ClientUrl, _cluster[2].ClientUrl]));

@@ -9,7 +9,7 @@ public sealed class LeftoverClusterTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void At_most_one_single_member_cluster_keeps_running_if_several_try_to_join_each_other_at_once(bool haveSameIds)
+    public void At_most_one_of_several_single_member_clusters_keeps_running_if_they_all_try_to_join_each_other(bool haveSameIds)
     {
         var cluster = new VirtualCluster("a", "b", "c");
         foreach (VirtualMember machine in cluster.Machines)

@@ -37,7 +37,7 @@ public sealed class LogWindowTests
     }
 
     [Fact]
-    public void Write_latency_drops_again_under_load_when_a_slow_disk_becomes_fast()
+    public void Write_latency_under_load_becomes_low_again_after_a_slow_disk_becomes_fast()
     {
         LogWindow[] windows = Windows(3, idleLatency: 1);
         Flood(windows, fixedTime: 50, rounds: 300);
@@ -57,7 +57,7 @@ public sealed class LogWindowTests
     }
 
     [Fact]
-    public void The_limit_on_pending_proposals_recovers_quickly_after_each_disk_stall()
+    public void Write_throughput_recovers_quickly_after_each_disk_stall()
     {
         LogWindow[] windows = Windows(1, idleLatency: 10);
         Flood(windows, fixedTime: 10, rounds: 20);
@@ -69,7 +69,7 @@ public sealed class LogWindowTests
     }
 
     [Fact]
-    public void A_few_slow_writes_in_a_row_are_not_mistaken_for_a_slow_disk()
+    public void A_few_slow_writes_in_a_row_do_not_raise_the_limit_on_pending_proposals()
     {
         // Write latencies in milliseconds, as they occur with large values on an overloaded processor.
         int[] latencies = [12, 21, 34, 27, 44, 23];

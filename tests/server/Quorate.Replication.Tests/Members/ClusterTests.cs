@@ -71,7 +71,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void A_member_that_missed_compacted_entries_receives_a_snapshot()
+    public void A_follower_receives_a_snapshot_if_the_leader_has_compacted_the_log_entries_that_it_missed()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster.Machines.ForEach(machine => machine.Adjust = options =>
@@ -133,7 +133,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void Leadership_is_transferred_on_request_and_when_the_leader_stops()
+    public void A_leader_transfers_leadership_when_it_receives_MoveLeader_or_shuts_down()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember first = cluster.Leader, second = cluster.Machines.First(machine => machine != first);
@@ -180,7 +180,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void All_members_publish_their_attributes_as_v2_requests_if_one_member_emulates_etcd_3_4()
+    public void All_members_publish_their_name_and_client_URLs_as_v2_requests_if_one_member_emulates_etcd_3_4()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[1].CompatVersion = new Version(3, 4);

@@ -7,7 +7,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class ForcedRecoveryTests
 {
     [Fact]
-    public void Force_new_cluster_on_the_only_member_keeps_the_last_write_before_its_crash()
+    public void Force_new_cluster_keeps_the_last_write_that_a_single_member_cluster_accepted_before_crashing()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster.Put(cluster[0], "key", "last");

@@ -74,7 +74,7 @@ public sealed class ForeignEntriesTests
     }
 
     [Fact]
-    public void A_malformed_entry_does_not_stop_the_member()
+    public void A_member_keeps_running_after_it_applies_a_Raft_entry_with_malformed_protobuf()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
 
@@ -85,7 +85,7 @@ public sealed class ForeignEntriesTests
     }
 
     [Fact]
-    public void A_leader_sends_a_new_member_a_snapshot_instead_of_log_entries_from_before_the_leaders_restart()
+    public void A_restarted_leader_sends_a_new_member_a_snapshot_instead_of_Raft_entries_from_before_the_restart()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         cluster.Put(cluster[0], "key", "value");

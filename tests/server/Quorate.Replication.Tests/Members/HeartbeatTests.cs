@@ -23,7 +23,7 @@ public sealed class HeartbeatTests
     }
 
     [Fact]
-    public void Late_heartbeats_are_counted_and_logged()
+    public void A_leader_reports_its_late_heartbeats_in_a_metric_and_in_a_logged_warning()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(TimeSpan.FromSeconds(1));

@@ -8,7 +8,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class RefusalTests
 {
     [Fact]
-    public void An_entry_with_an_unknown_request_type_stops_the_member_at_every_start()
+    public void A_Raft_entry_with_an_unknown_request_type_stops_the_member_even_after_a_restart()
     {
         VirtualCluster cluster = VirtualCluster.Started("a");
         ulong id = cluster[0].Running.NextRequestId();

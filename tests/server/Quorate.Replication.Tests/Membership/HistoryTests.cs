@@ -8,6 +8,7 @@ namespace Quorate.Replication.Tests.Membership;
 /// </summary>
 public sealed class HistoryTests
 {
+    /// <summary>A History is the id of a cluster's origin. A null History, or a zero field in one, means "unknown".</summary>
     [Theory]
     [InlineData("founded-0-a", "founded-0-a", false)]
     [InlineData("founded-0-a", "founded-0-0", false)]
@@ -20,7 +21,7 @@ public sealed class HistoryTests
     [InlineData("restored-0-0", "inherited-0-a", true)]
     [InlineData("recovered-a-b", "founded-0-a", true)]
     [InlineData("recovered-a-b", null, false)]
-    public void History_Differ_treats_null_and_zero_fields_as_wildcards(string one, string? other, bool differ)
+    public void Unknown_parts_of_two_cluster_origin_ids_do_not_count_as_a_difference(string one, string? other, bool differ)
     {
         Assert.Equal(one, History.Parse(one)!.ToString());
         Assert.Equal(differ, History.Differ(History.Parse(one), History.Parse(other)));
@@ -33,10 +34,10 @@ public sealed class HistoryTests
     [InlineData("0-0-0")]
     [InlineData("founded-0-g")]
     [InlineData("founded-0-0-0")]
-    public void History_Parse_returns_null_for_malformed_text(string text) => Assert.Null(History.Parse(text));
+    public void Parsing_a_malformed_cluster_origin_id_returns_null(string text) => Assert.Null(History.Parse(text));
 
     [Fact]
-    public void History_Replaces_is_true_only_for_a_possible_ancestor_of_a_force_new_cluster_recovery()
+    public void A_cluster_created_by_force_new_cluster_supersedes_only_clusters_that_it_may_descend_from()
     {
         History recovered = History.Recovered(History.Parse("founded-0-a"), new Random(1));
 

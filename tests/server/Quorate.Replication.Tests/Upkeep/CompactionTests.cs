@@ -79,7 +79,7 @@ public sealed class CompactionTests
     }
 
     [Fact]
-    public async Task Revision_compaction_keeps_the_given_number_of_revisions()
+    public async Task Auto_compaction_in_revision_mode_keeps_the_configured_number_of_revisions()
     {
         var target = new Target { Revision = 100 };
         var time = new FakeTimeProvider();

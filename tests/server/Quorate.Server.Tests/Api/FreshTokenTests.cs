@@ -24,7 +24,7 @@ public sealed class FreshTokenTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void A_member_validates_a_token_only_after_it_has_applied_the_login_that_issued_the_token(
+    public void A_lagging_member_waits_to_validate_an_auth_token_until_it_has_applied_the_login_that_issued_it(
         string path, bool knowsThatAuthIsOn)
     {
         SetPaused(!knowsThatAuthIsOn);

@@ -107,7 +107,7 @@ public sealed class DiscoveryTests
     [InlineData("30s", "1ms", 30, 1)]
     [InlineData("0s", "0s", -0.001, -0.001)]
     [InlineData("2500000h", "2500000h", -0.001, -0.001)]
-    public void Short_discovery_keepalive_durations_are_raised_to_a_minimum(
+    public void The_discovery_keepalive_time_and_timeout_flags_are_raised_to_a_minimum_if_they_are_too_short(
         string time, string timeout,
         double delay, double limit) =>
         Assert.Equal((TimeSpan.FromSeconds(delay), TimeSpan.FromSeconds(limit)),

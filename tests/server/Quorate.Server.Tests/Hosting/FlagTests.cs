@@ -113,7 +113,7 @@ public sealed class FlagTests : IDisposable
     [InlineData("log-package-levels", "a=INFO", null, "use --log-level")]
     [InlineData("enable-v2", "true", null, "--enable-v2 has no effect")]
     [InlineData("experimental-enable-v2v3", "/v2", null, "--experimental-enable-v2v3 has no effect")]
-    public void Flags_of_older_versions_work_under_their_old_names(string old, string value, string? now, string warning)
+    public void Flags_of_older_etcd_versions_are_accepted_with_a_warning(string old, string value, string? now, string warning)
     {
         string variable = "ETCD_" + old.ToUpperInvariant().Replace('-', '_');
         File.WriteAllText(_file, $"{old}: {(value == "5s" ? "5000000000" : value)}");
@@ -196,7 +196,7 @@ public sealed class FlagTests : IDisposable
     }
 
     [Fact]
-    public void The_log_says_whether_each_ETCD_environment_variable_is_used_or_unrecognized_or_not_settable()
+    public void The_server_logs_whether_it_uses_or_ignores_each_nonempty_ETCD_environment_variable()
     {
         var environment = new Dictionary<string, string>
         {
@@ -342,7 +342,7 @@ public sealed class FlagTests : IDisposable
 
     /// <summary>Editors and word processors may change the encoding, line endings, spaces and quotes of a file.</summary>
     [Fact]
-    public void The_sample_config_file_gives_the_same_settings_after_an_editor_reformats_it()
+    public void The_sample_config_file_gives_the_same_settings_with_other_encodings_or_whitespace_or_quotes()
     {
         DirectoryInfo folder = new(AppContext.BaseDirectory);
         while (!File.Exists(Path.Combine(folder.FullName, "Quorate.slnx")))

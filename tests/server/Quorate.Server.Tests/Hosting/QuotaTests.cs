@@ -15,19 +15,20 @@ public sealed class QuotaTests
     [InlineData(8, 2)]
     [InlineData(20, 5)]
     [InlineData(1000, 8)]
-    public void The_default_quota_is_a_quarter_of_the_disk_but_between_2_and_8_GiB(long disk, long quota) =>
+    public void The_default_backend_quota_is_a_quarter_of_the_disk_size_clamped_to_between_2_and_8_GiB(long disk, long quota) =>
         Assert.Equal(quota * GiB, DefaultQuota.ForDisk(disk * GiB));
 
     [Fact]
-    public void The_default_quota_for_a_missing_directory_uses_the_disk_of_its_parent() => Assert.Equal(
-        DefaultQuota.ForDisk(new DriveInfo(Path.GetTempPath()).TotalSize),
-        DefaultQuota.For(Path.Combine(Path.GetTempPath(), Guid.NewGuid().ToString(), "data")));
+    public void The_default_backend_quota_uses_the_disk_size_of_a_parent_directory_if_the_data_directory_is_missing() =>
+        Assert.Equal(
+            DefaultQuota.ForDisk(new DriveInfo(Path.GetTempPath()).TotalSize),
+            DefaultQuota.For(Path.Combine(Path.GetTempPath(), Guid.NewGuid().ToString(), "data")));
 
     [Theory]
     [InlineData(32, 0)]
     [InlineData(33, 1)]
     [NotUnderWine]
-    public async Task A_quota_above_32_GiB_logs_a_warning(long quota, int warnings)
+    public async Task The_server_logs_a_warning_if_the_backend_quota_exceeds_32_GiB(long quota, int warnings)
     {
         DirectoryInfo directory = Directory.CreateTempSubdirectory("quorate-quota-");
         try

@@ -21,7 +21,7 @@ public sealed class TracingTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public async Task Spans_of_calls_are_exported_to_the_collector_with_their_request_attributes()
+    public async Task The_server_exports_trace_spans_with_request_attributes_to_the_OpenTelemetry_collector()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         var received = new MemoryStream();
@@ -97,7 +97,7 @@ public sealed class TracingTests : IDisposable
     }
 
     [Fact]
-    public async Task The_enable_pprof_flag_turns_on_the_diagnostic_pages()
+    public async Task The_enable_pprof_flag_turns_on_the_HTTP_endpoints_under_debug_pprof()
     {
         using var http = new HttpClient { BaseAddress = new Uri(ClientUrl) };
         CancellationToken cancellation = TestContext.Current.CancellationToken;

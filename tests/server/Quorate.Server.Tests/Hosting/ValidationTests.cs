@@ -65,7 +65,7 @@ public sealed class ValidationTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void Invalid_or_contradictory_settings_are_rejected(string arguments, string expected)
+    public void Invalid_or_contradictory_server_flags_are_rejected(string arguments, string expected)
     {
         var options = EtcdOptions.FromCommandLine(arguments.Split(' '), new Dictionary<string, string>());
         Assert.Equal(expected, Assert.Throws<OptionsException>(() =>
@@ -91,7 +91,7 @@ public sealed class ValidationTests
     [InlineData("--name=a --initial-advertise-peer-urls=http://h:2,http://h:1", "a=http://h:1,a=http://h:2")]
     [InlineData("--initial-advertise-peer-urls=http://h:1", "default=http://localhost:2380")]
     [InlineData("--name=a --discovery-srv=x", "")]
-    public void The_initial_cluster_defaults_to_this_member_alone_unless_discovery_is_used(string flags, string expected)
+    public void The_initial_cluster_flag_defaults_to_only_the_local_member_unless_discovery_is_used(string flags, string expected)
     {
         string[] arguments = flags.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         Assert.Equal(expected, EtcdOptions.FromCommandLine(arguments, new Dictionary<string, string>()).InitialCluster);

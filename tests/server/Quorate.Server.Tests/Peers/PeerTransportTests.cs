@@ -13,7 +13,7 @@ public sealed class PeerTransportTests
     /// once accepted such messages (spec 08 §21, B-42).
     /// </summary>
     [Fact]
-    public async Task A_message_for_another_member_id_is_dropped()
+    public async Task A_member_drops_a_Raft_message_that_is_addressed_to_another_member_id()
     {
         VirtualMember machine = VirtualCluster.Started("a")[0];
         var transport = new PeerTransport(new SocketsHttpHandler(), TimeProvider.System);
@@ -30,7 +30,7 @@ public sealed class PeerTransportTests
     /// because the transport opens no streams to remotes.
     /// </summary>
     [Fact]
-    public async Task A_new_member_becomes_a_peer_even_if_its_first_request_races_with_AddPeer()
+    public async Task The_transport_registers_a_new_member_as_a_peer_even_if_that_members_first_request_races_with_AddPeer()
     {
         VirtualMember machine = VirtualCluster.Started("a")[0];
         var transport = new PeerTransport(new SocketsHttpHandler(), TimeProvider.System);
@@ -60,7 +60,7 @@ public sealed class PeerTransportTests
     /// take disk space for a copy of the database.
     /// </summary>
     [Fact]
-    public async Task A_member_receives_only_one_snapshot_at_a_time()
+    public async Task A_member_accepts_only_one_incoming_Raft_snapshot_at_a_time()
     {
         Member member = VirtualCluster.Started("a")[0].Running;
         var transport = new PeerTransport(new SocketsHttpHandler(), TimeProvider.System);

@@ -10,7 +10,7 @@ namespace Quorate.Server.Tests.Peers;
 public sealed class PreCopyTests
 {
     [Fact]
-    public async Task A_database_copy_completes_even_if_writes_change_pages_faster_than_the_pages_are_sent()
+    public async Task Copying_the_database_to_a_peer_completes_even_if_its_pages_change_faster_than_they_are_sent()
     {
         IFileSystem files = new SimulatedDisk(1).Mount();
         using var records = new MemoryStream();
@@ -42,7 +42,7 @@ public sealed class PreCopyTests
 
     /// <summary>Also checks that the sender holds no extra read transaction on its database while it sends data.</summary>
     [Fact]
-    public async Task A_database_copy_includes_the_writes_made_while_it_is_being_sent()
+    public async Task A_database_copy_sent_to_a_peer_includes_the_writes_made_during_the_transfer()
     {
         IFileSystem files = new SimulatedDisk(1).Mount();
         using var source = Backend.Open(files, "/source", new BoltOptions { InitialMapSize = 1 << 25 });

@@ -17,7 +17,7 @@ public sealed class BoltModelTests
     [InlineData(4)]
     [InlineData(5)]
     [InlineData(6)]
-    public void Random_transactions_give_the_same_content_as_a_sorted_dictionary(int seed)
+    public void A_bolt_database_has_the_same_content_as_a_sorted_dictionary_after_the_same_random_writes(int seed)
     {
         using var directory = new TemporaryDirectory();
         var random = new Random(seed);
@@ -170,7 +170,7 @@ public sealed class BoltModelTests
     }
 
     [Fact]
-    public void A_copy_of_a_database_opens_and_has_the_same_content()
+    public void A_copy_of_a_bolt_database_file_has_the_same_content_as_the_original()
     {
         using var directory = new TemporaryDirectory();
         using BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"]);

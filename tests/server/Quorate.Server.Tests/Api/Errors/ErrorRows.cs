@@ -100,7 +100,7 @@ internal static class ErrorRows
             ["etcdserver: request timed out, waiting for the applied index took too long"]),
         (nameof(ClusterErrorTests.Only_one_of_two_concurrent_additions_of_the_same_member_succeeds),
             ["etcdserver: member ID already exist"]),
-        (nameof(Tenants.LimitServiceTests.Every_kind_of_write_over_a_limit_is_rejected_with_the_name_of_the_limit),
+        (nameof(Tenants.LimitServiceTests.A_write_that_exceeds_a_tenant_limit_fails_with_an_error_that_names_the_limit),
             ["etcdserver: limit exceeded"]),
         (nameof(DivergedMemberTests.A_member_with_diverged_data_serves_only_diagnostic_calls_such_as_Status_and_HashKV),
             ["etcdserver: member has diverged"]),

@@ -112,7 +112,8 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     [InlineData("10 S", "400", 13, "malformed grpc-timeout: strconv.ParseInt: parsing \"10 \": invalid syntax")]
     [InlineData("0S", "200", 4, "context deadline exceeded")]
     [InlineData("-5S", "200", 4, "context deadline exceeded")]
-    public void A_malformed_or_expired_timeout_header_is_rejected(string timeout, string status, int code, string message)
+    public void A_call_is_rejected_if_its_grpc_timeout_header_is_malformed_or_not_positive(
+        string timeout, string status, int code, string message)
     {
         using FrameClient client = Connect();
         client.Call(1, Range, new RangeRequest { Key = ByteString.CopyFromUtf8("none") }, ("grpc-timeout", timeout));
@@ -125,7 +126,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
     [InlineData("application/grpc+proto", "application/grpc+proto")]
     [InlineData("application/grpc;x=1", "application/grpc+x=1")]
     [InlineData("application/grpc+", "application/grpc")]
-    public void A_response_repeats_the_content_subtype_of_the_request(string requested, string expected)
+    public void A_response_has_the_same_gRPC_content_type_suffix_as_its_request(string requested, string expected)
     {
         using FrameClient client = Connect();
         client.Call(1, requested, Range, new RangeRequest { Key = ByteString.CopyFromUtf8("none") });

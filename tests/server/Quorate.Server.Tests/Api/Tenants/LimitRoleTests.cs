@@ -32,6 +32,6 @@ public sealed class LimitRoleTests
     [InlineData("quorate-limit:keys=99999999999999999999:a")]
     [InlineData("quorate-limit:=1:a")]
     [InlineData("quorate-limit:reads=1:a")]
-    public void A_role_name_that_does_not_encode_a_tenant_limit_is_parsed_as_null(string name) =>
+    public void LimitRole_Parse_returns_null_for_a_role_name_that_does_not_encode_a_tenant_limit(string name) =>
         Assert.Null(LimitRole.Parse(name));
 }

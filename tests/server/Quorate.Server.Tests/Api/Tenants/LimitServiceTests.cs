@@ -45,7 +45,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Every_kind_of_write_over_a_limit_is_rejected_with_the_name_of_the_limit()
+    public async Task A_write_that_exceeds_a_tenant_limit_fails_with_an_error_that_names_the_limit()
     {
         _limits.LimitSet(Request((Kind.Keys, "/a/", 0)));
         var put = new PutRequest { Key = Bytes("/a/k") };
@@ -105,7 +105,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
 
     /// <summary>Also checks that other users can list only the limits that apply to them.</summary>
     [Fact]
-    public void Only_root_can_change_limits()
+    public void Only_the_root_user_can_change_tenant_limits()
     {
         _limits.LimitSet(Request((Kind.Keys, "/a/", 1), (Kind.Keys, "/", 2), (Kind.Leases, "a", 3), (Kind.Leases, "root", 4)));
         Enable();
@@ -116,8 +116,9 @@ public sealed class LimitServiceTests : IAsyncLifetime
         Assert.Equal(["Leases a 3", "Leases root 4", "Keys / 2", "Keys /a/ 1"], List(LogIn("root")));
     }
 
+    /// <summary>A "limit exceeded" error would reveal the limit of another tenant.</summary>
     [Fact]
-    public void A_write_without_permission_is_denied_without_revealing_the_limit_of_another_tenant()
+    public void An_unauthorized_write_fails_with_permission_denied_even_if_it_also_exceeds_a_tenant_limit()
     {
         _limits.LimitSet(Request((Kind.Bytes, "/b/", 0)));
         Enable();
@@ -158,7 +159,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_LimitSet_request_with_one_invalid_limit_sets_none_of_its_limits()
+    public void A_LimitSet_request_sets_no_tenant_limits_if_one_of_them_is_invalid()
     {
         (Limit Limit, string Text)[] rows =
         [
