@@ -82,7 +82,7 @@ public sealed class RangeTests
     }
 
     [Fact]
-    public void The_key_count_of_a_range_request_between_two_puts_of_a_transaction_is_not_reused_by_later_requests()
+    public void A_range_request_in_the_middle_of_a_transaction_does_not_make_later_key_counts_wrong()
     {
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
         for (int number = 0; number < 500; number++)

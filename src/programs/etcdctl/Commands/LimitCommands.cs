@@ -25,8 +25,8 @@ internal static class LimitCommands
                 .Add("leases", FlagSet.Kind.Text, "",
                     "Maximum number of leases that the user may hold at the same time (user limits only)")
                 .Add("bytes", FlagSet.Kind.Text, "",
-                    "Maximum total size of the keys and values under the prefix, such as 500kB, 1.5GB or 64MiB. Old revisions "
-                    + "count until they are compacted (prefix limits only)")
+                    "Maximum total size of the keys and values under the prefix, such as 500kB, 1.5GB or 64MiB (prefix limits "
+                    + "only). Old revisions count until they are compacted")
                 .Add("keys", FlagSet.Kind.Text, "", "Maximum number of keys under the prefix (prefix limits only)"),
             SetAsync),
         new("limit get", Subject,
