@@ -29,10 +29,8 @@ public sealed class BoltBucket
 
     public bool TryGet(scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
-        Page leaf = LeafOf(key, out _, out _);
-        (int index, bool exact) = leaf.Find(key);
-        value = exact ? leaf.Value(index) : default;
-        return exact;
+        Page leaf = LeafOf(key, out Page parent, out int child);
+        return leaf.TryGetValue(key, parent, child, out value);
     }
 
     public BoltCursor Cursor() => new(_transaction, _root, RootId);

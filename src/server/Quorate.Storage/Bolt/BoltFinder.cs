@@ -1,12 +1,10 @@
-using System.Buffers.Binary;
 using System.ComponentModel;
 
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
 /// Looks up a series of keys in a bucket. It is fast if neighbouring keys are requested one after the other, because it starts
-/// from the last leaf and its branch. It touches a leaf as little as it can: its keys lie between the values, so each one misses
-/// the processor's cache. It is not thread-safe.
+/// from the last leaf and its branch. It is not thread-safe.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltFinder(BoltBucket bucket)
@@ -18,17 +16,8 @@ public sealed class BoltFinder(BoltBucket bucket)
     public bool TryGet(scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
         MoveTo(key);
-
-        // Revisions are consecutive until a compaction. So the distance from the leaf's first key is a good guess for the index.
-        ulong guess = _parent.Count == 0 ? 0 : PrefixOf(key) - PrefixOf(_parent.Key(_child));
-        (int index, bool exact) = guess < (ulong)_leaf.Count && _leaf.Key((int)guess).SequenceEqual(key)
-            ? ((int)guess, true)
-            : _leaf.Find(key);
-        value = exact ? _leaf.Value(index) : default;
-        return exact;
+        return _leaf.TryGetValue(key, _parent, _child, out value);
     }
-
-    private static ulong PrefixOf(ReadOnlySpan<byte> key) => key.Length < 8 ? 0 : BinaryPrimitives.ReadUInt64BigEndian(key);
 
     private void MoveTo(ReadOnlySpan<byte> key)
     {

@@ -139,12 +139,29 @@ internal readonly unsafe struct Page
         return (low, false);
     }
 
+    /// <summary>
+    /// Looks a key up in a leaf. It reads as few keys as it can: they lie between the values, so each one misses the processor's
+    /// cache.
+    /// </summary>
+    /// <param name="parent">The branch above the leaf; it has no elements if the leaf is the root.</param>
+    /// <param name="child">The leaf's index in that branch.</param>
+    public bool TryGetValue(scoped ReadOnlySpan<byte> key, scoped in Page parent, int child, out ReadOnlySpan<byte> value)
+    {
+        // Revisions are consecutive until a compaction. So the distance from the leaf's first key is a good guess for the index.
+        ulong guess = parent.Count == 0 ? 0 : PrefixOf(key) - PrefixOf(parent.Key(child));
+        (int index, bool exact) = guess < (ulong)Count && Key((int)guess).SequenceEqual(key) ? ((int)guess, true) : Find(key);
+        value = exact ? Value(index) : default;
+        return exact;
+    }
+
     /// <summary>Returns the index of the child that contains the key, if the tree has the key.</summary>
     public int FindChild(ReadOnlySpan<byte> key)
     {
         (int index, bool exact) = Find(key);
         return exact || index == 0 ? index : index - 1;
     }
+
+    private static ulong PrefixOf(ReadOnlySpan<byte> key) => key.Length < 8 ? 0 : BinaryPrimitives.ReadUInt64BigEndian(key);
 
     private long End(ReadOnlySpan<byte> last) => (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(last))
         + last.Length - _start;
