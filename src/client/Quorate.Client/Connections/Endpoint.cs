@@ -192,7 +192,7 @@ internal sealed class Endpoint : IDisposable
         };
         return GrpcChannel.ForAddress(address.Uri, new GrpcChannelOptions
         {
-            HttpHandler = options.WrapHandler?.Invoke(handler) ?? handler,
+            HttpHandler = new DuplexRetryGuard(options.WrapHandler?.Invoke(handler) ?? handler),
             DisposeHttpClient = true,
             MaxReceiveMessageSize = options.MaxReceiveBytes,
             MaxSendMessageSize = options.MaxSendBytes,

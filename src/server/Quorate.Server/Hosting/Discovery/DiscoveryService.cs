@@ -217,7 +217,8 @@ internal sealed class DiscoveryService(string name, ClusteringFlags clustering, 
         handler.ConnectTimeout = AtLeast(TimeSpan.Zero, flags.DialTimeout.Value);
         handler.KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests;
         (handler.KeepAlivePingDelay, handler.KeepAlivePingTimeout) = KeepAliveOf(flags);
-        return GrpcChannel.ForAddress(address, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true });
+        return GrpcChannel.ForAddress(address,
+            new GrpcChannelOptions { HttpHandler = new DuplexRetryGuard(handler), DisposeHttpClient = true });
     }
 
     /// <param name="time">Zero or less means infinite.</param>

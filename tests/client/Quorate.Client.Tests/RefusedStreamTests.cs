@@ -1,0 +1,97 @@
+using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
+using Quorate.Protocol;
+
+namespace Quorate.Client.Tests;
+
+/// <summary>
+/// A server may refuse an HTTP/2 stream before it processes it (RFC 9113 §8.7). A member does so when a new connection opens
+/// more streams than --max-concurrent-streams allows.
+/// </summary>
+public sealed class RefusedStreamTests
+{
+    [Fact]
+    public async Task A_watch_starts_although_its_first_stream_is_refused()
+    {
+        await using FakeServer server = await FakeServer.StartAsync(new Watches());
+        await using EtcdClient client = Connect(server);
+        await using EtcdWatch watch = await client.StartWatchAsync("key");
+        Assert.Equal(7, watch.Revision);
+    }
+
+    [Fact]
+    public async Task A_lease_is_renewed_although_the_first_stream_is_refused()
+    {
+        await using FakeServer server = await FakeServer.StartAsync(new Leases());
+        await using EtcdClient client = Connect(server);
+        Assert.Equal(TimeSpan.FromSeconds(7), await client.RenewLeaseAsync(1));
+    }
+
+    [Fact]
+    public async Task A_put_succeeds_although_its_first_stream_is_refused()
+    {
+        await using FakeServer server = await FakeServer.StartAsync(new Keys());
+        await using EtcdClient client = Connect(server);
+        Assert.Equal(7, await client.PutAsync("key", "value"));
+    }
+
+    private static EtcdClient Connect(FakeServer server) =>
+        new(new EtcdClientOptions { Endpoints = [server.Endpoint], CallTimeout = TimeSpan.FromSeconds(30) });
+
+    private sealed class Refusal
+    {
+        private const int RefusedStream = 0x7;
+
+        private int _calls;
+
+        /// <summary>Resets the stream if it is the first one.</summary>
+        public void RefuseFirst(ServerCallContext call)
+        {
+            if (Interlocked.Increment(ref _calls) == 1)
+            {
+                call.GetHttpContext().Features.GetRequiredFeature<IHttpResetFeature>().Reset(RefusedStream);
+            }
+        }
+    }
+
+    private sealed class Watches : Watch.WatchBase
+    {
+        private readonly Refusal _refusal = new();
+
+        public override async Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
+            IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
+        {
+            while (await requestStream.MoveNext())
+            {
+                _refusal.RefuseFirst(context);
+                await responseStream.WriteAsync(new WatchResponse { Header = new() { Revision = 7 }, Created = true });
+            }
+        }
+    }
+
+    private sealed class Leases : Lease.LeaseBase
+    {
+        private readonly Refusal _refusal = new();
+
+        public override async Task LeaseKeepAlive(IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
+            IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
+        {
+            while (await requestStream.MoveNext())
+            {
+                _refusal.RefuseFirst(context);
+                await responseStream.WriteAsync(new LeaseKeepAliveResponse { ID = requestStream.Current.ID, TTL = 7 });
+            }
+        }
+    }
+
+    private sealed class Keys : KV.KVBase
+    {
+        private readonly Refusal _refusal = new();
+
+        public override Task<PutResponse> Put(PutRequest request, ServerCallContext context)
+        {
+            _refusal.RefuseFirst(context);
+            return Task.FromResult(new PutResponse { Header = new() { Revision = 7 } });
+        }
+    }
+}
