@@ -79,7 +79,7 @@ internal sealed class ConfigurationApplier(MemberContext local, ReplicatedState 
         }
 
         _cluster.Apply(change, member, isPromotion);
-        if (isPromotion && _cluster.LearnersCalledVoters.Contains(change.NodeId) && !_cluster.View.IsAtLeast(7))
+        if (isPromotion && _cluster.View.DisputedLearners.Contains(change.NodeId))
         {
             _log.Warn("promoted a learner whose URLs were updated; members of etcd before 3.5.31 and 3.6.12 refuse that, "
                 + "and count other majorities", ("promoted-member-id", change.NodeId.ToString("x")),

@@ -17,6 +17,9 @@ namespace Quorate.Server.Membership;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ClusterStore
 {
+    /// <summary>The key of <see cref="ClusterView.DisputedLearners"/> in the bucket "cluster". Go etcd ignores it.</summary>
+    private const string DisputedKey = "quorateDisputedLearners";
+
     private readonly int _maxLearners;
     private Backend? _backend;
     private ClusterView _stored;
@@ -40,7 +43,8 @@ public sealed class ClusterStore
 
     /// <summary>
     /// Learners that old patch releases of etcd treat as voters, because their URLs were updated by a change without the learner
-    /// flag. It has only those that this member has noticed since it started. Any thread may read it.
+    /// flag. It has only those that the documents and entries which this member has read since its start show. Any thread may
+    /// read it.
     /// </summary>
     public IReadOnlySet<ulong> LearnersCalledVoters { get; private set; } = new HashSet<ulong>();
 
@@ -122,12 +126,14 @@ public sealed class ClusterStore
     internal void AdoptRoles(ConfState roles)
     {
         var members = new Dictionary<ulong, ClusterMember>(_stored.Members);
+        var disputed = new HashSet<ulong>(_stored.DisputedLearners);
         foreach (ClusterMember member in _stored.Sorted.Where(member => roles.Contains(member.Id)))
         {
             bool isLearner = roles.Learners.Contains(member.Id);
             if (isLearner && !member.IsLearner)
             {
                 LearnersCalledVoters = new HashSet<ulong>(LearnersCalledVoters) { member.Id };
+                disputed.Add(member.Id);
             }
 
             if (isLearner != member.IsLearner)
@@ -137,7 +143,8 @@ public sealed class ClusterStore
             }
         }
 
-        Set(_stored with { Members = members });
+        StoreDisputed(disputed);
+        Set(_stored with { Members = members, DisputedLearners = disputed });
     }
 
     /// <summary>
@@ -209,21 +216,29 @@ public sealed class ClusterStore
         ClusterView view = _stored, before = View;
         var members = new Dictionary<ulong, ClusterMember>(view.Members);
         var removed = new HashSet<ulong>(view.Removed);
+        var disputed = new HashSet<ulong>(view.DisputedLearners);
         switch (change.Type)
         {
             case ConfChangeType.RemoveNode:
                 members.Remove(change.NodeId);
                 removed.Add(change.NodeId);
+                disputed.Remove(change.NodeId);
                 _backend!.Delete(Buckets.Members, KeyOf(change.NodeId));
                 _backend.Put(Buckets.MembersRemoved, KeyOf(change.NodeId), [.. "removed"u8]);
                 break;
             case ConfChangeType.UpdateNode:
-                if (members[change.NodeId].IsLearner && !member!.IsLearner)
+                if (member!.IsLearner)
+                {
+                    LearnersCalledVoters = LearnersCalledVoters.Where(id => id != change.NodeId).ToHashSet();
+                    disputed.Remove(change.NodeId);
+                }
+                else if (members[change.NodeId].IsLearner)
                 {
                     LearnersCalledVoters = new HashSet<ulong>(LearnersCalledVoters) { change.NodeId };
+                    disputed.UnionWith(view.IsAtLeast(7) ? [] : [change.NodeId]);
                 }
 
-                members[change.NodeId] = members[change.NodeId] with { PeerUrls = member!.PeerUrls };
+                members[change.NodeId] = members[change.NodeId] with { PeerUrls = member.PeerUrls };
                 Store(members[change.NodeId]);
                 break;
             default:
@@ -238,7 +253,8 @@ public sealed class ClusterStore
                 break;
         }
 
-        Set(view with { Members = members, Removed = removed });
+        StoreDisputed(disputed);
+        Set(view with { Members = members, Removed = removed, DisputedLearners = disputed });
         Changed?.Invoke(before, View);
     }
 
@@ -285,9 +301,9 @@ public sealed class ClusterStore
             members[member.Id] = member;
         }
 
-        HashSet<ulong> removed = [.. _backend.ReadAll(Buckets.MembersRemoved)
-            .Select(pair => ulong.Parse(Encoding.ASCII.GetString(pair.Key), NumberStyles.AllowHexSpecifier,
-            CultureInfo.InvariantCulture))];
+        HashSet<ulong> removed =
+            [.. _backend.ReadAll(Buckets.MembersRemoved).Select(pair => ParseId(Encoding.ASCII.GetString(pair.Key)))];
+        HashSet<ulong> disputed = [];
         Version? version = null, target = null;
         foreach ((byte[] key, byte[] value) in _backend.ReadAll(Buckets.Cluster))
         {
@@ -295,6 +311,9 @@ public sealed class ClusterStore
             {
                 case "clusterVersion":
                     version = EtcdVersion.ParseMinor(Encoding.ASCII.GetString(value));
+                    break;
+                case DisputedKey:
+                    disputed = [.. Encoding.ASCII.GetString(value).Split(',').Select(ParseId)];
                     break;
                 case "downgrade":
                     using (JsonDocument document = JsonDocument.Parse(value))
@@ -308,7 +327,27 @@ public sealed class ClusterStore
             }
         }
 
-        Set(_stored with { Members = members, Removed = removed, Version = version, DowngradeTarget = target });
+        Set(new ClusterView(_stored.ClusterId, members, removed, version, target) { DisputedLearners = disputed });
+    }
+
+    /// <summary>Most databases never have this key, so they are the same as etcd's.</summary>
+    private void StoreDisputed(HashSet<ulong> disputed)
+    {
+        if (disputed.SetEquals(_stored.DisputedLearners))
+        {
+            return;
+        }
+
+        byte[] key = Encoding.ASCII.GetBytes(DisputedKey);
+        if (disputed.Count == 0)
+        {
+            _backend!.Delete(Buckets.Cluster, key);
+        }
+        else
+        {
+            string ids = string.Join(',', disputed.Order().Select(id => id.ToString("x")));
+            _backend!.Put(Buckets.Cluster, key, Encoding.ASCII.GetBytes(ids));
+        }
     }
 
     private void Store(ClusterMember member) => _backend!.Put(Buckets.Members, KeyOf(member.Id), member.ToJson());
@@ -337,6 +376,8 @@ public sealed class ClusterStore
 
     private static bool UsesUrlOfAnother(ClusterView view, ClusterMember member) =>
         view.Sorted.Any(each => each.Id != member.Id && each.PeerUrls.Intersect(member.PeerUrls).Any());
+
+    private static ulong ParseId(string hex) => ulong.Parse(hex, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 
     private static byte[] KeyOf(ulong id) => Encoding.ASCII.GetBytes(id.ToString("x"));
 }

@@ -18,6 +18,13 @@ public sealed record ClusterView(
     /// <summary>All members by ascending id.</summary>
     public IReadOnlyList<ClusterMember> Sorted => [.. Members.Values.OrderBy(member => member.Id)];
 
+    /// <summary>
+    /// Learners that members of etcd before 3.5.31 and 3.6.12 may take for voters, because their URLs were updated by a change
+    /// without the learner flag. Such members would refuse a promotion that the others apply (spec 04 §8.6). An update with the
+    /// flag ends the dispute.
+    /// </summary>
+    internal IReadOnlySet<ulong> DisputedLearners { get; init; } = new HashSet<ulong>();
+
     public ConfState ToConfState() => new()
     {
         Voters = [.. Sorted.Where(member => !member.IsLearner).Select(member => member.Id)],

@@ -86,8 +86,8 @@ internal sealed class MembershipCheck(MemberContext local)
                 return notReady;
             }
 
-            return Refused("promote", single.NodeId.ToString("x"), _options.StrictReconfigCheck
-                ? QuorumRules.CheckPromote(view, IsConnected) : null);
+            return PromotionCheck.CheckUndisputed(view, single.NodeId) ?? Refused("promote", single.NodeId.ToString("x"),
+                _options.StrictReconfigCheck ? QuorumRules.CheckPromote(view, IsConnected) : null);
         }
 
         return Refused("add", member.Describe(), _options.StrictReconfigCheck

@@ -6,13 +6,13 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Adds, removes, updates and promotes members at an operator's request (spec 03 §3).</summary>
-internal sealed class MembershipRequests(MemberContext local, ClusterStore cluster, Proposer proposer, ReadBarrier reads)
+internal sealed class MembershipRequests(MemberContext local, Proposer proposer, ReadBarrier reads)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
     private readonly MemberLog _log = local.Log;
     private readonly MembershipCheck _check = new(local);
-    private readonly PromotionCheck _promotion = new(local, cluster, reads);
+    private readonly PromotionCheck _promotion = new(local, reads);
     private readonly LeaderLocator _leader = new(local);
 
     public async Task<ClusterMember> AddAsync(IReadOnlyList<string> peerUrls, bool isLearner, CancellationToken cancellation)

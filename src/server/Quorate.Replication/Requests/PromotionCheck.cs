@@ -8,7 +8,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Decides whether a learner is fit to become a voter (spec 03 §3.5).</summary>
-internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster, ReadBarrier reads)
+internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
 {
     /// <summary>etcd's rule: the part of the leader's log that a learner must have.</summary>
     public const double ReadyShare = 0.9;
@@ -35,6 +35,12 @@ internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster, 
             : null;
     }
 
+    /// <summary>Refuses a learner that some members may take for a voter.</summary>
+    public static EtcdException? CheckUndisputed(ClusterView view, ulong id) =>
+        LearnerOf(view, id) is { } learner && view.DisputedLearners.Contains(id)
+            ? Disputed(learner, "its URLs were updated, so old patch releases of etcd take it for a voter")
+            : null;
+
     /// <summary>Returns why a learner must not be promoted now; null if it may be, or if the id is not a learner's.</summary>
     public async Task<EtcdException?> FindRefusalAsync(ulong id, CancellationToken cancellation)
     {
@@ -44,12 +50,13 @@ internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster, 
             return refusal;
         }
 
-        if (local.Cluster.Members.GetValueOrDefault(id) is not { IsLearner: true } learner)
+        if (LearnerOf(local.Cluster, id) is not { } learner)
         {
             return null;
         }
 
-        return await FindDisagreementAsync(id, cancellation).ConfigureAwait(false)
+        return CheckUndisputed(local.Cluster, id)
+            ?? await FindObjectionAsync(id, cancellation).ConfigureAwait(false)
             ?? await CheckAliveAsync(learner, committed, cancellation).ConfigureAwait(false);
     }
 
@@ -59,24 +66,38 @@ internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster, 
     /// </summary>
     public async Task<EtcdException?> FindRefusalToForwardAsync(ulong leader, ulong id, CancellationToken cancellation)
     {
-        // Only Quorate announces that it honours the terms of proposals.
-        if (local.Transport.HonoursProposalTerms(leader) || !IsLearner(id)
-            || await FindDisagreementAsync(id, cancellation).ConfigureAwait(false) is not { } disagreement)
+        if (!MayRunGo(leader))
         {
             return null;
         }
 
-        // The others are right if they have applied a promotion that this member has not applied yet.
+        EtcdException? objection = await FindObjectionAsync(id, cancellation).ConfigureAwait(false);
         await reads.WaitAsync(cancellation).ConfigureAwait(false);
-        return IsLearner(id) ? disagreement : null;
+        return objection ?? CheckUndisputed(local.Cluster, id);
     }
 
-    private bool IsLearner(ulong id) => local.Cluster.Members.GetValueOrDefault(id) is { IsLearner: true };
+    private static ClusterMember? LearnerOf(ClusterView view, ulong id) =>
+        view.Members.GetValueOrDefault(id) is { IsLearner: true } learner ? learner : null;
 
     private static EtcdException NotReady(string advice) => EtcdErrors.LearnerNotReady.With(advice);
 
-    private Task<RemoteCluster?> AskAsync(ClusterMember peer, CancellationToken cancellation) =>
-        local.Transport.GetClusterAsync(peer.PeerUrls, s_timeout, cancellation);
+    private static EtcdException Disputed(ClusterMember learner, string cause) => new(StatusCode.FailedPrecondition,
+        $"etcdserver: cannot promote learner {learner.HexId}: {cause}; update its URLs again through a Quorate member")
+    {
+        Advice = $"send `etcdctl member update {learner.HexId} --peer-urls={string.Join(',', learner.PeerUrls)}` to a member "
+            + "that runs Quorate, and try again",
+    };
+
+    /// <summary>Only Quorate announces that it honours the terms of proposals.</summary>
+    private bool MayRunGo(ulong id) => id != local.Id && !local.Transport.HonoursProposalTerms(id);
+
+    /// <summary>Returns a peer's list of members; null if no member of this cluster answers in time.</summary>
+    private async Task<RemoteCluster?> AskAsync(ClusterMember peer, CancellationToken cancellation)
+    {
+        TimeSpan perUrl = s_timeout / Math.Max(1, peer.PeerUrls.Count);
+        RemoteCluster? answer = await local.Transport.GetClusterAsync(peer.PeerUrls, perUrl, cancellation).ConfigureAwait(false);
+        return answer?.IsOf(local.ClusterId, local.History) == true ? answer : null;
+    }
 
     /// <summary>
     /// Checks that a learner answers, and that it lags by less than an election timeout (Ongaro's thesis §4.2.1). As a voter, it
@@ -100,8 +121,7 @@ internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster, 
             await options.Time.PauseAsync(options.HeartbeatInterval / 10, cancellation).ConfigureAwait(false);
         }
 
-        if (await AskAsync(learner, cancellation).ConfigureAwait(false) is not { } answer
-            || !answer.IsOf(local.ClusterId, local.History))
+        if (await AskAsync(learner, cancellation).ConfigureAwait(false) is null)
         {
             return NotReady($"{learner.Label} does not answer: start it, or remove it with "
                 + $"`etcdctl member remove {learner.HexId}`");
@@ -113,32 +133,27 @@ internal sealed class PromotionCheck(MemberContext local, ClusterStore cluster, 
     }
 
     /// <summary>
-    /// Returns an error if a member would refuse the promotion. Members of etcd before 3.5.31 and 3.6.12 consider a learner a
-    /// voter after an update of its URLs, and then refuse the promotion that the others apply. The members would count different
-    /// majorities (spec 04 §8.6).
+    /// Asks the Go members whether they take a learner for a voter. This member does not know of every dispute: it may have
+    /// received the update of the learner's URLs within a snapshot of a Go member.
     /// </summary>
-    private async Task<EtcdException?> FindDisagreementAsync(ulong learner, CancellationToken cancellation)
+    private async Task<EtcdException?> FindObjectionAsync(ulong id, CancellationToken cancellation)
     {
-        ClusterMember[] others = [.. local.Cluster.Sorted.Where(each => each.Id != local.Id && each.Id != learner)];
-        RemoteCluster?[] answers =
-            await Task.WhenAll(others.Select(other => AskAsync(other, cancellation))).ConfigureAwait(false);
-        foreach ((ClusterMember other, RemoteCluster? answer) in others.Zip(answers))
+        ClusterMember[] asked = [.. local.Cluster.Sorted.Where(each => MayRunGo(each.Id))];
+        RemoteCluster?[] answers = await Task.WhenAll(asked.Select(peer => AskAsync(peer, cancellation))).ConfigureAwait(false);
+        if (asked.Where((peer, index) => Objects(peer, answers[index])).FirstOrDefault() is not { } objector)
         {
-            if (answer is null && cluster.LearnersCalledVoters.Contains(learner))
-            {
-                return Disagreement(other, "does not answer, and may take it for a voter since its URLs were updated");
-            }
-
-            if (answer is not null && answer.Members.Any(each => each.Id == learner && !each.IsLearner))
-            {
-                return Disagreement(other, "takes it for a voter since its URLs were updated");
-            }
+            return null;
         }
 
-        return null;
+        // The peer is right if it has applied a promotion that this member has not applied yet.
+        await reads.WaitAsync(cancellation).ConfigureAwait(false);
+        return LearnerOf(local.Cluster, id) is { } learner
+            ? Disputed(learner, $"member {objector.HexId} takes it for a voter since its URLs were updated")
+            : null;
 
-        EtcdException Disagreement(ClusterMember other, string problem) => new(StatusCode.FailedPrecondition,
-            $"etcdserver: cannot promote learner {learner:x}: member {other.HexId} {problem}; "
-            + "remove the learner, and add it again");
+        // A joining Go member lists all members as voters until it has caught up. Its own client URLs come after that.
+        bool Objects(ClusterMember peer, RemoteCluster? answer) => answer is not null
+            && answer.Members.Any(each => each.Id == peer.Id && each.HasPublished)
+            && answer.Members.Any(each => each.Id == id && !each.IsLearner);
     }
 }

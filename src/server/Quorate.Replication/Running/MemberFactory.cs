@@ -101,7 +101,7 @@ internal static class MemberFactory
             Peers = new PeerConnections(local, admission),
             Proposer = proposer,
             Reads = reads,
-            MembershipRequests = new MembershipRequests(local, stores.Cluster, proposer, reads),
+            MembershipRequests = new MembershipRequests(local, proposer, reads),
             Leadership = new LeadershipTransfer(local),
             Leases = new LeaseRequests(local, stores.Leases, proposer, reads),
             Maintenance = new DatabaseMaintenance(local, stores.Backend, applier, committer),

@@ -10,26 +10,19 @@ namespace Quorate.Replication.Tests.Members;
 /// </summary>
 public sealed class PromotionTests
 {
-    private readonly VirtualCluster _cluster = VirtualCluster.Started("a", "b", "c");
-    private readonly VirtualMember _other;
-    private readonly VirtualMember _learner;
-    private readonly ulong _id;
+    private const int SnapshotCount = 10;
+    private const string Updated = "its URLs were updated, so old patch releases of etcd take it for a voter";
 
-    public PromotionTests()
-    {
-        _cluster.RunFor(TimeSpan.FromSeconds(10));
-        _other = _cluster.Machines.First(machine => machine != _cluster.Leader);
-        _learner = _cluster.AddMachine("d");
-        _id = _cluster.Wait(_cluster.Leader.Running.AddMemberAsync([_learner.PeerUrl], isLearner: true,
-            CancellationToken.None)).Id;
-        _learner.Start(joins: true);
-        _cluster.Until(() => _learner.Running.IsReady);
-    }
+    private readonly VirtualCluster _cluster = new("a", "b", "c");
+    private VirtualMember _other = null!;
+    private VirtualMember _learner = null!;
+    private ulong _id;
 
     [Fact]
-    public void A_learner_is_not_promoted_while_another_member_lists_it_as_a_voter()
+    public void A_learner_is_not_promoted_while_a_Go_member_lists_it_as_a_voter()
     {
-        _other.ReportedMember = member => member with { IsLearner = false };
+        Start();
+        ListLearnerAsVoter(_other);
         EtcdException error = Assert.Throws<EtcdException>(Promote);
         Assert.Contains($"member {_other.Running.Id:x} takes it for a voter since its URLs were updated", error.Message,
             StringComparison.Ordinal);
@@ -39,22 +32,98 @@ public sealed class PromotionTests
     }
 
     [Fact]
-    public void Promoting_a_learner_requires_all_members_to_be_reachable_if_an_old_etcd_release_updated_its_peer_URLs()
+    public void A_Go_learner_that_lists_itself_as_a_voter_is_not_promoted()
     {
-        UpdateUrlsAsOldEtcd();
-        _other.IsConnected = false;
-        EtcdException error = Assert.Throws<EtcdException>(Promote);
-        Assert.Contains($"member {_other.Running.Id:x} does not answer", error.Message, StringComparison.Ordinal);
-        _other.IsConnected = true;
-        Promote();
+        Start();
+        ListLearnerAsVoter(_learner);
+        Assert.Contains($"member {_id:x} takes it for a voter", Assert.Throws<EtcdException>(Promote).Message,
+            StringComparison.Ordinal);
     }
 
-    /// <summary>The follower does not remember any update of the learner's URLs, as after a restart.</summary>
+    /// <summary>Until it has caught up, a Go member lists the members of its --initial-cluster, all as voters.</summary>
+    [Fact]
+    public void A_Go_member_that_is_still_joining_does_not_prevent_a_promotion()
+    {
+        Start();
+        _other.ImitatesGo = true;
+        _other.ReportedMember = member => member with { IsLearner = false, ClientUrls = [] };
+        Promote();
+        Assert.False(_cluster.Leader.Running.Cluster.Members[_id].IsLearner);
+    }
+
+    [Fact]
+    public void A_learner_that_an_old_release_has_updated_is_not_promoted_although_no_member_objects()
+    {
+        Start();
+        UpdateUrlsAsOldEtcd();
+        EtcdException error = Assert.Throws<EtcdException>(Promote);
+        Assert.Contains(Updated, error.Message, StringComparison.Ordinal);
+
+        // A leader sends a refusal to the follower that has forwarded the request only if it has advice.
+        Assert.Contains($"etcdctl member update {_id:x} --peer-urls={_learner.PeerUrl}", error.Advice, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_learner_that_an_old_release_has_updated_is_promoted_after_Quorate_has_updated_it_again()
+    {
+        Start();
+        UpdateUrlsAsOldEtcd();
+        _cluster.Wait(_other.Running.UpdateMemberAsync(_id, [_learner.PeerUrl], CancellationToken.None));
+        Promote();
+        Assert.False(_cluster.Leader.Running.Cluster.Members[_id].IsLearner);
+    }
+
+    [Fact]
+    public void The_update_of_a_learner_by_an_old_release_is_remembered_after_a_snapshot_and_a_restart()
+    {
+        Start();
+        UpdateUrlsAsOldEtcd();
+        for (int key = 0; key < 3 * SnapshotCount; key++)
+        {
+            _cluster.Put(_cluster.Leader, $"{key}", "");
+        }
+
+        foreach (VirtualMember machine in _cluster.Machines)
+        {
+            machine.Stop();
+            machine.Start();
+        }
+
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        Assert.Contains(Updated, Assert.Throws<EtcdException>(Promote).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_learner_that_a_Go_member_has_updated_in_a_cluster_of_version_3_7_is_promoted()
+    {
+        Start(new Version(3, 7));
+        UpdateUrlsAsOldEtcd();
+        Promote();
+        Assert.False(_cluster.Leader.Running.Cluster.Members[_id].IsLearner);
+    }
+
+    [Fact]
+    public void A_follower_catches_up_before_it_forwards_a_promotion_to_a_Go_leader()
+    {
+        Start();
+        _cluster.Leader.ImitatesGo = true;
+        _other.MayRun = loop => loop != "applier";
+        UpdateUrlsAsOldEtcd();
+        Task promotion = _other.Running.PromoteMemberAsync(_id, null, CancellationToken.None);
+        _cluster.Settle();
+        _other.MayRun = null;
+        Assert.Contains(Updated, Assert.Throws<EtcdException>(() => _cluster.Wait(promotion)).Message, StringComparison.Ordinal);
+
+        // This leader only imitates Go, and would have logged a refusal of its own.
+        Assert.DoesNotContain(_cluster.Leader.Lines, line => line.Contains("rejecting promote", StringComparison.Ordinal));
+    }
+
+    /// <summary>The follower has not seen the update of the learner's URLs, as after a received snapshot.</summary>
     [Fact]
     public void A_follower_does_not_forward_the_promotion_of_a_learner_that_a_Go_leader_lists_as_a_voter()
     {
-        _cluster.Leader.ImitatesGo = true;
-        _cluster.Leader.ReportedMember = member => member with { IsLearner = false };
+        Start();
+        ListLearnerAsVoter(_cluster.Leader);
         Task promotion = _other.Running.PromoteMemberAsync(_id, null, CancellationToken.None);
         Assert.Contains($"member {_cluster.Leader.Running.Id:x} takes it for a voter",
             Assert.Throws<EtcdException>(() => _cluster.Wait(promotion)).Message, StringComparison.Ordinal);
@@ -65,6 +134,7 @@ public sealed class PromotionTests
     [Fact]
     public void A_lagging_follower_reports_that_an_already_promoted_member_is_not_a_learner()
     {
+        Start();
         _cluster.Leader.ImitatesGo = true;
         _other.MayRun = loop => loop != "applier";
         Promote();
@@ -72,6 +142,36 @@ public sealed class PromotionTests
         _cluster.Settle();
         _other.MayRun = null;
         Assert.Equal(EtcdErrorKind.MemberNotLearner, Assert.Throws<EtcdException>(() => _cluster.Wait(promotion)).Kind);
+    }
+
+    private static void ListLearnerAsVoter(VirtualMember machine)
+    {
+        machine.ImitatesGo = true;
+        machine.ReportedMember = member => member with { IsLearner = false };
+    }
+
+    /// <summary>Starts three voters and a learner, by default of version 3.6.</summary>
+    private void Start(Version? version = null)
+    {
+        foreach (VirtualMember machine in _cluster.Machines)
+        {
+            Configure(machine).Start();
+        }
+
+        _cluster.RunFor(TimeSpan.FromSeconds(15));
+        _other = _cluster.Machines.First(machine => machine != _cluster.Leader);
+        _learner = Configure(_cluster.AddMachine("d"));
+        _id = _cluster.Wait(_cluster.Leader.Running.AddMemberAsync([_learner.PeerUrl], isLearner: true,
+            CancellationToken.None)).Id;
+        _learner.Start(joins: true);
+        _cluster.Until(() => _learner.Running.IsReady);
+
+        VirtualMember Configure(VirtualMember machine)
+        {
+            machine.CompatVersion = version ?? new Version(3, 6);
+            machine.Adjust = options => options with { SnapshotCount = SnapshotCount };
+            return machine;
+        }
     }
 
     private void UpdateUrlsAsOldEtcd()

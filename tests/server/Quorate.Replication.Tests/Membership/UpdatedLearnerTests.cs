@@ -77,6 +77,21 @@ public sealed class UpdatedLearnerTests : IDisposable
         Assert.Equal([1UL, 2UL], cluster.View.ToConfState().Voters);
     }
 
+    /// <summary>The database is that of etcd 3.4, which stores no Raft ConfState that would show the outcome.</summary>
+    [Fact]
+    public void A_promotion_is_replayed_at_startup_if_an_update_with_the_learner_flag_came_before_it()
+    {
+        ClusterStore cluster = Fill(_backend, null, SnapshotIndex + 2);
+
+        MembershipHistory.Restore(cluster, _backend, s_snapshot,
+        [
+            Change(SnapshotIndex + 1, ConfChangeType.UpdateNode, 2, (s_stored[1] with { IsLearner = true }).ToJson()),
+            Change(SnapshotIndex + 2, ConfChangeType.AddNode, 2, [.. """{"id":2,"isPromote":true}"""u8]),
+        ]);
+
+        Assert.Equal([1UL, 2UL], cluster.View.ToConfState().Voters);
+    }
+
     /// <param name="storesConfiguration">Whether the database holds the Raft ConfState. etcd 3.4 does not store it.</param>
     [Theory]
     [InlineData(null, false)]
