@@ -10,7 +10,8 @@ namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// Refuses requests that members of different versions would apply differently (spec 04 §7.6), before they enter the log. Where
-/// the versions' rules differ, the strictest one decides. It also checks the <see cref="VisitLimit"/>.
+/// the versions' rules differ, the strictest one decides. It also checks the <see cref="VisitLimit"/> and the
+/// <see cref="KeptValueLimit"/>.
 /// </summary>
 internal sealed class ProposalRules(ReplicatedState stores)
 {
@@ -45,9 +46,11 @@ internal sealed class ProposalRules(ReplicatedState stores)
     /// </summary>
     public static bool MustCheck(IMember member, TxnRequest txn) => MustCheck(member.Cluster, txn);
 
-    private static bool MustCheck(ClusterView cluster, TxnRequest txn) => VisitLimit.AppliesTo(txn) || (HasOldMembers(cluster)
+    private static bool MustCheck(ClusterView cluster, TxnRequest txn) => HasLimits(txn) || (HasOldMembers(cluster)
         && Any(txn, operation => operation.RequestRange is { Revision: not 0 } || operation.RequestTxn is not null
             || operation.RequestDeleteRange is { RangeEnd.Span: [0] }));
+
+    private static bool HasLimits(TxnRequest txn) => VisitLimit.AppliesTo(txn) || KeptValueLimit.AppliesTo(txn);
 
     /// <summary>Whether the cluster may have members before 3.7. All later ones follow the same rules.</summary>
     private static bool HasOldMembers(ClusterView cluster) => !cluster.IsAtLeast(7) && !IsPlanted(Bug.ProposerIgnoresOldPatches);
@@ -70,23 +73,25 @@ internal sealed class ProposalRules(ReplicatedState stores)
     }
 
     /// <summary>Whether an outdated state could lead this member to accept a request that must now be refused.</summary>
-    private bool NeedsLatestState(InternalRaftRequest request) => HasOldMembers(Cluster) && request.Txn is { } txn
-        && Any(txn, operation => operation.RequestRange is { Revision: not 0 } || operation.RequestPut is { Lease: not 0 });
+    private bool NeedsLatestState(InternalRaftRequest request) => request.Txn is { } txn
+        && (KeptValueLimit.AppliesTo(txn) || (HasOldMembers(Cluster) && Any(txn,
+            operation => operation.RequestRange is { Revision: not 0 } || operation.RequestPut is { Lease: not 0 })));
 
     private Exception? Refusal(InternalRaftRequest request)
     {
         try
         {
-            // The permissions come first, because the outcome of the limit shows how many keys a range has.
-            bool hasRanges = request.Txn is not null && VisitLimit.AppliesTo(request.Txn);
-            if (hasRanges || HasOldMembers(Cluster))
+            // The permissions come first, because the outcome of a limit tells something about the keys.
+            bool hasLimits = request.Txn is not null && HasLimits(request.Txn);
+            if (hasLimits || HasOldMembers(Cluster))
             {
                 stores.Auth.CheckApplied(request, lease => stores.Leases.Find(lease)?.Keys ?? s_noKeys);
             }
 
-            if (hasRanges)
+            if (hasLimits)
             {
                 VisitLimit.Check(request.Txn!, stores.Keyspace);
+                KeptValueLimit.Check(request.Txn!, stores.Keyspace);
             }
 
             if (request.Txn is { } txn)

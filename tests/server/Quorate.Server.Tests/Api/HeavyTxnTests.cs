@@ -75,6 +75,33 @@ public sealed class HeavyTxnTests
         Assert.Equal(revision + 1, (await server.Keys.TxnAsync(light)).Header.Revision);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_transaction_that_keeps_over_16_MiB_of_values_is_refused_before_it_is_proposed(bool isNested)
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        ByteString value = ByteString.CopyFrom(new byte[1 << 20]);
+        for (int key = 0; key < 17; key++)
+        {
+            await server.Keys.PutAsync(new PutRequest { Key = Calls.Bytes($"{key}"), Value = value });
+        }
+
+        long revision = server.Member.Keyspace.Revision;
+        RpcException error = await Assert.ThrowsAsync<RpcException>(async () => await server.Keys.TxnAsync(Keep(17)));
+        Assert.Equal("etcdserver: the puts of the transaction keep more than 16 MiB of values", error.Status.Detail);
+        Assert.Equal((StatusCode.ResourceExhausted, revision), (error.StatusCode, server.Member.Keyspace.Revision));
+        Assert.Equal(revision + 1, (await server.Keys.TxnAsync(Keep(16))).Header.Revision);
+
+        TxnRequest Keep(int count)
+        {
+            var txn = new TxnRequest();
+            txn.Success.AddRange(Enumerable.Range(0, count).Select(key =>
+                new RequestOp { RequestPut = new PutRequest { Key = Calls.Bytes($"{key}"), IgnoreValue = true } }));
+            return isNested ? new TxnRequest { Success = { new RequestOp { RequestTxn = txn } } } : txn;
+        }
+    }
+
     [Fact]
     public async Task A_transaction_is_checked_for_permissions_before_it_is_checked_for_scanning_too_many_keys()
     {
