@@ -136,7 +136,7 @@ public sealed partial class EtcdClient
             {
                 // The request is repeated with a new token.
             }
-            catch (RpcException error) when (!cancellation.IsCancellationRequested && attempt < 2 * Connection.Endpoints.Count
+            catch (RpcException error) when (!cancellation.IsCancellationRequested && Connection.HasAttemptsLeft(error, attempt)
                 && (error.StatusCode == StatusCode.Unavailable || CallFailure.WasTurnedAway(error)))
             {
                 // A lease can be renewed twice without harm, so the request is repeated at the next member.

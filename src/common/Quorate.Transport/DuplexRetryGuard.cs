@@ -9,6 +9,9 @@ namespace Quorate.Transport;
 /// <remarks>Streams are refused by a server that stops, and on a new connection beyond --max-concurrent-streams.</remarks>
 internal sealed class DuplexRetryGuard(HttpMessageHandler inner) : DelegatingHandler(inner)
 {
+    /// <summary>The error of a stream that the server has not processed (RFC 9113 §8.7).</summary>
+    public const long RefusedStream = 0x7;
+
     protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
         if (request is
@@ -33,7 +36,7 @@ internal sealed class DuplexRetryGuard(HttpMessageHandler inner) : DelegatingHan
         protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context,
             CancellationToken cancellationToken) => Interlocked.Increment(ref _uses) == 1
                 ? content.CopyToAsync(stream, context, cancellationToken)
-                : Task.FromException(new IOException("the member refused the stream"));
+                : Task.FromException(new HttpProtocolException(RefusedStream, "the member refused the stream", null));
 
         protected override bool TryComputeLength(out long length)
         {

@@ -11,7 +11,7 @@ namespace Quorate.Client.Tests;
 public sealed class RefusedStreamTests
 {
     [Fact]
-    public async Task A_watch_starts_although_its_first_stream_is_refused()
+    public async Task A_watch_starts_although_its_first_streams_are_refused()
     {
         await using FakeServer server = await FakeServer.StartAsync(new Watches());
         await using EtcdClient client = Connect(server);
@@ -20,7 +20,7 @@ public sealed class RefusedStreamTests
     }
 
     [Fact]
-    public async Task A_lease_is_renewed_although_the_first_stream_is_refused()
+    public async Task A_lease_is_renewed_although_its_first_streams_are_refused()
     {
         await using FakeServer server = await FakeServer.StartAsync(new Leases());
         await using EtcdClient client = Connect(server);
@@ -28,7 +28,7 @@ public sealed class RefusedStreamTests
     }
 
     [Fact]
-    public async Task A_put_succeeds_although_its_first_stream_is_refused()
+    public async Task A_put_succeeds_although_its_first_streams_are_refused()
     {
         await using FakeServer server = await FakeServer.StartAsync(new Keys());
         await using EtcdClient client = Connect(server);
@@ -42,12 +42,15 @@ public sealed class RefusedStreamTests
     {
         private const int RefusedStream = 0x7;
 
+        /// <summary>More than .NET repeats by itself, and more than the client repeats after other failures.</summary>
+        private const int Count = 9;
+
         private int _calls;
 
-        /// <summary>Resets the stream if it is the first one.</summary>
+        /// <summary>Resets the stream if it is among the first ones.</summary>
         public void RefuseFirst(ServerCallContext call)
         {
-            if (Interlocked.Increment(ref _calls) == 1)
+            if (Interlocked.Increment(ref _calls) <= Count)
             {
                 call.GetHttpContext().Features.GetRequiredFeature<IHttpResetFeature>().Reset(RefusedStream);
             }

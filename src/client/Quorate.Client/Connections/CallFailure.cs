@@ -3,6 +3,7 @@ using System.Security.Authentication;
 using System.Text;
 using Grpc.Core;
 using Quorate.Protocol;
+using Quorate.Transport;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Client.Connections;
@@ -32,9 +33,12 @@ internal static class CallFailure
     public static EtcdErrorKind KindOf(string text) =>
         EtcdErrors.KindOf(text[Math.Max(text.LastIndexOf("etcdserver: ", StringComparison.Ordinal), 0)..]);
 
-    /// <summary>The call found no connection, so no member can have received it.</summary>
-    public static bool FoundNoConnection(RpcException error) => FoundNoConnection(error.Status.DebugException)
-        || Causes(error.Status.DebugException).Any(cause => cause is HttpProtocolException { ErrorCode: Http11Required });
+    /// <summary>The call found no connection that would take it, so no member can have received it.</summary>
+    public static bool FoundNoConnection(RpcException error) =>
+        FoundNoConnection(error.Status.DebugException) || HasHttp2Error(error, Http11Required) || IsRefusedStream(error);
+
+    /// <summary>The member is stopping, or the connection has too many streams.</summary>
+    public static bool IsRefusedStream(RpcException error) => HasHttp2Error(error, DuplexRetryGuard.RefusedStream);
 
     /// <summary>
     /// The call went to a learner or a diverged member, which refused it before it did anything. Another member can serve it.
@@ -142,6 +146,9 @@ internal static class CallFailure
         HttpRequestException or IOException => cause.Message.Contains("HTTP/2 handshake", StringComparison.Ordinal),
         _ => false,
     };
+
+    private static bool HasHttp2Error(RpcException error, long code) =>
+        Causes(error.Status.DebugException).Any(cause => cause is HttpProtocolException http && http.ErrorCode == code);
 
     private static bool LeavesOpen(Status status) => status.StatusCode switch
     {

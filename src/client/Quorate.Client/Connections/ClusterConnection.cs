@@ -13,6 +13,7 @@ namespace Quorate.Client.Connections;
 /// </summary>
 internal class ClusterConnection : IAsyncDisposable
 {
+    private const int MaxRefusals = 32;
     private const int MostTokens = 3;
 
     /// <summary>While an administrator adds many users, each attempt may well meet another change.</summary>
@@ -92,6 +93,13 @@ internal class ClusterConnection : IAsyncDisposable
         Endpoint endpoint = await Endpoints.NextAsync(cancellation).ConfigureAwait(false);
         return (call(endpoint.Calls, options), endpoint);
     }
+
+    /// <summary>
+    /// Whether a call that is safe to repeat may have another attempt: two at each endpoint. Refused streams get more, because
+    /// .NET opens many streams on each new connection before it knows the member's limit.
+    /// </summary>
+    public bool HasAttemptsLeft(Exception error, int attempt) =>
+        attempt < (2 * Endpoints.Count) + (error is RpcException call && CallFailure.IsRefusedStream(call) ? MaxRefusals : 0);
 
     /// <summary>Records the revision of an answer. Returns false if an earlier answer had a higher one.</summary>
     public bool Advance(long revision)
@@ -387,7 +395,7 @@ internal class ClusterConnection : IAsyncDisposable
         }
 
         bool foundNone = CallFailure.FoundNoConnection(error);
-        return attempt < 2 * Endpoints.Count
+        return HasAttemptsLeft(error, attempt)
             ? foundNone || CallFailure.WasTurnedAway(error) || (isRead && (CallFailure.LostConnection(error)
                 || error.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded))
             : foundNone && Options.WaitsForMember;

@@ -17,6 +17,10 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Action<Renew
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_idleTime = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>How long failures are repeated at least. A member may refuse many streams of a new connection.</summary>
+    private static readonly TimeSpan s_retryTime = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly SemaphoreSlim _writing = new(1, 1);
@@ -29,17 +33,20 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Action<Renew
     /// <exception cref="RpcException">The member refused the renewal, or no member answered.</exception>
     public async Task<LeaseKeepAliveResponse> RenewAsync(long id, CancellationToken cancellation)
     {
+        long start = Stopwatch.GetTimestamp();
+        int usualAttempts = 2 * client.Connection.Endpoints.Count;
         for (int attempt = 1; ; attempt++)
         {
             try
             {
                 return await AskAsync(id, cancellation).ConfigureAwait(false);
             }
-            catch (Exception error) when (attempt < 2 * client.Connection.Endpoints.Count
+            catch (Exception error) when ((attempt < usualAttempts || Stopwatch.GetElapsedTime(start) < s_retryTime)
                 && (error is TimeoutException or RpcException { StatusCode: StatusCode.Unavailable }
                     || (error is RpcException refusal && CallFailure.WasTurnedAway(refusal))))
             {
                 // Try another member. Renewing a lease twice is harmless.
+                await Task.Delay(attempt < usualAttempts ? TimeSpan.Zero : s_pause, cancellation).ConfigureAwait(false);
             }
             catch (TimeoutException)
             {
