@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Etcdctl.Terminal;
@@ -94,7 +95,7 @@ internal static class WatchCommand
             }
             else if (words.Count == 1 && words[0] == "progress")
             {
-                await stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() })
+                await stream.SendAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() }, CancellationToken.None)
                     .ConfigureAwait(false);
             }
             else if (ParseLine(context, line, words) is { } watch)
@@ -104,7 +105,8 @@ internal static class WatchCommand
                     commands[next++] = watch.Command;
                 }
 
-                await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = watch.Request }).ConfigureAwait(false);
+                await stream.SendAsync(new WatchRequest { CreateRequest = watch.Request }, CancellationToken.None)
+                    .ConfigureAwait(false);
             }
         }
 

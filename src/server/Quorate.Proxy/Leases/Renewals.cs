@@ -100,7 +100,7 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Action<Renew
         try
         {
             stream = _stream ?? await OpenAsync().ConfigureAwait(false);
-            await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id }).ConfigureAwait(false);
+            await stream.SendAsync(new LeaseKeepAliveRequest { ID = id }, CancellationToken.None).ConfigureAwait(false);
         }
         catch (Exception error) when (error is RpcException or EtcdException or InvalidOperationException or IOException)
         {

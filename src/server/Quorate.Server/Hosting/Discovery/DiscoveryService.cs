@@ -134,7 +134,7 @@ internal sealed class DiscoveryService(string name, ClusteringFlags clustering, 
                 _token = null;
             }
         }
-        catch (RpcException)
+        catch (Exception error) when (error is RpcException or HttpRequestException or IOException)
         {
             // The caller reads the members again, at another endpoint if necessary.
             _channel = (_channel + 1) % _channels.Count;
