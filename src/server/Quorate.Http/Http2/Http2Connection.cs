@@ -58,8 +58,6 @@ internal sealed class Http2Connection
 
     public ResponseWriter Responses { get; }
 
-    public CancellationQueue Cancellations { get; } = new();
-
     /// <summary>
     /// Handles requests until either side closes the connection. It never stops reading: the next frame may be the data, the
     /// cancellation or the window that a running call waits for. The memory budget refuses calls if there are too many.

@@ -10,7 +10,6 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
 {
     /// <summary>Created on first use, by the call or by its abort. A compare-and-swap decides whose source counts.</summary>
     private CancellationTokenSource? _aborted;
-    private volatile bool _isAborted;
 
     public Http2Connection Connection => connection;
 
@@ -72,24 +71,15 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
 
     public override CancellationToken Aborted => AbortSource.Token;
 
-    public override bool IsAborted => _isAborted;
+    public override bool IsAborted => Volatile.Read(ref _aborted) is { IsCancellationRequested: true };
 
     private CancellationTokenSource AbortSource => LazyInitializer.EnsureInitialized(ref _aborted, () => new());
 
-    /// <summary>Sets <see cref="IsAborted"/> at once. The callbacks of <see cref="Aborted"/> run on another thread.</summary>
     public void Abort()
     {
-        _isAborted = true;
-        if (Exchange is { } exchange)
-        {
-            // Handlers of ASP.NET have only the token to see that they must not begin a write.
-            _ = AbortSource.CancelAsync();
-            exchange.Abort();
-        }
-        else
-        {
-            connection.Cancellations.Add(AbortSource);
-        }
+        // Cancel asynchronously, because callbacks of the token could run for long on this thread.
+        _ = AbortSource.CancelAsync();
+        Exchange?.Abort();
     }
 
     public override HttpContext CreateContext() => HttpExchange.ContextOf(this);
