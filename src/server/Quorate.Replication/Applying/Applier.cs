@@ -231,6 +231,12 @@ internal sealed class Applier : Worker
             bytes += entry.Data.Length;
             cost += EntryCost.Of(entry.Data.Length);
             _state.AppliedTerm = entry.Term;
+
+            // The size of the entries does not bound that of their effects: a put can keep a large value.
+            if (_batches.IsFull)
+            {
+                _batches.FreezeIfDue();
+            }
         }
 
         long end = _time.GetTimestamp();

@@ -26,8 +26,10 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
     private readonly List<Action<CapturedState>> _captures = [];
     private long _lastFreeze = local.Options.Time.GetTimestamp();
 
+    public bool IsFull => HasBatches(1);
+
     /// <summary>Whether the current batch is full, or somebody waits for its commit.</summary>
-    public bool MustCommit => _captures.Count > 0 || HasBatches(1);
+    public bool MustCommit => _captures.Count > 0 || IsFull;
 
     /// <summary>The time until the current batch is old enough, negative if it is overdue; null if none can be closed.</summary>
     public TimeSpan? DueIn => backend.PendingOperations > 0 && committer.IsIdle
@@ -39,7 +41,7 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
 
     public void FreezeIfDue()
     {
-        bool isDue = HasBatches(1)
+        bool isDue = IsFull
             || (backend.PendingOperations > 0 && _time.GetElapsedTime(_lastFreeze) >= _options.BackendBatchInterval);
         if (isDue && !TryFreeze([]) && HasBatches(ManyBatches))
         {
