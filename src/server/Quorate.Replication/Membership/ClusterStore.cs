@@ -118,6 +118,10 @@ public sealed class ClusterStore
             Adopt(document);
         }
 
+        // The database of a Go member does not tell which learners are disputed.
+        HashSet<ulong> disputed = [.. _stored.DisputedLearners.Union(before.DisputedLearners).Except(_stored.Removed)];
+        StoreDisputed(disputed);
+        _stored = _stored with { DisputedLearners = disputed };
         AdoptRoles(roles);
         Changed?.Invoke(before, View);
     }

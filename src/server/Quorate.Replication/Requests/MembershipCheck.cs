@@ -90,6 +90,11 @@ internal sealed class MembershipCheck(MemberContext local)
                 _options.StrictReconfigCheck ? QuorumRules.CheckPromote(view, IsConnected) : null);
         }
 
+        if (single.Type == ConfChangeType.AddLearnerNode && PromotionCheck.CheckNoneDisputed(view) is { } dispute)
+        {
+            return dispute;
+        }
+
         return Refused("add", member.Describe(), _options.StrictReconfigCheck
             ? QuorumRules.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, IsConnected) : null);
     }

@@ -17,6 +17,11 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
 
     public async Task<ClusterMember> AddAsync(IReadOnlyList<string> peerUrls, bool isLearner, CancellationToken cancellation)
     {
+        if (isLearner)
+        {
+            await _promotion.CatchUpWithGoLeaderAsync(cancellation).ConfigureAwait(false);
+        }
+
         string[] urls = [.. peerUrls.Order(StringComparer.Ordinal)];
         var member = new ClusterMember(NewMemberId(urls), urls, "", [], isLearner);
         if (_check.CheckAdd(member) is { } refusal)
@@ -45,6 +50,7 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
     /// </summary>
     public async Task UpdateAsync(ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation)
     {
+        await _promotion.CatchUpWithGoLeaderAsync(cancellation).ConfigureAwait(false);
         bool isLearner = local.Cluster.Members.TryGetValue(id, out ClusterMember? known) && known.IsLearner;
         try
         {

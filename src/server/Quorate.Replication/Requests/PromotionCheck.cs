@@ -7,11 +7,15 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Requests;
 
-/// <summary>Decides whether a learner is fit to become a voter (spec 03 §3.5).</summary>
+/// <summary>
+/// Decides whether a learner is fit to become a voter (spec 03 §3.5), and whether all members take it for a learner.
+/// </summary>
 internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
 {
     /// <summary>etcd's rule: the part of the leader's log that a learner must have.</summary>
     public const double ReadyShare = 0.9;
+
+    private const string Updated = "its URLs were updated, so old patch releases of etcd take it for a voter";
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
 
@@ -37,8 +41,15 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
 
     /// <summary>Refuses a learner that some members may take for a voter.</summary>
     public static EtcdException? CheckUndisputed(ClusterView view, ulong id) =>
-        LearnerOf(view, id) is { } learner && view.DisputedLearners.Contains(id)
-            ? Disputed(learner, "its URLs were updated, so old patch releases of etcd take it for a voter")
+        LearnerOf(view, id) is { } learner && view.DisputedLearners.Contains(id) ? Disputed("promote", learner, Updated) : null;
+
+    /// <summary>
+    /// Refuses a further learner while one is disputed. The members would count the learners differently, so only some would
+    /// add it.
+    /// </summary>
+    public static EtcdException? CheckNoneDisputed(ClusterView view) =>
+        view.Sorted.FirstOrDefault(each => each.IsLearner && view.DisputedLearners.Contains(each.Id)) is { } learner
+            ? Disputed("add a learner beside", learner, Updated)
             : null;
 
     /// <summary>Returns why a learner must not be promoted now; null if it may be, or if the id is not a learner's.</summary>
@@ -73,16 +84,25 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
 
         EtcdException? objection = await FindObjectionAsync(id, cancellation).ConfigureAwait(false);
         await reads.WaitAsync(cancellation).ConfigureAwait(false);
-        return objection ?? CheckUndisputed(local.Cluster, id);
+        ClusterView view = local.Cluster;
+        return view.Members.ContainsKey(id) ? objection ?? CheckUndisputed(view, id) : EtcdErrors.MemberNotFound;
     }
+
+    /// <summary>
+    /// Applies all committed changes if the leader may run Go. That leader would not notice that this member has decided on an
+    /// outdated list of learners.
+    /// </summary>
+    public ValueTask CatchUpWithGoLeaderAsync(CancellationToken cancellation) =>
+        local.LeaderId is not 0 and var leader && MayRunGo(leader) ? reads.WaitAsync(cancellation) : ValueTask.CompletedTask;
 
     private static ClusterMember? LearnerOf(ClusterView view, ulong id) =>
         view.Members.GetValueOrDefault(id) is { IsLearner: true } learner ? learner : null;
 
     private static EtcdException NotReady(string advice) => EtcdErrors.LearnerNotReady.With(advice);
 
-    private static EtcdException Disputed(ClusterMember learner, string cause) => new(StatusCode.FailedPrecondition,
-        $"etcdserver: cannot promote learner {learner.HexId}: {cause}; update its URLs again through a Quorate member")
+    private static EtcdException Disputed(string change, ClusterMember learner, string cause) => new(
+        StatusCode.FailedPrecondition,
+        $"etcdserver: cannot {change} learner {learner.HexId}: {cause}; update its URLs again through a Quorate member")
     {
         Advice = $"send `etcdctl member update {learner.HexId} --peer-urls={string.Join(',', learner.PeerUrls)}` to a member "
             + "that runs Quorate, and try again",
@@ -148,7 +168,7 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
         // The peer is right if it has applied a promotion that this member has not applied yet.
         await reads.WaitAsync(cancellation).ConfigureAwait(false);
         return LearnerOf(local.Cluster, id) is { } learner
-            ? Disputed(learner, $"member {objector.HexId} takes it for a voter since its URLs were updated")
+            ? Disputed("promote", learner, $"member {objector.HexId} takes it for a voter since its URLs were updated")
             : null;
 
         // A joining Go member lists all members as voters until it has caught up. Its own client URLs come after that.

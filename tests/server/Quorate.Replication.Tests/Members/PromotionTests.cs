@@ -144,6 +144,46 @@ public sealed class PromotionTests
         Assert.Equal(EtcdErrorKind.MemberNotLearner, Assert.Throws<EtcdException>(() => _cluster.Wait(promotion)).Kind);
     }
 
+    /// <summary>An old release counts no learner, and would add it. The others would refuse the same entry.</summary>
+    [Fact]
+    public void No_second_learner_is_proposed_while_an_old_release_takes_the_first_for_a_voter()
+    {
+        Start();
+        UpdateUrlsAsOldEtcd();
+        ulong committed = _cluster.Leader.Running.CommittedIndex;
+        Task addition = _other.Running.AddMemberAsync(["http://10.0.0.9:2380"], isLearner: true, CancellationToken.None);
+        Assert.Contains(Updated, Assert.Throws<EtcdException>(() => _cluster.Wait(addition)).Message, StringComparison.Ordinal);
+        Assert.Equal(committed, _cluster.Leader.Running.CommittedIndex);
+    }
+
+    [Fact]
+    public void A_follower_does_not_forward_the_promotion_of_an_unknown_member_to_a_Go_leader()
+    {
+        Start();
+        _cluster.Leader.ImitatesGo = true;
+        Task promotion = _other.Running.PromoteMemberAsync(_id + 1, null, CancellationToken.None);
+        Assert.Equal(EtcdErrorKind.MemberNotFound, Assert.Throws<EtcdException>(() => _cluster.Wait(promotion)).Kind);
+        Assert.DoesNotContain(_cluster.Leader.Lines, line => line.Contains("rejecting promote", StringComparison.Ordinal));
+    }
+
+    /// <summary>With the learner flag, an old release would take the voter for a learner.</summary>
+    [Fact]
+    public void A_lagging_follower_sends_a_Go_leader_the_update_of_a_promoted_member_without_the_learner_flag()
+    {
+        Start();
+        _cluster.Leader.ImitatesGo = true;
+        _other.MayRun = loop => loop != "applier";
+        Promote();
+        _other.Sent.Clear();
+        Task update = _other.Running.UpdateMemberAsync(_id, [_learner.PeerUrl], CancellationToken.None);
+        _cluster.Settle();
+        _other.MayRun = null;
+        _cluster.Wait(update);
+        Entry sent = Assert.Single(_other.Sent.SelectMany(message => message.Entries),
+            each => each.Type == EntryType.ConfChange);
+        Assert.False(ClusterMember.FromJson(RaftWire.DecodeConfChange(sent.Data).Context.Span).IsLearner);
+    }
+
     private static void ListLearnerAsVoter(VirtualMember machine)
     {
         machine.ImitatesGo = true;

@@ -147,6 +147,19 @@ public sealed class UpdatedLearnerTests : IDisposable
         Assert.Equal([s_snapshot.Metadata.ConfState], announced);
     }
 
+    [Fact]
+    public void A_disputed_learner_stays_disputed_after_a_snapshot_of_a_member_that_lists_it_as_a_learner()
+    {
+        ClusterStore cluster = Fill(_backend, "3.6.0", SnapshotIndex);
+        cluster.AdoptRoles(s_snapshot.Metadata.ConfState);
+        using Backend received = Backend.Open(_options.Files, "/received");
+        new ClusterStore(1, received, 1).Adopt(V2Membership.Of(cluster.View));
+
+        cluster.Reload(received, null, s_snapshot.Metadata.ConfState);
+
+        Assert.Equal([2UL], new ClusterStore(1, received, 1).View.DisputedLearners);
+    }
+
     private void StoreConfiguration(ConfState state)
     {
         _backend.Put(Buckets.Meta, MetaKeys.ConfState, ConfStateJson.Encode(state));
