@@ -130,7 +130,7 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         Stamp now = run.Clock.Now;
         var fileHead = new FileHead { ClusterId = head.ClusterId, Unexpected = catalog.WhyUnexpected(history!) ?? "" };
         using var writer = new SegmentWriter(store, history!.Name, fileHead, position, history.LastNumber, now);
-        await using var jobs = new LongJobs(run, member, history, writer);
+        await using var jobs = new LongJobs(run, member, history, writer, head.Revision);
         _lastFailure = "";
         report.IsConnected.Set(1);
         report.Info("following the cluster", ("endpoint", source.Endpoint), ("cluster-id", head.ClusterId.ToString("x")),

@@ -13,7 +13,9 @@ namespace Quorate.Backup.Capture;
 /// since the cluster may be another one after that.
 /// </summary>
 /// <param name="member">The index of the endpoint that is followed. After a failure the others are asked too.</param>
-internal sealed class LongJobs(RunContext run, int member, BackupHistory history, SegmentWriter writer) : IAsyncDisposable
+/// <param name="first">The revision that the cluster had when the backup connected. No earlier one is hashed.</param>
+internal sealed class LongJobs(RunContext run, int member, BackupHistory history, SegmentWriter writer, long first)
+    : IAsyncDisposable
 {
     private const long HashInterval = 3_600_000;
 
@@ -59,7 +61,8 @@ internal sealed class LongJobs(RunContext run, int member, BackupHistory history
         {
             Start(run.Accounts, (source, _) => DownloadAsync(source, isBase: false));
         }
-        else if (HasBase && now.Steady >= _hashDue && writer.Revision != _hashed && run.Hashes.Allows(now.Steady))
+        else if (HasBase && now.Steady >= _hashDue && writer.Revision >= first && writer.Revision != _hashed
+            && run.Hashes.Allows(now.Steady))
         {
             _hashed = writer.Revision;
             Start(run.Hashes, ReadHashAsync);

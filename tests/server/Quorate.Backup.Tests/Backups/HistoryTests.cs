@@ -115,6 +115,23 @@ public sealed class HistoryTests
         }
     }
 
+    /// <summary>The next hash is due only after an hour. Until then, the later changes would be unchecked.</summary>
+    [Fact]
+    public async Task A_backup_that_starts_behind_the_cluster_asks_for_the_hash_only_after_it_has_caught_up()
+    {
+        await using var member = await BackedUpMember.StartAsync();
+        await member.StartBackupAsync();
+        await member.StopBackupAsync();
+        foreach (int[] keys in Enumerable.Range(0, 3000).Chunk(100))
+        {
+            await Task.WhenAll(keys.Select(key => member.Client.PutAsync($"{key}", "")));
+        }
+
+        await member.StartBackupAsync();
+        await member.AwaitHashAsync();
+        Assert.Contains("revision 3001 has the cluster's hash", member.Verify().Findings, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task A_compaction_leaves_a_gap_in_the_backup_only_if_it_removes_revisions_not_yet_backed_up()
     {
