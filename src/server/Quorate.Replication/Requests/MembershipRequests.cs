@@ -50,7 +50,12 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
     /// </summary>
     public async Task UpdateAsync(ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation)
     {
-        await _promotion.CatchUpWithGoLeaderAsync(cancellation).ConfigureAwait(false);
+        // A voter stays one. Waiting would prevent the update of a member that cannot catch up because its URL is wrong.
+        if (local.Cluster.Members.GetValueOrDefault(id) is not { IsLearner: false })
+        {
+            await _promotion.CatchUpWithGoLeaderAsync(cancellation).ConfigureAwait(false);
+        }
+
         bool isLearner = local.Cluster.Members.TryGetValue(id, out ClusterMember? known) && known.IsLearner;
         try
         {

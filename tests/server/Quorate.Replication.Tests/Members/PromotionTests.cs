@@ -184,6 +184,20 @@ public sealed class PromotionTests
         Assert.False(ClusterMember.FromJson(RaftWire.DecodeConfChange(sent.Data).Context.Span).IsLearner);
     }
 
+    /// <summary>It may be behind because its own URL is wrong, and then it cannot catch up before the update.</summary>
+    [Fact]
+    public void A_lagging_follower_sends_a_Go_leader_the_update_of_a_voter_at_once()
+    {
+        Start();
+        _cluster.Leader.ImitatesGo = true;
+        _other.MayRun = loop => loop != "applier";
+        _cluster.Put(_cluster.Leader, "key", "");
+        string[] urls = [_other.PeerUrl, "http://10.0.0.9:2380"];
+        _ = _other.Running.UpdateMemberAsync(_other.Running.Id, urls, CancellationToken.None);
+        _cluster.Settle();
+        Assert.Equal(urls, _cluster.Leader.Running.Cluster.Members[_other.Running.Id].PeerUrls);
+    }
+
     private static void ListLearnerAsVoter(VirtualMember machine)
     {
         machine.ImitatesGo = true;
