@@ -4,7 +4,7 @@ namespace Quorate.Transport;
 
 /// <summary>
 /// Makes a duplex call fail if the server refuses its stream, so that the caller opens a new one. .NET's HTTP client would repeat
-/// the request by itself, but gRPC's client keeps writing to the first stream. The call would then wait for ever.
+/// the request by itself, but gRPC's client keeps writing to the first stream. The call would then hang.
 /// </summary>
 /// <remarks>Streams are refused by a server that stops, and on a new connection beyond --max-concurrent-streams.</remarks>
 internal sealed class DuplexRetryGuard(HttpMessageHandler inner) : DelegatingHandler(inner)

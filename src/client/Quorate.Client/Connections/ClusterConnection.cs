@@ -98,8 +98,8 @@ internal class ClusterConnection : IAsyncDisposable
     /// Whether a call that is safe to repeat may have another attempt: two at each endpoint. Refused streams get more, because
     /// .NET opens many streams on each new connection before it knows the member's limit.
     /// </summary>
-    public bool HasAttemptsLeft(Exception error, int attempt) =>
-        attempt < (2 * Endpoints.Count) + (error is RpcException call && CallFailure.IsRefusedStream(call) ? MaxRefusals : 0);
+    public bool HasAttemptsLeft(RpcException error, int attempt) =>
+        attempt < (2 * Endpoints.Count) + (CallFailure.IsRefusedStream(error) ? MaxRefusals : 0);
 
     /// <summary>Records the revision of an answer. Returns false if an earlier answer had a higher one.</summary>
     public bool Advance(long revision)

@@ -46,7 +46,10 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Action<Renew
                     || (error is RpcException refusal && CallFailure.WasTurnedAway(refusal))))
             {
                 // Try another member. Renewing a lease twice is harmless.
-                await Task.Delay(attempt < usualAttempts ? TimeSpan.Zero : s_pause, cancellation).ConfigureAwait(false);
+                if (attempt >= usualAttempts)
+                {
+                    await Task.Delay(s_pause, cancellation).ConfigureAwait(false);
+                }
             }
             catch (TimeoutException)
             {

@@ -43,8 +43,8 @@ public sealed class ClusterStore
 
     /// <summary>
     /// Learners that old patch releases of etcd treat as voters, because their URLs were updated by a change without the learner
-    /// flag. It has only those that the documents and entries which this member has read since its start show. Any thread may
-    /// read it.
+    /// flag. Unlike <see cref="ClusterView.DisputedLearners"/>, the set is not stored: the replay of the log must go only by the
+    /// snapshot and the entries that it reads. Any thread may read it.
     /// </summary>
     public IReadOnlySet<ulong> LearnersCalledVoters { get; private set; } = new HashSet<ulong>();
 
@@ -239,7 +239,10 @@ public sealed class ClusterStore
                 else if (members[change.NodeId].IsLearner)
                 {
                     LearnersCalledVoters = new HashSet<ulong>(LearnersCalledVoters) { change.NodeId };
-                    disputed.UnionWith(view.IsAtLeast(7) ? [] : [change.NodeId]);
+                    if (!view.IsAtLeast(7))
+                    {
+                        disputed.Add(change.NodeId);
+                    }
                 }
 
                 members[change.NodeId] = members[change.NodeId] with { PeerUrls = member.PeerUrls };
