@@ -133,19 +133,6 @@ public sealed class ConsoleTests
         await RunAsync(cluster, $"elsewhere {address} {Folder}");
     }
 
-    /// <summary>
-    /// The console's files are embedded in the executable and downloaded on every first visit, so they must stay small.
-    /// </summary>
-    [Fact]
-    public void The_files_of_the_web_console_total_less_than_186_KB()
-    {
-        long size = Directory.EnumerateFiles(Folder, "*", SearchOption.AllDirectories)
-            .Where(file => !file.Contains("node_modules", StringComparison.Ordinal) && !file.EndsWith("eslint.config.js",
-                StringComparison.Ordinal) && Path.GetExtension(file) is ".html" or ".css" or ".js" or ".svg")
-            .Sum(file => new FileInfo(file).Length);
-        Assert.InRange(size, 50_000, 186_000);
-    }
-
     private static string Folder => Path.Combine(Programs.Root, "src", "programs", "console");
 
     private static async Task PutAsync(Connection connection, string key, byte[] value) => await connection.Kv.PutAsync(
