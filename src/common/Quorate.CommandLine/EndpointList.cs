@@ -1,6 +1,4 @@
-using System.Globalization;
-using System.Net;
-using System.Net.Sockets;
+using Quorate.Transport;
 
 namespace Quorate.CommandLine;
 
@@ -10,9 +8,6 @@ namespace Quorate.CommandLine;
 /// </summary>
 public static class EndpointList
 {
-    private const int DefaultPort = 2379;
-    private const int LowestBarePort = 1000;
-
     private static readonly char[] s_separators = [',', ';', ' ', '\t', '\r', '\n'];
     private static readonly char[] s_quotes = ['"', '\'', '`', '“', '”', '\ufeff'];
 
@@ -24,7 +19,7 @@ public static class EndpointList
     public static IReadOnlyList<string> Parse(string text)
     {
         string list = text.Trim().Trim(s_quotes).Trim();
-        if (list is ['[', .. var inner, ']'] && !IsAddress(inner))
+        if (list is ['[', .. var inner, ']'] && !ClientEndpoint.IsIPv6(inner))
         {
             list = inner;
         }
@@ -41,11 +36,7 @@ public static class EndpointList
     }
 
     /// <summary>Returns the path in a unix: or unixs: endpoint.</summary>
-    public static string SocketPath(string endpoint)
-    {
-        string rest = endpoint.Split(':', 2)[1];
-        return rest.StartsWith("//", StringComparison.Ordinal) ? rest[2..] : rest;
-    }
+    public static string SocketPath(string endpoint) => ClientEndpoint.Parse(endpoint).Host;
 
     /// <summary>Returns a placeholder that a template or a shell has failed to replace; null if there is none.</summary>
     private static string? Placeholder(string text)
@@ -71,86 +62,17 @@ public static class EndpointList
         return null;
     }
 
-    private static string Complete(string endpoint)
+    private static string Complete(string text)
     {
-        if (endpoint.StartsWith("unix:", StringComparison.Ordinal) || endpoint.StartsWith("unixs:", StringComparison.Ordinal))
+        try
         {
-            string file = SocketPath(endpoint);
-            try
-            {
-                _ = new UnixDomainSocketEndPoint(file);
-                return endpoint;
-            }
-            catch (ArgumentOutOfRangeException)
-            {
-                string cause = file.Length == 0 ? "empty" : "too long for this system";
-                throw InvalidEndpoint(endpoint, $"the path of the socket is {cause}");
-            }
+            var endpoint = ClientEndpoint.Parse(text);
+            return endpoint.IsUnix || endpoint.Port > 0 ? endpoint.ToString() : throw CommandException.BadArguments(
+                $"{GoText.Quote(text)} is no endpoint: \"0\" is no port: it must be a number from 1 to 65535");
         }
-
-        int colon = endpoint.IndexOf("://", StringComparison.Ordinal);
-        string scheme = colon < 0 ? "" : endpoint[..(colon + 3)].ToLowerInvariant();
-        string rest = colon < 0 ? endpoint : endpoint[(colon + 3)..];
-        if (scheme is not ("" or "http://" or "https://"))
+        catch (ArgumentException error)
         {
-            throw InvalidEndpoint(endpoint, "the scheme must be http, https, unix or unixs");
+            throw CommandException.BadArguments(error.Message);
         }
-
-        string authority = rest.Split('/', 2)[0], path = rest[authority.Length..];
-        (string host, string? port) = Split(authority);
-        if (host.Length == 0)
-        {
-            host = "127.0.0.1";
-        }
-
-        if (host.Contains(':', StringComparison.Ordinal) && !IsAddress(host))
-        {
-            throw InvalidEndpoint(endpoint,
-                "it has more than one colon; it must be host:port, with an IPv6 address in brackets");
-        }
-
-        if (Uri.CheckHostName(host) == UriHostNameType.Unknown)
-        {
-            throw InvalidEndpoint(endpoint, $"{GoText.Quote(host)} is neither a host name nor an address");
-        }
-
-        if (port is not null && !(ushort.TryParse(port, NumberStyles.None, CultureInfo.InvariantCulture, out ushort number)
-            && number > 0))
-        {
-            throw InvalidEndpoint(endpoint, $"{GoText.Quote(port)} is no port: it must be a number from 1 to 65535");
-        }
-
-        // A URL without a port uses the default port of its scheme, for example behind a load balancer.
-        port ??= scheme.Length == 0 ? DefaultPort.ToString(CultureInfo.InvariantCulture) : null;
-        string shown = host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host;
-        return scheme + shown + (port is null ? "" : ":" + port) + path;
     }
-
-    private static (string Host, string? Port) Split(string authority)
-    {
-        if (authority.StartsWith('[') && authority.IndexOf(']', StringComparison.Ordinal) is > 0 and int end)
-        {
-            return (authority[1..end], authority.Length > end + 1 ? authority[(end + 1)..].TrimStart(':') : null);
-        }
-
-        int last = authority.LastIndexOf(':');
-        if (last < 0)
-        {
-            return (authority, null);
-        }
-
-        // The last part of an IPv6 address without brackets counts as the port if it has at least four digits.
-        string host = authority[..last], port = authority[(last + 1)..];
-        bool hasPort = !IsAddress(authority) || (IsAddress(host)
-            && int.TryParse(port, NumberStyles.None, CultureInfo.InvariantCulture, out int number)
-            && number >= LowestBarePort);
-        return hasPort ? (host, port) : (authority, null);
-    }
-
-    /// <summary>Whether a text is an IPv6 address without brackets.</summary>
-    private static bool IsAddress(string text) => !text.StartsWith('[') && text.Contains(':', StringComparison.Ordinal)
-        && IPAddress.TryParse(text, out IPAddress? address) && address.AddressFamily == AddressFamily.InterNetworkV6;
-
-    private static CommandException InvalidEndpoint(string endpoint, string cause) =>
-        CommandException.BadArguments($"{GoText.Quote(endpoint)} is no endpoint: {cause}");
 }

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using DnsClient;
+using Quorate.Transport;
 
 namespace Quorate.Client.Connections;
 
@@ -11,8 +12,7 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
     /// <summary>Returns true if the endpoints have names, whose addresses can change. IP addresses and sockets cannot.</summary>
     public static bool MayChange(IReadOnlyList<string> endpoints, EtcdClientOptions options) =>
         options.DiscoveryDomain is not null
-        || endpoints.Any(endpoint =>
-            !IsUnix(endpoint) && !IPAddress.TryParse(ToUri(endpoint, options).DnsSafeHost, out _));
+        || endpoints.Any(text => !string.IsNullOrWhiteSpace(text) && ClientEndpoint.Parse(text).Place is DnsEndPoint);
 
     /// <exception cref="SocketException">None of the names could be found.</exception>
     public async Task<IReadOnlyList<EndpointAddress>> ResolveAsync(IReadOnlyList<string> endpoints,
@@ -46,43 +46,19 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
 
     private async Task<IEnumerable<EndpointAddress>> AddressesAsync(string endpoint, CancellationToken cancellation)
     {
-        if (IsUnix(endpoint))
+        var parsed = ClientEndpoint.Parse(endpoint);
+        Uri uri = parsed.ToUri(options.Tls is not null);
+        if (!parsed.IsUnix && options.Proxies?.For(parsed.Host, parsed.Port) is not null)
         {
-            string path = endpoint[(endpoint.IndexOf(':', StringComparison.Ordinal) + 1)..];
-            path = path.StartsWith("//", StringComparison.Ordinal) ? path[2..] : path;
-            bool isSecure = options.Tls is not null || endpoint.StartsWith("unixs", StringComparison.Ordinal);
-            return [new EndpointAddress(new Uri(isSecure ? "https://localhost" : "http://localhost"),
-                new UnixDomainSocketEndPoint(path),
-                path.Split('/')[^1].Split(':')[0])];
+            return [new EndpointAddress(uri, new DnsEndPoint(parsed.Host, parsed.Port), parsed.Host)];
         }
 
-        Uri uri = ToUri(endpoint, options);
-        if (options.Proxies?.For(uri.DnsSafeHost, uri.Port) is not null)
+        if (parsed.Place is not DnsEndPoint)
         {
-            return [new EndpointAddress(uri, new DnsEndPoint(uri.DnsSafeHost, uri.Port), uri.DnsSafeHost)];
+            return [new EndpointAddress(uri, parsed.Place, parsed.ServerName)];
         }
 
-        IPAddress[] addresses = IPAddress.TryParse(uri.DnsSafeHost, out IPAddress? literal)
-            ? [literal]
-            : await Dns.GetHostAddressesAsync(uri.DnsSafeHost, cancellation).ConfigureAwait(false);
-        return addresses.Select(address => new EndpointAddress(uri, new IPEndPoint(address, uri.Port), uri.DnsSafeHost));
-    }
-
-    private static bool IsUnix(string endpoint) =>
-        endpoint.StartsWith("unix:", StringComparison.Ordinal) || endpoint.StartsWith("unixs:", StringComparison.Ordinal);
-
-    private static Uri ToUri(string endpoint, EtcdClientOptions options)
-    {
-        string text = endpoint.Trim();
-        if (!text.Contains("://", StringComparison.Ordinal))
-        {
-            // A host alone, such as "localhost", means etcd's port. With a scheme it means the port of that scheme, as in any
-            // URL.
-            string port = text.Contains(':', StringComparison.Ordinal) && !text.EndsWith(']') ? "" : ":2379";
-            text = $"{(options.Tls is null ? "http" : "https")}://{text}{port}";
-        }
-
-        return Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) && uri.Scheme is "http" or "https"
-            ? uri : throw new ArgumentException($"\"{endpoint}\" is not the URL of an endpoint");
+        IPAddress[] addresses = await Dns.GetHostAddressesAsync(parsed.Host, cancellation).ConfigureAwait(false);
+        return addresses.Select(address => new EndpointAddress(uri, new IPEndPoint(address, parsed.Port), parsed.Host));
     }
 }
