@@ -81,35 +81,6 @@ public sealed partial class EtcdClient
     internal IAsyncEnumerable<WatchBatch> FollowAsync(KeyRange range, WatchOptions options, CancellationToken cancellation) =>
         WatchAsync(range, options, follows: true, cancellation);
 
-    /// <summary>The last response of a watch whose member has lost its leader, as etcd's own client would return it.</summary>
-    internal static WatchResponse WithoutLeader =>
-        new() { Header = new ResponseHeader(), Canceled = true, CancelReason = EtcdErrors.NoLeader.Message };
-
-    /// <summary>
-    /// Returns the responses of a watch as the members send them. The last response cancels the watch. Like in etcd's own client,
-    /// the watch also ends if its member loses the leader.
-    /// </summary>
-    internal async IAsyncEnumerable<WatchResponse> WatchAsync(WatchCreateRequest request,
-        [EnumeratorCancellation] CancellationToken cancellation = default)
-    {
-        using var reader = new WatchReader(this, request, cancellation) { NeedsLeader = true };
-        WatchResponse response;
-        do
-        {
-            try
-            {
-                response = await reader.ReadAsync().ConfigureAwait(false);
-            }
-            catch (EtcdException error) when (error.Kind == EtcdErrorKind.NoLeader)
-            {
-                response = WithoutLeader;
-            }
-
-            yield return response;
-        }
-        while (!response.Canceled);
-    }
-
     private async IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions options, bool follows,
         [EnumeratorCancellation] CancellationToken cancellation)
     {

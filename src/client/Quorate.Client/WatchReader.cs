@@ -81,6 +81,12 @@ internal sealed class WatchReader : IDisposable
     /// </summary>
     public bool EndsAfterInterruption { get; init; }
 
+    /// <summary>
+    /// Whether a started watch fails with its stream instead of resuming. All its responses then come from one process, and so
+    /// from one history. A watch with fragments needs this, because it cannot resume within a revision.
+    /// </summary>
+    public bool NeverResumes { get; init; }
+
     /// <summary>Called when the stream has failed, before the reader opens another one.</summary>
     public Action? Interrupted { get; init; }
 
@@ -116,7 +122,7 @@ internal sealed class WatchReader : IDisposable
                     Close();
                     continue;
                 }
-                else if (IsRefusedForToken(stream.ResponseStream.Current))
+                else if (MayReopen && IsRefusedForToken(stream.ResponseStream.Current))
                 {
                     Close();
                     continue;
@@ -164,6 +170,11 @@ internal sealed class WatchReader : IDisposable
                 (failure, cause) = (error.Message, error);
             }
 
+            if (!MayReopen)
+            {
+                throw new EtcdException(StatusCode.Unavailable, $"the watch was interrupted: {failure}", cause);
+            }
+
             if (!_isStarted && StartTimeLeft <= TimeSpan.Zero)
             {
                 throw new EtcdException(StatusCode.Unavailable, $"the watch could not be started: {failure}", cause);
@@ -204,6 +215,8 @@ internal sealed class WatchReader : IDisposable
             ClientTelemetry.Watches.Add(-1);
         }
     }
+
+    private bool MayReopen => !(NeverResumes && _isStarted);
 
     private TimeSpan? StartTimeLeft => StartLimit - _client.Options.TimeProvider.GetElapsedTime(_createdAt);
 
@@ -305,12 +318,13 @@ internal sealed class WatchReader : IDisposable
 
     private bool IsToBeReturned(WatchResponse response)
     {
+        _isStarted = true;
         if (response.Canceled)
         {
             return true;
         }
 
-        (_failures, _tokens, _isStarted) = (0, 0, true);
+        (_failures, _tokens) = (0, 0);
         _endpoint?.Succeeded();
         History?.Record(response);
         if (response.Created)

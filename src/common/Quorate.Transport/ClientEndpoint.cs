@@ -96,6 +96,23 @@ internal sealed class ClientEndpoint
         return new ClientEndpoint(scheme, uri.DnsSafeHost, uri.Port, prefix + address + rest[authority.Length..]);
     }
 
+    /// <summary>Returns why a text is no endpoint; null if it is one.</summary>
+    public static string? GetValidationError(string text)
+    {
+        try
+        {
+            _ = Parse(text);
+            return null;
+        }
+        catch (ArgumentException error)
+        {
+            return error.Message;
+        }
+    }
+
+    /// <summary>Whether a text, which need not be a valid endpoint, has the scheme https.</summary>
+    public static bool IsHttps(string text) => text.TrimStart().StartsWith("https://", StringComparison.OrdinalIgnoreCase);
+
     /// <summary>Whether a text is an IPv6 address without brackets.</summary>
     public static bool IsIPv6(string text) => !text.StartsWith('[') && text.Contains(':', StringComparison.Ordinal)
         && IPAddress.TryParse(text, out IPAddress? address) && address.AddressFamily == AddressFamily.InterNetworkV6;

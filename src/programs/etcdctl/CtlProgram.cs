@@ -3,6 +3,7 @@ using Grpc.Core;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Commands;
 using Quorate.Etcdctl.Output;
+using Quorate.Tools;
 
 namespace Quorate.Etcdctl;
 
@@ -95,34 +96,11 @@ internal static class CtlProgram
     }
 
     public static FlagSet GlobalFlags() => new FlagSet()
-        .Add("endpoints", FlagSet.Kind.Endpoints, "127.0.0.1:2379", "Comma-separated client addresses of the members")
+        .Add(ConnectionFlags.Define())
         .Add("debug", FlagSet.Kind.Boolean, "false",
             "Print the values of the global options, the web proxies in use, and stack traces of unexpected errors")
         .Add("write-out", FlagSet.Kind.Text, "simple", "Output format: simple, json, fields, table or protobuf", 'w')
         .Add("hex", FlagSet.Kind.Boolean, "false", "Print keys, values and IDs in hexadecimal")
-        .Add("dial-timeout", FlagSet.Kind.Duration, "2s",
-            "Timeout for connecting and authenticating when --user is set. With several endpoints, the default is raised to "
-            + "--command-timeout if that is longer")
-        .Add("command-timeout", FlagSet.Kind.Duration, "5s", "Timeout for each request of a short command, such as get or put")
-        .Add("keepalive-time", FlagSet.Kind.Duration, "2s",
-            "Idle time after which the connection is checked with a ping; less than 10s counts as 10s")
-        .Add("keepalive-timeout", FlagSet.Kind.Duration, "6s", "Close the connection if a ping is not answered within this time")
-        .Add("max-request-bytes", FlagSet.Kind.Integer, "0", "Largest request to send, in bytes; 0 means no limit in the client")
-        .Add("max-recv-bytes", FlagSet.Kind.Integer, "0", "Largest response to accept, in bytes; 0 means no limit")
-        .Add("insecure-transport", FlagSet.Kind.Boolean, "true",
-            "Connect without TLS, unless an https:// endpoint or another TLS flag is given")
-        .Add("insecure-discovery", FlagSet.Kind.Boolean, "true", "Also use endpoints without TLS that --discovery-srv finds")
-        .Add("insecure-skip-tls-verify", FlagSet.Kind.Boolean, "false", "Do not verify the servers' certificates (insecure)")
-        .Add("cert", FlagSet.Kind.Text, "", "File with the TLS client certificate")
-        .Add("key", FlagSet.Kind.Text, "", "File with the private key of the TLS client certificate")
-        .Add("cacert", FlagSet.Kind.Text, "", "File with the CA certificates that verify the servers' certificates")
-        .Add("auth-jwt-token", FlagSet.Kind.Text, "", "JWT to authenticate with, instead of a user and a password")
-        .Add("user", FlagSet.Kind.Text, "",
-            "User to authenticate as, in the form NAME or NAME:PASSWORD; without a password, etcdctl asks for it")
-        .Add("password", FlagSet.Kind.Text, "", "Password of the user; --user must then be only the name")
-        .Add("discovery-srv", FlagSet.Kind.Text, "", "Domain whose DNS SRV records list the endpoints", 'd')
-        .Add("discovery-srv-name", FlagSet.Kind.Text, "",
-            "Suffix of the SRV service name, for a domain that has several clusters")
         .Add("help", FlagSet.Kind.Boolean, "false", "Print the help for the command", 'h');
 
     private static async Task<int> DispatchAsync(string[] arguments, IReadOnlyDictionary<string, string> environment)
@@ -190,7 +168,7 @@ internal static class CtlProgram
     {
         Dictionary<string, FlagSet.Flag> byVariable = GlobalFlags().All.Where(flag => flag.Name != "help")
             .Concat(flags.All.Where(flag => flag.Name == "cluster" && command.Words[0] == "endpoint"))
-            .ToDictionary(flag => Variable(flag.Name));
+            .ToDictionary(flag => ConnectionFlags.Variable(flag.Name));
         foreach ((string variable, string value) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
             // ETCDCTL_API selected the API in older versions of etcdctl. Scripts still set it, so ignore the value 3.
@@ -227,17 +205,15 @@ internal static class CtlProgram
                 : flags.Text(flag.Name)))
             .Concat(command.Path == "watch"
                 ? ((string[])["watch-key", "watch-range-end"])
-                    .Select(name => (Name: name, Value: environment.GetValueOrDefault(Variable(name), "")))
+                    .Select(name => (Name: name, Value: environment.GetValueOrDefault(ConnectionFlags.Variable(name), "")))
                 : [])
             .OrderBy(flag => flag.Name, StringComparer.Ordinal)
-            .Select(flag => $"{Variable(flag.Name)}={flag.Value}");
+            .Select(flag => $"{ConnectionFlags.Variable(flag.Name)}={flag.Value}");
         foreach (string line in lines)
         {
             Console.Error.WriteLine(line);
         }
     }
-
-    private static string Variable(string flag) => "ETCDCTL_" + flag.ToUpperInvariant().Replace('-', '_');
 
     private static void Warn(string level, string message, string variable) => Console.Error.WriteLine(
         $"{{\"level\":\"{level}\",\"ts\":\"{DateTime.UtcNow:yyyy-MM-ddTHH:mm:ss.ffffff}Z\",\"caller\":\"etcdctl\","

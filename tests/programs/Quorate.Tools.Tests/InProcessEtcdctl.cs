@@ -8,7 +8,11 @@ namespace Quorate.Tools.Tests;
 /// <summary>Runs etcdctl in the process of the tests. Tests that use it must be in the xUnit collection "console".</summary>
 internal static class InProcessEtcdctl
 {
-    public static async Task<(int Code, string Output, string Error)> RunAsync(string[] words, string input = "",
+    public static Task<(int Code, string Output, string Error)> RunAsync(string[] words, string input = "",
+        bool asHex = false, params (string Name, string Value)[] environment) =>
+        RunAsync(words, new MemoryStream(Encoding.UTF8.GetBytes(input)), asHex, environment);
+
+    public static async Task<(int Code, string Output, string Error)> RunAsync(string[] words, Stream input,
         bool asHex = false, params (string Name, string Value)[] environment)
     {
         using var output = new MemoryStream();
@@ -19,7 +23,7 @@ internal static class InProcessEtcdctl
         try
         {
             Printer.Output = output;
-            Input.Source = new MemoryStream(Encoding.UTF8.GetBytes(input));
+            Input.Source = input;
             Console.SetOut(writer);
             Console.SetError(error);
             int code = await CtlProgram.RunAsync(words, environment.ToDictionary(each => each.Name, each => each.Value));

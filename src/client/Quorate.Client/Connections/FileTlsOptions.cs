@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Security.Authentication;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Client.Connections;
@@ -35,7 +36,7 @@ internal sealed class FileTlsOptions : SslClientAuthenticationOptions
     /// <param name="alternativeName">A second name that the certificates of members may contain; null for none.</param>
     /// <exception cref="IOException">A file cannot be read, or its content is invalid.</exception>
     public static FileTlsOptions Read(string? authorityFile, string? certificateFile, string? keyFile, string? serverName,
-        bool skipsVerification, string? alternativeName = null)
+        bool skipsVerification, string? alternativeName = null, SslProtocols versions = SslProtocols.Tls12 | SslProtocols.Tls13)
     {
         CertificatePair? own = certificateFile is null ? null : new CertificatePair(certificateFile, keyFile ?? certificateFile);
         CertificateTrust trust = CertificateTrust.FromFile(authorityFile);
@@ -43,6 +44,7 @@ internal sealed class FileTlsOptions : SslClientAuthenticationOptions
         {
             ServerName = serverName ?? "",
             AlternativeName = alternativeName ?? "",
+            Protocols = versions,
         }, own);
     }
 }

@@ -183,18 +183,19 @@ internal static class CheckCommands
     {
         string endpoint = (await context.TargetsAsync().ConfigureAwait(false))[0].Trim();
         FileTlsOptions? tls = context.Tls([endpoint]);
-        using SocketsHttpHandler handler = new HttpConnector(tls?.Client ?? TlsClient.Default, context.Proxies).CreateHandler();
+        var member = ClientEndpoint.Parse(endpoint);
+        var connector = new HttpConnector(tls?.Client ?? TlsClient.Default, context.Proxies);
+        using SocketsHttpHandler handler =
+            member.IsUnix ? connector.CreateHandler(member.Place, member.ServerName) : connector.CreateHandler();
         using var http = new HttpClient(handler) { Timeout = context.CommandTimeout };
-        string url = endpoint.Contains("://", StringComparison.Ordinal) ? endpoint
-            : $"{(tls is null ? "http" : "https")}://{endpoint}";
         try
         {
-            string text = await http.GetStringAsync(new Uri(url + "/metrics")).ConfigureAwait(false);
+            string text = await http.GetStringAsync(new Uri(member.ToUri(tls is not null), "/metrics")).ConfigureAwait(false);
             string? line = text.Split('\n').FirstOrDefault(each =>
                 each.StartsWith("process_resident_memory_bytes ", StringComparison.Ordinal));
             return line is null ? null : double.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture);
         }
-        catch (Exception error) when (error is HttpRequestException or OperationCanceledException or UriFormatException)
+        catch (Exception error) when (error is HttpRequestException or OperationCanceledException)
         {
             return null;
         }

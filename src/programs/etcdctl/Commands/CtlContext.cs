@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
@@ -7,6 +6,7 @@ using Quorate.Etcdctl.Diagnosis;
 using Quorate.Etcdctl.Output;
 using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
+using Quorate.Tools;
 using Quorate.Transport.Proxies;
 
 namespace Quorate.Etcdctl.Commands;
@@ -19,8 +19,6 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     private readonly CancellationTokenSource _ended = new();
     private Printer? _printer;
     private WebProxies? _proxies;
-    private IReadOnlyList<string>? _discovered;
-    private string? _typedPassword;
     private string? _token;
     private bool _mayLackQuorum;
 
@@ -53,53 +51,12 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         }
     });
 
+    private ConnectionFlags Connection => field ??= ReadConnectionFlags("", "Password: ");
+
     public string Variable(string name) => environment.GetValueOrDefault(name, "");
 
     /// <summary>Returns the endpoints from the DNS records of --discovery-srv; without these, those of --endpoints.</summary>
-    public async Task<IReadOnlyList<string>> TargetsAsync()
-    {
-        string domain = flags.Text("discovery-srv");
-        if (domain.Length == 0)
-        {
-            return Endpoints;
-        }
-
-        if (_discovered is null)
-        {
-            var found = new List<string>();
-            foreach (ServiceTarget target in await FindAsync(domain).ConfigureAwait(false))
-            {
-                // As in the original etcdctl, the name ends with a dot, which marks it as complete.
-                string endpoint = $"{(target.IsSecure ? "https" : "http")}://{target.Host}.:{target.Port}";
-                if (flags.Boolean("insecure-discovery") || target.IsSecure)
-                {
-                    found.Add(endpoint);
-                }
-                else
-                {
-                    await Console.Error.WriteLineAsync($"ignoring discovered insecure endpoint {GoText.Quote(endpoint)}")
-                        .ConfigureAwait(false);
-                }
-            }
-
-            _discovered = found;
-        }
-
-        return _discovered.Count > 0 ? _discovered : Endpoints;
-    }
-
-    private async Task<IReadOnlyList<ServiceTarget>> FindAsync(string domain)
-    {
-        try
-        {
-            return await ServiceDiscovery.FindClientsAsync(domain, flags.Text("discovery-srv-name"), CancellationToken.None)
-                .ConfigureAwait(false);
-        }
-        catch (SocketException error)
-        {
-            throw new CommandException(ExitCodes.Error, $"dns lookup errors: {error.Message}");
-        }
-    }
+    public Task<IReadOnlyList<string>> TargetsAsync() => Connection.FindEndpointsAsync();
 
     /// <summary>
     /// Creates a client for the endpoints. Also checks the output format, so that a wrong one fails before any call.
@@ -108,7 +65,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     public async Task<EtcdClient> ConnectAsync(IReadOnlyList<string>? endpoints = null, TimeSpan wait = default)
     {
         _ = Printer;
-        EtcdClient client = CreateClient(endpoints ?? await TargetsAsync().ConfigureAwait(false));
+        EtcdClient client = CreateClient(Connection, endpoints ?? await TargetsAsync().ConfigureAwait(false));
 
         // The client needs longer than the default of --dial-timeout to pass by a member that hangs.
         if (client.Options.Endpoints.Count > 1 && !flags.IsSet("dial-timeout"))
@@ -128,41 +85,21 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     public async Task<EtcdClient> ConnectToOneAsync(string endpoint)
     {
         _ = Printer;
-        if (_token is null && Credentials().User is not null)
+        if (_token is null && flags.Text("user").Length > 0)
         {
             await (await ConnectAsync().ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
         }
 
-        EtcdClient client = CreateClient([endpoint]);
+        EtcdClient client = CreateClient(Connection, [endpoint]);
         client.Connection.Token = _token ?? client.Connection.Token;
         return client;
     }
 
-    private EtcdClient CreateClient(IReadOnlyList<string> targets)
+    private EtcdClient CreateClient(ConnectionFlags connection, IReadOnlyList<string> targets)
     {
-        if (targets.All(target => target.Trim().Length == 0))
-        {
-            throw new CommandException(ExitCodes.BadConnection, "etcdclient: no available endpoints");
-        }
-
-        (string? user, string? password) = Credentials();
-        FileTlsOptions? tls = Tls(targets);
-        Watch(targets, tls);
-        return new EtcdClient(new EtcdClientOptions
-        {
-            Endpoints = targets,
-            CallTimeout = command.HasTimeout ? CommandTimeout : null,
-            WaitsForMember = true,
-            User = user,
-            Password = password,
-            Token = flags.Text("auth-jwt-token") is { Length: > 0 } token ? token : null,
-            Tls = tls,
-            Proxies = Proxies,
-            KeepAliveTime = Max(flags.Duration("keepalive-time"), TimeSpan.FromSeconds(10)),
-            KeepAliveTimeout = Max(flags.Duration("keepalive-timeout"), TimeSpan.FromSeconds(1)),
-            MaxReceiveBytes = flags.Integer("max-recv-bytes") is > 0 and long receive ? int.CreateSaturating(receive) : null,
-            MaxSendBytes = flags.Integer("max-request-bytes") is > 0 and long send ? int.CreateSaturating(send) : null,
-        });
+        EtcdClientOptions options = connection.ToOptions(targets);
+        Watch(targets, (FileTlsOptions?)options.Tls);
+        return new EtcdClient(options with { CallTimeout = command.HasTimeout ? CommandTimeout : null, WaitsForMember = true });
     }
 
     /// <summary>Connects, makes one call, and returns the response.</summary>
@@ -219,13 +156,9 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
             return null;
         }
 
-        var options = new EtcdClientOptions
-        {
-            Endpoints = [.. _connections.SelectMany(connection => connection.Endpoints).Distinct()],
-            Token = flags.Text("auth-jwt-token") is { Length: > 0 } token ? token : null,
-            Tls = _connections[0].Tls,
-            Proxies = Proxies,
-        };
+        // Without a quorum, nobody can authenticate with a password.
+        EtcdClientOptions options = Connection.ToOptions([.. _connections.SelectMany(each => each.Endpoints).Distinct()]);
+        options = options with { User = null, Password = null };
         return await new QuorumCheck(options).ExplainAsync().ConfigureAwait(false);
     }
 
@@ -260,51 +193,10 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         }
     }
 
-    private (string? User, string? Password) Credentials()
-    {
-        string user = flags.Text("user"), password = flags.Text("password");
-        if (user.Length == 0 || flags.Text("auth-jwt-token").Length > 0)
-        {
-            return (null, null);
-        }
-
-        if (password.Length > 0)
-        {
-            return (user, password);
-        }
-
-        string[] parts = user.Split(':', 2);
-        if (parts.Length == 2)
-        {
-            return parts[1].Length == 0 ? (null, null) : (parts[0], parts[1]);
-        }
-
-        return (user, _typedPassword ??= Passwords.Ask("Password: "));
-    }
-
     /// <summary>Creates a client for the destination cluster of "make-mirror". Its flags begin with "dest-".</summary>
     public async Task<EtcdClient> ConnectToDestinationAsync(string endpoint)
     {
-        string user = flags.Text("dest-user"), password = flags.Text("dest-password");
-        if (user.Length > 0 && password.Length == 0)
-        {
-            string[] parts = user.Split(':', 2);
-            (user, password) = parts.Length == 2 ? (parts[0], parts[1]) : (user, Passwords.Ask("Destination Password: "));
-        }
-
-        IReadOnlyList<string> targets = EndpointList.Parse(endpoint);
-        FileTlsOptions? tls = Tls("dest-", !flags.Boolean("dest-insecure-transport"), skips: false, targets);
-        Watch(targets, tls);
-        var client = new EtcdClient(new EtcdClientOptions
-        {
-            Endpoints = targets,
-            CallTimeout = null,
-            WaitsForMember = true,
-            User = user.Length > 0 ? user : null,
-            Password = password,
-            Tls = tls,
-            Proxies = Proxies,
-        });
+        EtcdClient client = CreateClient(ReadConnectionFlags("dest-", "Destination Password: "), EndpointList.Parse(endpoint));
         await AuthenticateAsync(client, flags.Duration("dial-timeout")).ConfigureAwait(false);
         return client;
     }
@@ -326,46 +218,14 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     }
 
     /// <summary>Returns the TLS options for some endpoints; null to connect without TLS.</summary>
-    public FileTlsOptions? Tls(IReadOnlyList<string> endpoints)
+    public FileTlsOptions? Tls(IReadOnlyList<string> endpoints) => Connection.ReadTls(endpoints);
+
+    private ConnectionFlags ReadConnectionFlags(string prefix, string prompt)
     {
-        bool skips = flags.Boolean("insecure-skip-tls-verify");
-        return Tls("", skips || !flags.Boolean("insecure-transport"), skips, endpoints);
-    }
-
-    private FileTlsOptions? Tls(string prefix, bool isAsked, bool skips, IReadOnlyList<string> endpoints)
-    {
-        string cert = flags.Text(prefix + "cert"), key = flags.Text(prefix + "key"), authority = flags.Text(prefix + "cacert");
-        foreach ((string name, string value) in ((string, string)[])[("cert", cert), ("key", key), ("cacert", authority)])
-        {
-            if (flags.IsSet(prefix + name) && value.Length == 0)
-            {
-                throw CommandException.BadArguments($"empty string is passed to --{prefix}{name} option");
-            }
-        }
-
-        bool isWanted = cert.Length + key.Length + authority.Length > 0 || isAsked
-            || endpoints.Any(endpoint => endpoint.Trim().StartsWith("https://", StringComparison.Ordinal));
-        if (!isWanted)
-        {
-            return null;
-        }
-
-        if ((cert.Length > 0) != (key.Length > 0))
-        {
-            throw CommandException.BadArguments($"KeyFile and CertFile must both be present[key: {key}, cert: {cert}]");
-        }
-
-        // Also accept a certificate for the domain in which the endpoints were discovered, unless endpoints without TLS are
-        // accepted anyway.
-        string? domain = flags.Boolean("insecure-discovery") ? null : flags.Text("discovery-srv");
-        try
-        {
-            return FileTlsOptions.Read(authority, cert.Length > 0 ? cert : null, key, serverName: null, skips, domain);
-        }
-        catch (IOException error)
-        {
-            throw CommandException.BadArguments(error.Message);
-        }
+        string[] files = [prefix + "cert", prefix + "key", prefix + "cacert"];
+        return Array.Find(files, name => flags.IsSet(name) && flags.Text(name).Length == 0) is { } empty
+            ? throw CommandException.BadArguments($"empty string is passed to --{empty} option")
+            : new ConnectionFlags(flags, Proxies, () => Passwords.Ask(prompt), prefix);
     }
 
     private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;

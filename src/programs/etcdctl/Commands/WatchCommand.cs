@@ -1,13 +1,10 @@
 using Google.Protobuf;
-using Grpc.Core;
 using Quorate.Client;
-using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
-using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -41,43 +38,24 @@ internal static class WatchCommand
             ? null
             : Parse(context, context.Flags, context.Arguments, context.Dashes);
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+        await using var watches = new WatchGroup(client);
         if (first is { } watch)
         {
-            // If the connection is lost, the client library resumes the watch at another endpoint.
-            await foreach (WatchResponse response in client.WatchAsync(watch.Request).ConfigureAwait(false))
-            {
-                if (await PrintAsync(context.Printer, response, watch.Command)
-                    .ConfigureAwait(false) is var code and not ExitCodes.Success)
-                {
-                    return code;
-                }
-            }
+            await StartAsync(context, watches, watch).ConfigureAwait(false);
+            return await watches.Ended.ConfigureAwait(false);
         }
 
-        await CtlContext.WaitForMemberAsync(client, CancellationToken.None).ConfigureAwait(false);
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = await client.OpenAsync(
-            (calls, options) => new Watch.WatchClient(calls).Watch(options), CancellationToken.None,
-                new Metadata { { "hasleader", "true" } })
-            .ConfigureAwait(false);
-        var commands = new Dictionary<long, string[]>();
-        Task<int> printing = PrintAsync(context, stream, commands);
-        Task<int> reading = Task.Run(() => ReadRequestsAsync(context, stream, commands));
-        try
-        {
-            return await (await Task.WhenAny(printing, reading).ConfigureAwait(false)).ConfigureAwait(false);
-        }
-        catch (RpcException)
-        {
-            // Sending a request has failed because the stream has ended. Return the reason from the stream itself.
-            return await printing.ConfigureAwait(false);
-        }
+        Task<int> reading = Task.Run(() => ReadRequestsAsync(context, watches));
+        await Task.WhenAny(watches.Ended, reading).ConfigureAwait(false);
+        return await (watches.Ended.IsCompleted ? watches.Ended : reading).ConfigureAwait(false);
     }
 
-    private static async Task<int> ReadRequestsAsync(CtlContext context,
-        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream, Dictionary<long, string[]> commands)
+    private static Task StartAsync(CtlContext context, WatchGroup group, (WatchCreateRequest Request, string[] Command) watch) =>
+        group.AddAsync(watch.Request, response => PrintAsync(context, response, watch.Command));
+
+    private static async Task<int> ReadRequestsAsync(CtlContext context, WatchGroup watches)
     {
-        long next = 0;
-        while (Input.ReadLine(out bool isWhole).Trim() is var line && isWhole)
+        while (!watches.Ended.IsCompleted && Input.ReadLine(out bool isWhole).Trim() is var line && isWhole)
         {
             List<string> words = TxnCommand.Words(line);
             string? problem = words switch
@@ -95,18 +73,11 @@ internal static class WatchCommand
             }
             else if (words.Count == 1 && words[0] == "progress")
             {
-                await stream.SendAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() }, CancellationToken.None)
-                    .ConfigureAwait(false);
+                await watches.RequestProgressAsync().ConfigureAwait(false);
             }
             else if (ParseLine(context, line, words) is { } watch)
             {
-                lock (commands)
-                {
-                    commands[next++] = watch.Command;
-                }
-
-                await stream.SendAsync(new WatchRequest { CreateRequest = watch.Request }, CancellationToken.None)
-                    .ConfigureAwait(false);
+                await StartAsync(context, watches, watch).ConfigureAwait(false);
             }
         }
 
@@ -205,47 +176,10 @@ internal static class WatchCommand
         return (request, command);
     }
 
-    private static async Task<int> PrintAsync(CtlContext context, AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream,
-        Dictionary<long, string[]> commands)
-    {
-        while (await NextAsync(stream.ResponseStream).ConfigureAwait(false) is { } response)
-        {
-            if (response.Created && !response.Canceled)
-            {
-                continue;
-            }
-
-            string[]? command;
-            lock (commands)
-            {
-                commands.TryGetValue(response.WatchId, out command);
-            }
-
-            if (await PrintAsync(context.Printer, response, command ?? [])
-                .ConfigureAwait(false) is var code and not ExitCodes.Success)
-            {
-                return code;
-            }
-        }
-
-        throw new CommandException(ExitCodes.Interrupted, "watch is canceled by the server");
-    }
-
-    private static async Task<WatchResponse?> NextAsync(IAsyncStreamReader<WatchResponse> responses)
-    {
-        try
-        {
-            return await responses.MoveNext(CancellationToken.None).ConfigureAwait(false) ? responses.Current : null;
-        }
-        catch (RpcException error) when (EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoLeader)
-        {
-            return EtcdClient.WithoutLeader;
-        }
-    }
-
     /// <summary>Prints a response and runs the command for each of its events. Returns the exit code.</summary>
-    private static async Task<int> PrintAsync(Printer printer, WatchResponse response, string[] command)
+    private static async Task<int> PrintAsync(CtlContext context, WatchResponse response, string[] command)
     {
+        Printer printer = context.Printer;
         if (response.Canceled)
         {
             string reason = response.CompactRevision != 0 ? EtcdErrors.Compacted.Message : response.CancelReason;
@@ -257,7 +191,7 @@ internal static class WatchCommand
         }
 
         Print(printer, response);
-        if (response.Canceled)
+        if (response.Canceled && !context.Flags.Boolean("interactive"))
         {
             throw new CommandException(ExitCodes.Interrupted, "watch is canceled by the server");
         }

@@ -2,9 +2,11 @@ using System.Runtime.InteropServices;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Capture;
 using Quorate.Backup.Stores;
+using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Diagnostics.Processes;
+using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;
 
@@ -22,9 +24,10 @@ internal static class BackupRunCommand
             .Add("save-interval", FlagSet.Kind.Duration, "10s",
                 "How often the changes received from the cluster are written to the backup")
             .Add("base-interval", FlagSet.Kind.Text, "1d", "How often a new full snapshot is taken")
-            .Add("metrics-addr", FlagSet.Kind.Text, "", "Address and port at which to serve /metrics, such as 127.0.0.1:9379");
+            .Add("metrics-addr", FlagSet.Kind.Text, "",
+                "Address and port at which to serve /metrics, such as 127.0.0.1:9379, or :9379 for all interfaces");
         StoreFlags.AddForWriting(flags);
-        SourceFlags.Add(flags);
+        flags.Add(ConnectionFlags.Define(commandTimeout: "10s"));
     }
 
     public static int Run(UtlContext context) => RunAsync(context).GetAwaiter().GetResult();
@@ -42,9 +45,10 @@ internal static class BackupRunCommand
             throw CommandException.BadArguments("backup run takes no arguments: the folder is named by --to");
         }
 
-        SourceFlags.ReadEnvironment(flags);
+        EtcdClientOptions cluster = await SourceFlags.ReadAsync(flags, Environment.GetEnvironmentVariable).ConfigureAwait(false);
+        EtcdClientOptions[] members = [.. cluster.Endpoints.Select(endpoint => cluster with { Endpoints = [endpoint] })];
         TimeSpan interval = flags.Duration("save-interval");
-        var options = new RunOptions(SourceFlags.Read(flags), interval > s_shortestInterval ? interval : s_shortestInterval,
+        var options = new RunOptions(members, interval > s_shortestInterval ? interval : s_shortestInterval,
             ParseDays("base-interval", flags.Text("base-interval")),
             flags.Text("keep") is { Length: > 0 } keep ? ParseDays("keep", keep) : null);
         using var ended = new CancellationTokenSource();

@@ -16,7 +16,7 @@ namespace Quorate.Etcdutl.Commands;
 /// <summary>Answers /metrics over HTTP.</summary>
 internal static class MetricsServer
 {
-    /// <param name="address">Host and port, with or without "http://"; a port alone means this host.</param>
+    /// <param name="address">Host and port, with or without "http://". ":9379" means all interfaces, "9379" loopback.</param>
     /// <exception cref="CommandException">It is no address, or cannot be listened on.</exception>
     public static async Task<IAsyncDisposable> StartAsync(string address, MetricRegistry metrics)
     {
@@ -53,17 +53,17 @@ internal static class MetricsServer
         await context.Response.Body.WriteAsync(text.WrittenMemory, context.RequestAborted).ConfigureAwait(false);
     }
 
-    private static IPEndPoint Parse(string address)
+    internal static IPEndPoint Parse(string address)
     {
         const string Scheme = "http://";
         string text = address.StartsWith(Scheme, StringComparison.Ordinal) ? address[Scheme.Length..].TrimEnd('/') : address;
         int colon = text.LastIndexOf(':');
-        string host = colon < 0 ? "" : text[..colon].Trim('[', ']');
-        IPAddress? ip = IPAddress.Loopback;
+        string host = colon < 0 ? "localhost" : text[..colon].Trim('[', ']');
+        IPAddress? ip = host.Length == 0 ? BoundSockets.Everywhere : IPAddress.Loopback;
         if ((host is "" or "localhost" || IPAddress.TryParse(host, out ip))
             && ushort.TryParse(text[(colon + 1)..], NumberStyles.None, CultureInfo.InvariantCulture, out ushort port))
         {
-            return new IPEndPoint(ip, port);
+            return new IPEndPoint(BoundSockets.OrEverywhere(ip), port);
         }
 
         throw CommandException.BadArguments(

@@ -93,7 +93,7 @@ internal sealed class ChangesCommand(UtlContext context, Terminal terminal)
 
     private async Task ReadClusterAsync(CancellationToken cancellation)
     {
-        await using EtcdClient client = PrefixArguments.Connect(context.Flags);
+        await using EtcdClient client = await PrefixArguments.ConnectAsync(context.Flags).ConfigureAwait(false);
         var live = new LivePrefix(client, _prefix);
         long head = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
         RevisionTimes times = await RevisionTimes.ReadAsync(client, cancellation).ConfigureAwait(false);

@@ -4,6 +4,7 @@ using Quorate.Backup.Undo;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdutl.Commands;
+using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Undo;
 
@@ -11,7 +12,7 @@ namespace Quorate.Etcdutl.Undo;
 internal static class PrefixArguments
 {
     /// <summary>A large page of keys, or a first write after an election, may take this long.</summary>
-    private static readonly TimeSpan s_callTimeout = TimeSpan.FromSeconds(30);
+    private const string CommandTimeout = "30s";
 
     /// <summary>Adds the flags that say where the cluster and the backup are.</summary>
     public static void AddSources(FlagSet flags)
@@ -23,7 +24,7 @@ internal static class PrefixArguments
                 "Which part of the backup in --from to read, such as history-0001. A backup starts a new part, called a history, "
                 + "whenever the cluster is wiped or restored");
         StoreFlags.Add(flags);
-        SourceFlags.Add(flags);
+        flags.Add(ConnectionFlags.Define(CommandTimeout));
     }
 
     /// <summary>The backup that the flags name; null if they name none.</summary>
@@ -67,23 +68,10 @@ internal static class PrefixArguments
         _ => null,
     };
 
-    public static EtcdClient Connect(FlagSet flags)
+    public static async Task<EtcdClient> ConnectAsync(FlagSet flags)
     {
-        SourceFlags.ReadEnvironment(flags);
-        IReadOnlyList<EtcdClientOptions> members = SourceFlags.Read(flags);
-        try
-        {
-            return new EtcdClient(members[0] with
-            {
-                Endpoints = [.. members.SelectMany(member => member.Endpoints)],
-                CallTimeout = s_callTimeout,
-                MaxReceiveBytes = LivePrefix.MaxAnswerBytes,
-            });
-        }
-        catch (ArgumentException error)
-        {
-            throw CommandException.BadArguments(error.Message);
-        }
+        EtcdClientOptions options = await SourceFlags.ReadAsync(flags, Environment.GetEnvironmentVariable).ConfigureAwait(false);
+        return new EtcdClient(options with { MaxReceiveBytes = options.MaxReceiveBytes ?? LivePrefix.MaxAnswerBytes });
     }
 
     private static DateTimeOffset? ReadTime(FlagSet flags, string name) =>

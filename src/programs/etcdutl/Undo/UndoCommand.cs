@@ -68,7 +68,7 @@ internal sealed class UndoCommand
 
     public async Task<int> RunAsync(CancellationToken cancellation)
     {
-        await using EtcdClient client = PrefixArguments.Connect(_flags);
+        await using EtcdClient client = await PrefixArguments.ConnectAsync(_flags).ConfigureAwait(false);
         var live = new LivePrefix(client, _prefix);
         using var plan = new PlanFile();
         string repeat = await PlanAsync(live, plan, cancellation).ConfigureAwait(false);

@@ -1,5 +1,6 @@
 using Quorate.CommandLine;
 using Quorate.Etcdutl.Commands;
+using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Undo;
 
@@ -16,13 +17,11 @@ internal sealed class UndoCommandLines
     /// <summary>It must be made before flags are filled in from the environment.</summary>
     public UndoCommandLines(UtlContext context)
     {
-        var ofConnection = new FlagSet();
-        SourceFlags.Add(ofConnection);
         FlagSet flags = context.Flags;
         foreach (string name in flags.All.Select(flag => flag.Name).Where(flags.IsSet).Except(s_neverRepeated))
         {
             string value = name == "user" && !flags.IsSet("password") ? flags.Text(name).Split(':')[0] : flags.Text(name);
-            (name == "all-keys" || ofConnection.All.Any(flag => flag.Name == name) ? _connection : _others)
+            (name == "all-keys" || ConnectionFlags.Define().Any(flag => flag.Name == name) ? _connection : _others)
                 .Add(value == "true" ? $"--{name}" : $"--{name}={value}");
         }
 

@@ -2,6 +2,7 @@ using Grpc.Core;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Stores;
+using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Storage.Files;
 
@@ -114,8 +115,7 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
 
         // The watch is opened before the cluster is compared, so that it breaks if the cluster is replaced afterwards. It begins
         // with the last revision that is here, so that a compaction just there can take no deletion away (spec 02 §1).
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> watch =
-            await source.WatchAsync(Math.Max(history?.End ?? 0, 1), cancellation).ConfigureAwait(false);
+        using WatchReader watch = await source.WatchAsync(Math.Max(history?.End ?? 0, 1), cancellation).ConfigureAwait(false);
         Stamp asked = run.Clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
         Continuation found = await Continuation.FindAsync(history, source, head, cancellation).ConfigureAwait(false);
@@ -139,8 +139,7 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         backlog.Check(asked, head.Revision, position.Revision);
         try
         {
-            await new ChangeFollower(run, source, writer, jobs, backlog).RunAsync(watch.ResponseStream, cancellation)
-                .ConfigureAwait(false);
+            await new ChangeFollower(run, source, writer, jobs, backlog).RunAsync(watch, cancellation).ConfigureAwait(false);
             return true;
         }
         finally

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Backup.Archive;
+using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
@@ -27,9 +28,8 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, Segmen
     /// <param name="watch">Of all keys, from a revision that the history has.</param>
     /// <exception cref="HistoryLostException">The history cannot be continued.</exception>
     /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
-    /// <exception cref="RpcException">The same.</exception>
     /// <exception cref="IOException">The store is full or fails.</exception>
-    public async Task RunAsync(IAsyncStreamReader<WatchResponse> watch, CancellationToken cancellation)
+    public async Task RunAsync(WatchReader watch, CancellationToken cancellation)
     {
         try
         {
@@ -54,9 +54,9 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, Segmen
         }
     }
 
-    private async Task FollowAsync(IAsyncStreamReader<WatchResponse> watch, CancellationToken cancellation)
+    private async Task FollowAsync(WatchReader watch, CancellationToken cancellation)
     {
-        Task<bool> next = watch.MoveNext(cancellation);
+        Task<WatchResponse> next = watch.ReadAsync();
         Task tick = Task.CompletedTask;
         while (true)
         {
@@ -72,8 +72,8 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, Segmen
 
             if (next.IsCompleted)
             {
-                Receive(await next.ConfigureAwait(false) ? watch.Current : throw Lost("the member ended the watch"));
-                next = watch.MoveNext(cancellation);
+                Receive(await next.ConfigureAwait(false));
+                next = watch.ReadAsync();
             }
 
             if (writer.IsWhole)

@@ -3,7 +3,6 @@ using Grpc.Core;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Client;
-using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Backup.Capture;
@@ -49,37 +48,33 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
         return new ClusterHash { Revision = revision, CompactRevision = response.CompactRevision, Hash = response.Hash };
     }
 
-    /// <summary>Opens a watch of all keys, and waits until the member has made it.</summary>
+    /// <summary>
+    /// Opens a watch of all keys, and waits until the member has made it. The watch never resumes: after an interruption, the
+    /// caller has to check whether the cluster still has the same history.
+    /// </summary>
     /// <param name="revision">The first revision whose changes the watch delivers.</param>
-    public async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> WatchAsync(long revision,
-        CancellationToken cancellation)
+    public async Task<WatchReader> WatchAsync(long revision, CancellationToken cancellation)
     {
-        // A member that has lost its leader ends the stream, rather than falling silent.
-        var headers = new Grpc.Core.Metadata { { "hasleader", "true" } };
-        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = await _client
-            .OpenAsync((calls, options) => new Watch.WatchClient(calls).Watch(options), cancellation, headers)
-            .ConfigureAwait(false);
+        // In fragments, so that a revision with a million changes needs no more memory than another one.
+        var all = new WatchCreateRequest { Key = s_zero, RangeEnd = s_zero, StartRevision = revision, Fragment = true };
+        var watch = new WatchReader(_client, all, cancellation)
+        {
+            NeverResumes = true,
+            NeedsLeader = true,
+            ReportsCreation = true,
+            StartLimit = _client.StartLimit,
+        };
         try
         {
-            // In fragments, so that a revision with a million changes needs no more memory than another one.
-            var all = new WatchCreateRequest { Key = s_zero, RangeEnd = s_zero, StartRevision = revision, Fragment = true };
-            await stream.SendAsync(new WatchRequest { CreateRequest = all }, cancellation).ConfigureAwait(false);
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            limit.CancelAfter(options.CallTimeout ?? Timeout.InfiniteTimeSpan);
-            if (!await stream.ResponseStream.MoveNext(limit.Token).ConfigureAwait(false))
-            {
-                throw new EtcdException(StatusCode.Unavailable, "the member ended the watch");
-            }
-
             // The caller learns of a compaction when it reads that revision.
-            return stream.ResponseStream.Current is { Canceled: true, CompactRevision: 0 } refusal
+            return await watch.ReadAsync().ConfigureAwait(false) is { Canceled: true, CompactRevision: 0 } refusal
                 && EtcdErrors.KindOf(refusal.CancelReason) != EtcdErrorKind.Compacted
                 ? throw new EtcdException(StatusCode.Cancelled, refusal.CancelReason)
-                : stream;
+                : watch;
         }
         catch
         {
-            stream.Dispose();
+            watch.Dispose();
             throw;
         }
     }

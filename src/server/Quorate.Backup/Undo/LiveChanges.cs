@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Quorate.Client;
-using Quorate.Client.Connections;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
@@ -32,15 +31,17 @@ internal static class LiveChanges
             yield break;
         }
 
-        // The client's own watches put fragments together, and a revision may have a million changes.
+        // In fragments, because a revision may have a million changes.
         var create = new WatchCreateRequest { Key = live.Range.Key, RangeEnd = live.Range.End, StartRevision = first };
         create.Fragment = true;
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = await live.Client.OpenAsync((calls, options) =>
-            new Watch.WatchClient(calls).Watch(options), cancellation, [ClusterConnection.HasLeader]).ConfigureAwait(false);
-        WatchRequest? request = new() { CreateRequest = create };
-        for (int reports = 0; reports < ReportsAtEnd; request = null)
+        using var watch = new WatchReader(live.Client, create, cancellation)
         {
-            WatchResponse response = await ReceiveAsync(stream, request, cancellation).ConfigureAwait(false);
+            NeverResumes = true,
+            StartLimit = live.Client.StartLimit,
+        };
+        for (int reports = 0; reports < ReportsAtEnd;)
+        {
+            WatchResponse response = await ReceiveAsync(watch).ConfigureAwait(false);
             if (response.Canceled)
             {
                 throw response.CompactRevision > 0 ? new EtcdCompactedException(response.CompactRevision)
@@ -58,39 +59,25 @@ internal static class LiveChanges
                 yield break;
             }
 
-            reports = reached == 0 && !response.Created && response.Header.Revision >= last ? reports + 1 : 0;
+            reports = reached == 0 && response.Header.Revision >= last ? reports + 1 : 0;
         }
     }
 
-    /// <summary>Sends a request if there is one, and waits for a response. While none comes, it asks for the progress.</summary>
-    private static async Task<WatchResponse> ReceiveAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream,
-        WatchRequest? request, CancellationToken cancellation)
+    /// <summary>Waits for a response. While none comes, it asks for the progress.</summary>
+    private static async Task<WatchResponse> ReceiveAsync(WatchReader watch)
     {
-        try
+        Task<WatchResponse> next = watch.ReadAsync();
+        for (int questions = 0; questions < MaxQuestions; questions++)
         {
-            Task<bool> next = stream.ResponseStream.MoveNext(cancellation);
-            for (int questions = 0; !next.IsCompleted; questions++, request = new() { ProgressRequest = new() })
+            await ((Task)next).WaitAsync(s_quiet).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (next.IsCompleted)
             {
-                if (questions == MaxQuestions)
-                {
-                    throw new EtcdException(StatusCode.DeadlineExceeded, "the member has sent no changes for five minutes");
-                }
-
-                if (request is not null)
-                {
-                    await stream.SendAsync(request, cancellation).ConfigureAwait(false);
-                }
-
-                await ((Task)next).WaitAsync(s_quiet, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                return await next.ConfigureAwait(false);
             }
 
-            return await next.ConfigureAwait(false) ? stream.ResponseStream.Current
-                : throw new EtcdException(StatusCode.Unavailable, "the member has ended the watch");
+            await watch.RequestProgressAsync().ConfigureAwait(false);
         }
-        catch (RpcException error)
-        {
-            cancellation.ThrowIfCancellationRequested();
-            throw CallFailure.Explain(error, isRead: true);
-        }
+
+        throw new EtcdException(StatusCode.DeadlineExceeded, "the member has sent no changes for five minutes");
     }
 }

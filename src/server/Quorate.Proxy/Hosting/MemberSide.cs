@@ -1,4 +1,3 @@
-using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Client;
@@ -13,11 +12,6 @@ namespace Quorate.Proxy.Hosting;
 /// <summary>The configuration of the connections to the members.</summary>
 internal sealed record MemberSide(EtcdClientOptions Options)
 {
-    // Lower limits for the keepalive flags. A member closes connections that are pinged more often; etcd's client has the same
-    // limits (spec 03 §9).
-    private static readonly TimeSpan s_minPingInterval = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan s_minPingTimeout = TimeSpan.FromSeconds(1);
-
     public static async Task<MemberSide> FromAsync(UpstreamOptions options, DiscoveryOptions discovery, EtcdLog log)
     {
         IReadOnlyList<ServiceTarget> found = await MemberDiscovery.FindAsync(discovery).ConfigureAwait(false);
@@ -27,61 +21,42 @@ internal sealed record MemberSide(EtcdClientOptions Options)
             throw new CommandException(ExitCodes.Error, "etcdclient: no available endpoints");
         }
 
-        TimeSpan sync = options.SyncInterval;
-        TimeSpan ping = options.PingInterval;
-        TimeSpan pingTimeout = options.PingTimeout;
-        int? maxReceiveBytes = Limit(options.MaxReceiveBytes);
-        SslClientAuthenticationOptions? tls = Tls(options);
-        return new MemberSide(new EtcdClientOptions
+        EtcdClientOptions client = ToOptions(options, endpoints);
+        return new MemberSide(client with
         {
-            Endpoints = tls is null ? endpoints : [.. endpoints.Select(Secure)],
-            MemberRefresh = sync > TimeSpan.Zero ? sync : null,
-            CallTimeout = null,
+            MemberRefresh = options.SyncInterval > TimeSpan.Zero ? options.SyncInterval : null,
             NeverReadsBackwards = options.NeverReadsBackwards,
-            KeepAliveTime = ping > TimeSpan.Zero ? AtLeast(s_minPingInterval, ping) : Timeout.InfiniteTimeSpan,
-            KeepAliveTimeout = AtLeast(s_minPingTimeout, pingTimeout),
             KeepsIdleConnectionsAlive = options.PingsWhenIdle,
-            MaxSendBytes = Limit(options.MaxSendBytes),
-            MaxReceiveBytes = maxReceiveBytes,
-            Tls = tls,
             ForwardsTokens = true,
-            WrapHandler = handler => new ResponseGate(handler, maxReceiveBytes ?? int.MaxValue),
+            WrapHandler = handler => new ResponseGate(handler, client.MaxReceiveBytes ?? int.MaxValue),
             Interceptor = new LargeMessages(),
             LoggerFactory = new ClientLogs(log),
         });
     }
 
-    private static TimeSpan AtLeast(TimeSpan minimum, TimeSpan value) => value < minimum ? minimum : value;
-
-    private static string Secure(string endpoint) =>
-        endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"https://{endpoint}";
-
-    private static int? Limit(long bytes) => bytes is > 0 and < int.MaxValue ? (int)bytes : null;
-
-    private static SslClientAuthenticationOptions? Tls(UpstreamOptions options)
+    private static EtcdClientOptions ToOptions(UpstreamOptions options, IReadOnlyList<string> endpoints)
     {
-        string certificate = options.CertFile, key = options.KeyFile, authorities = options.CaFile;
-        bool skips = options.SkipsVerification;
-        if (certificate.Length == 0 != (key.Length == 0))
+        var settings = new ConnectionSettings
         {
-            throw new CommandException(ExitCodes.Error,
-                $"KeyFile and CertFile must both be present[key: {key}, cert: {certificate}]");
-        }
-
-        if (certificate.Length + authorities.Length == 0 && !skips)
-        {
-            return null;
-        }
-
+            Endpoints = endpoints,
+            CaFile = options.CaFile,
+            CertFile = options.CertFile,
+            KeyFile = options.KeyFile,
+            SkipsVerification = options.SkipsVerification,
+            KeepAliveTime = options.PingInterval,
+            KeepAliveTimeout = options.PingTimeout,
+            MaxSendBytes = options.MaxSendBytes,
+            MaxReceiveBytes = options.MaxReceiveBytes,
+        };
         try
         {
-            if (certificate.Length > 0)
+            EtcdClientOptions client = settings.ToOptions();
+            if (options.CertFile.Length > 0)
             {
-                RefuseName(certificate);
+                RefuseName(options.CertFile);
             }
 
-            return EtcdTls.FromFiles(authorities.Length > 0 ? authorities : null, certificate.Length > 0 ? certificate : null,
-                key.Length > 0 ? key : null, skipsVerification: skips);
+            return client;
         }
         catch (Exception error) when (error is IOException or CryptographicException or UnauthorizedAccessException)
         {

@@ -70,7 +70,7 @@ internal static class ComponentOptions
         LogStepDuration = () => log.LineDuration,
     };
 
-    public static JoinSettings ForJoin(EtcdOptions options) => new(options.Join.Urls.Texts)
+    public static JoinSettings ForJoin(EtcdOptions options) => new([.. options.UrlsToJoin.Select(url => url.Text)])
     {
         StaysLearner = options.Join.AsLearner.Value,
         FollowsClusterVersion = !options.Features.CompatVersion.IsSet,

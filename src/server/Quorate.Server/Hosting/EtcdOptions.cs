@@ -99,6 +99,8 @@ public sealed class EtcdOptions
 
     internal JoinFlags Join => _flags.Clustering.Join;
 
+    internal IReadOnlyList<EtcdUrl> UrlsToJoin => Join.ToUrls(Security);
+
     internal SecurityFlags Security => _flags.Security;
 
     internal AuthFlags Auth => _flags.Auth;

@@ -89,10 +89,10 @@ public sealed class EtcdServerOptions
         Set(clustering.AdvertiseClientUrls, string.Join(',', AdvertiseClientUrls ?? clients));
         Set(member.ListenPeerUrls, string.Join(',', peers));
         Set(clustering.AdvertisePeerUrls, advertised);
-        bool usesJoin = Join is not null || Flags.ContainsKey(clustering.Join.Urls.Name);
+        bool usesJoin = Join is not null || Flags.ContainsKey(clustering.Join.Endpoints.Name);
         string? alone = usesJoin ? null : string.Join(',', advertised.Split(',').Select(url => $"{Name}={url}"));
         Set(clustering.InitialCluster, InitialCluster ?? alone);
-        Set(clustering.Join.Urls, Join is null ? null : string.Join(',', Join));
+        Set(clustering.Join.Endpoints, Join is null ? null : string.Join(',', Join));
         Set(clustering.Join.AsLearner, JoinsAsLearner ? "true" : null);
         Set(clustering.InitialClusterState, JoinsExisting ? "existing" : "new");
         Set(member.DataDir, DataDirectory);

@@ -167,7 +167,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
                 throw new OptionsException("discovery URL should not be set when joining existing initial cluster");
             }
 
-            using var service = new DiscoveryService(options.Name, clustering, log);
+            await using var service = new DiscoveryService(options.Name, clustering, log);
             string registered = await service.FindAsync(cancellation).ConfigureAwait(false);
             return options.With((clustering.InitialCluster, registered), (clustering.InitialClusterToken, token));
         }
@@ -183,7 +183,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
 
     private Joiner CreateJoiner(Prepared prepared, MemberOptions settings, PeerCalls calls) =>
         new(ComponentOptions.ForJoin(prepared.Options), settings,
-            new JoinNetwork(prepared.Options.Join, prepared.ClientTls, calls))
+            new JoinNetwork(prepared.Options, prepared.ClientTls, calls))
         {
             SpentId = _spentId,
         };

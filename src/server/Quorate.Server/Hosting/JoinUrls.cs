@@ -27,7 +27,7 @@ internal static class JoinUrls
 
         // A member must not offer the data of a cluster that has TLS without it.
         bool clientsUseTls = security.CertFile.Value.Length > 0 || security.AutoTls.Value
-            || options.Join.Urls.Value.Any(url => url.IsTls);
+            || options.UrlsToJoin.Any(url => url.IsTls);
         bool peersUseTls = security.PeerCertFile.Value.Length > 0 || security.PeerAutoTls.Value;
         List<(Flag, string)> changes = [];
         IPAddress? address = null;
@@ -104,7 +104,7 @@ internal static class JoinUrls
     private static async Task<IPAddress> FindHostAsync(EtcdOptions options, EtcdLog log, CancellationToken cancellation)
     {
         const int TriesPerLine = 15;
-        IReadOnlyList<EtcdUrl> urls = options.Join.Urls.Value;
+        IReadOnlyList<EtcdUrl> urls = options.UrlsToJoin;
         for (int tries = 0; ; tries++)
         {
             List<IPAddress> sources = [];

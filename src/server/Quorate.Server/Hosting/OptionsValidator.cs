@@ -112,7 +112,7 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
         if (!join.IsUsed)
         {
             // Such a member would found a cluster of its own.
-            Require(!join.Urls.IsSet, "--join is empty; give it client URLs of the cluster");
+            Require(!join.Endpoints.IsSet, "--join is empty; give it client URLs of the cluster");
             Require(!join.AsLearner.Value, "--join-as-learner needs --join");
             return;
         }

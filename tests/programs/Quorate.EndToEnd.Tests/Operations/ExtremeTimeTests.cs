@@ -22,14 +22,6 @@ public sealed class ExtremeTimeTests : IDisposable
         $"--listen-client-urls=http://{_address}:2379", $"--advertise-client-urls=http://{_address}:2379",
         "--self-signed-cert-validity=9000");
 
-    [Theory]
-    [InlineData("dial-timeout", "0s")]
-    [InlineData("keepalive-time", "-5s")]
-    [InlineData("keepalive-timeout", "500ms")]
-    public Task Etcdutl_backup_rejects_too_short_connection_timeouts(string flag, string value) => AssertRefusedAsync(
-        Programs.Etcdutl, $"--{flag} must be at least", "backup", "run", $"--to={_directory}", $"--endpoints={_address}:2379",
-        $"--{flag}={value}");
-
     private static async Task AssertRefusedAsync(string program, string message, params string[] arguments)
     {
         Command refused = await Command.RunAsync(program, arguments);

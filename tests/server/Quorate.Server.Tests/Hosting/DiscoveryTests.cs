@@ -105,14 +105,18 @@ public sealed class DiscoveryTests
     [Theory]
     [InlineData("2s", "6s", 10, 6)]
     [InlineData("30s", "1ms", 30, 1)]
-    [InlineData("0s", "0s", -0.001, -0.001)]
+    [InlineData("0s", "0s", -0.001, 20)]
     [InlineData("2500000h", "2500000h", -0.001, -0.001)]
     public void The_discovery_keepalive_time_and_timeout_flags_are_raised_to_a_minimum_if_they_are_too_short(
         string time, string timeout,
-        double delay, double limit) =>
-        Assert.Equal((TimeSpan.FromSeconds(delay), TimeSpan.FromSeconds(limit)),
-            DiscoveryService.KeepAliveOf(
-                Options($"--discovery-keepalive-time={time}", $"--discovery-keepalive-timeout={timeout}").Discovery));
+        double delay, double limit)
+    {
+        using var log = new RecordedLog();
+        EtcdClientOptions client = DiscoveryService.ToOptions(
+            Options($"--discovery-keepalive-time={time}", $"--discovery-keepalive-timeout={timeout}").Discovery, log.Log);
+
+        Assert.Equal((TimeSpan.FromSeconds(delay), TimeSpan.FromSeconds(limit)), (client.KeepAliveTime, client.KeepAliveTimeout));
+    }
 
     /// <summary>
     /// Registers the member "m{number}" at the discovery service, and returns the resulting value of --initial-cluster.
@@ -124,7 +128,7 @@ public sealed class DiscoveryTests
             $"--name=m{number}", $"--initial-advertise-peer-urls=http://127.1.1.{number}:2380",
             "--discovery-token=tkn", $"--discovery-endpoints={service.Address}:{service.ClientPort}", .. arguments,
         ]);
-        using var discovery = new DiscoveryService(options.Name, options.Clustering, log.Log);
+        await using var discovery = new DiscoveryService(options.Name, options.Clustering, log.Log);
         return await discovery.FindAsync(TestContext.Current.CancellationToken);
     }
 

@@ -39,6 +39,37 @@ public sealed class JoinTests : IDisposable
     public void Contradictory_join_flags_are_rejected(string reason, params string[] flags) =>
         Assert.Contains(reason, Assert.Throws<OptionsException>(() => Parse(flags).Validate()).Message);
 
+    [Theory]
+    [InlineData("http://[::1]:2379 http://a:2379 http://b:7", "--join=a:2379, b:7,::1,http://a:2379/")]
+    [InlineData("https://a:2379 https://b:443", "--join=a,https://b")]
+    [InlineData("http://B:1 https://a:2379 unix:s", "--join=a:2379,http://B:1,unix:s", "--join-cacert=ca")]
+    [InlineData("https://a:2379", "--join=a:2379", "--cert-file=c")]
+    [InlineData("https://a:2379", "--join=a:2379", "--auto-tls")]
+    [InlineData("http://a:2379", "--join=a:2379", "--peer-cert-file=c")]
+    public void The_join_flag_takes_endpoints_without_a_scheme_or_a_port(string expected, params string[] flags) =>
+        Assert.Equal(expected, string.Join(' ', ComponentOptions.ForJoin(Parse(flags)).Urls));
+
+    [Fact]
+    public async Task A_joining_member_calls_the_chosen_address_of_a_name_and_explains_that_a_member_there_has_no_cluster()
+    {
+        var place = Place.Find();
+        string url = $"http://{place.Address}:{place.ClientPort}";
+        EtcdServerOptions options = Embedded("waiting");
+        (options.ListenClientUrls, options.Join) = ([url], [$"{place.Address}:{place.ClientPort}"]);
+        Task<EtcdServer> waiting = EtcdServer.StartAsync(options, _limit.Token);
+        await WaitUntilEmptyAsync(url);
+        var none = new TlsFiles { CertFile = "", KeyFile = "" };
+        var network = new JoinNetwork(Parse($"--join={url}"), none, new PeerCalls(TimeProvider.System));
+        var endpoint = new JoinEndpoint($"http://localhost:{place.ClientPort}", $"{place.Address}");
+
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(() =>
+            network.ListAsync(endpoint, isLinearizable: false, TimeSpan.FromMinutes(1), _limit.Token));
+
+        Assert.Contains("it has no cluster yet", error.Message);
+        await _limit.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
+    }
+
     [Fact]
     public void The_join_settings_can_also_be_given_in_a_configuration_file()
     {
@@ -102,7 +133,7 @@ public sealed class JoinTests : IDisposable
         await root.EnableAuthAsync(_limit.Token);
         EtcdOptions options = Parse($"--join={scheme}://127.0.0.1:1", "--join-user=root:pw");
         var none = new TlsFiles { CertFile = "", KeyFile = "" };
-        var network = new JoinNetwork(options.Join, none, new PeerCalls(TimeProvider.System));
+        var network = new JoinNetwork(options, none, new PeerCalls(TimeProvider.System));
 
         Exception? error = await Record.ExceptionAsync(() =>
             network.AddLearnerAsync(new JoinEndpoint(server.ClientUrls[0]), ["http://127.0.0.1:1"], _limit.Token));

@@ -154,7 +154,7 @@ internal sealed class ConfigFile
     private string? ReadValue(FlagDefinition flag, string key, YamlValue value, int line)
     {
         string text = TextOf(flag, key, value, line);
-        if (text.Length == 0 && flag.Kind == FlagKind.Urls)
+        if (text.Length == 0 && flag.Kind is FlagKind.Urls or FlagKind.Endpoints)
         {
             return null;
         }
@@ -193,7 +193,8 @@ internal sealed class ConfigFile
     /// <summary>Converts a value to the text that its flag expects, from every form with an unambiguous meaning.</summary>
     private string TextOf(FlagDefinition flag, string key, YamlValue value, int line)
     {
-        bool takesList = flag.Kind is FlagKind.List or FlagKind.Urls || Is(flag, s_flags.Clustering.InitialCluster);
+        bool takesList = flag.Kind is FlagKind.List or FlagKind.Urls or FlagKind.Endpoints
+            || Is(flag, s_flags.Clustering.InitialCluster);
         if (value is YamlValue.Sequence list && takesList)
         {
             return list.Items.All(item => item is YamlValue.Scalar)

@@ -15,7 +15,7 @@ internal sealed class DiscoveryFlags(FlagReader flags)
         key: ClientSection + "endpoints");
 
     public Flag<TimeSpan> DialTimeout { get; } = flags.Duration("discovery-dial-timeout", "2s",
-        "Timeout for connecting to the discovery service.",
+        "Timeout for connecting to the discovery service. Values below 2s are raised to 2s.",
         key: ClientSection + "dial-timeout");
 
     public Flag<TimeSpan> RequestTimeout { get; } = flags.Duration("discovery-request-timeout", "5s",
@@ -31,7 +31,7 @@ internal sealed class DiscoveryFlags(FlagReader flags)
         key: ClientSection + "keepalive-timeout");
 
     public Flag<bool> InsecureTransport { get; } = flags.Boolean("discovery-insecure-transport", "true",
-        "Connect to the discovery service without TLS, unless its endpoint begins with https://.",
+        "Connect to the discovery service without TLS, unless an https:// endpoint or another of its TLS flags is given.",
         key: ClientSection + "secure.insecure-transport");
 
     public Flag<bool> InsecureSkipTlsVerify { get; } = flags.Boolean("discovery-insecure-skip-tls-verify", "false",

@@ -10,4 +10,7 @@ internal enum FlagKind
     Duration,
     Urls,
     List,
+
+    /// <summary>Like <see cref="Urls"/>, but in every form that clients accept.</summary>
+    Endpoints,
 }

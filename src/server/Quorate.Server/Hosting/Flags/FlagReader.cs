@@ -31,6 +31,9 @@ internal sealed class FlagReader(string group, IReadOnlyDictionary<string, strin
     public Flag<IReadOnlyList<EtcdUrl>> Urls(string name, string defaultValue, string help) =>
         Read(Define(name, FlagKind.Urls, defaultValue, help), text => FlagValues.ToUrls(text, defaultValue));
 
+    public Flag<IReadOnlyList<string>> Endpoints(string name, string help) =>
+        Read(Define(name, FlagKind.Endpoints, "", help), FlagValues.ToList);
+
     public Flag<IReadOnlyList<string>> List(string name, string defaultValue, string help, string? key = null,
         Func<string, string?>? validate = null) =>
         Read(Define(name, FlagKind.List, defaultValue, help, key, validate), FlagValues.ToList);

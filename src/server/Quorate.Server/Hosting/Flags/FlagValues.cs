@@ -1,4 +1,5 @@
 using Quorate.Protocol;
+using Quorate.Transport;
 
 namespace Quorate.Server.Hosting.Flags;
 
@@ -16,6 +17,8 @@ internal static class FlagValues
         FlagKind.Unsigned => GetUnsignedError(text, ulong.MaxValue, ParseError),
         FlagKind.Duration when !Durations.TryParse(text, out _) => ParseError,
         FlagKind.Urls when text.Length > 0 => GetUrlsError(text),
+        FlagKind.Endpoints when text.Length > 0 =>
+            text.Split(',').Select(ClientEndpoint.GetValidationError).FirstOrDefault(error => error is not null),
         _ => null,
     };
 

@@ -1,10 +1,13 @@
+using Quorate.Transport;
+
 namespace Quorate.Server.Hosting.Flags;
 
 /// <summary>The flags with which a member adds itself to a cluster. Only Quorate has them.</summary>
 internal sealed class JoinFlags(FlagReader flags)
 {
-    public Flag<IReadOnlyList<EtcdUrl>> Urls { get; } = flags.Urls("join", "",
-        "Client URLs of the cluster to join. A member without data adds itself to that cluster, or waits for 'etcdctl "
+    public Flag<IReadOnlyList<string>> Endpoints { get; } = flags.Endpoints("join",
+        "Client endpoints of the cluster to join, as URLs or host:port. "
+        + "A member without data adds itself to that cluster, or waits for 'etcdctl "
         + "cluster init' if there is no cluster yet. A member with data restarts as usual. Only Quorate has the --join flags.");
 
     public Flag<bool> AsLearner { get; } = flags.Boolean("join-as-learner", "false",
@@ -31,5 +34,22 @@ internal sealed class JoinFlags(FlagReader flags)
     public Flag<string> PasswordFile { get; } = flags.Text("join-password-file", "",
         "Path of a file whose first line is the password for --join-user.");
 
-    public bool IsUsed => Urls.Value.Count > 0;
+    public bool IsUsed => Endpoints.Value.Count > 0;
+
+    /// <summary>
+    /// Returns the endpoints as URLs with a scheme and a port. One without a scheme uses TLS if another one does, or if there is
+    /// any TLS setting for joining or for the member's own clients.
+    /// </summary>
+    public IReadOnlyList<EtcdUrl> ToUrls(SecurityFlags own)
+    {
+        Flag<string>[] files = [CaCert, Cert, own.TrustedCaFile, own.CertFile, own.ClientCertFile];
+        bool usesTls = files.Any(file => file.Value.Length > 0) || InsecureSkipTlsVerify.Value || own.AutoTls.Value
+            || Endpoints.Value.Any(ClientEndpoint.IsHttps);
+
+        // A complete URL keeps its spelling, because it is compared with the URLs that members advertise.
+        return EtcdUrl.ParseList(string.Join(',', Endpoints.Value.Select(ClientEndpoint.Parse).Select(endpoint =>
+            EtcdUrl.GetValidationError($"{endpoint}") is null
+                ? $"{endpoint}"
+                : $"{endpoint.ToUri(usesTls).Scheme}://{endpoint.Authority}")));
+    }
 }

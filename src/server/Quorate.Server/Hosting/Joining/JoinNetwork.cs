@@ -1,10 +1,9 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
-using System.Text;
 using Grpc.Core;
-using Grpc.Net.Client;
-using Quorate.Http.Listening;
+using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.Protocol;
 using Quorate.Replication.Joining;
 using Quorate.Server.Hosting.Flags;
@@ -12,7 +11,7 @@ using Quorate.Server.Membership;
 using Quorate.Server.Security;
 using Quorate.Transport;
 using Quorate.Transport.NameResolution;
-using Metadata = Grpc.Core.Metadata;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Joining;
 
@@ -31,31 +30,29 @@ internal sealed class JoinNetwork : IJoinNetwork
 
     private readonly JoinFlags _flags;
     private readonly PeerCalls _calls;
-    private readonly HttpConnector _connector;
-    private readonly ConcurrentDictionary<JoinEndpoint, string> _tokens = new();
+    private readonly ConnectionSettings _tls;
+    private readonly bool _allowsPlainLogin;
+    private readonly ConcurrentDictionary<JoinEndpoint, string?> _tokens = new();
 
     /// <param name="own">The member's TLS settings for clients, which are the defaults.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
-    public JoinNetwork(JoinFlags flags, TlsFiles own, PeerCalls calls)
+    public JoinNetwork(EtcdOptions options, TlsFiles own, PeerCalls calls)
     {
-        (_flags, _calls) = (flags, calls);
+        JoinFlags flags = options.Join;
+        (_flags, _calls, _allowsPlainLogin) = (flags, calls, options.UrlsToJoin.Any(url => !url.IsTls));
         (string Cert, string Key) files =
             own.ClientCertFile.Length > 0 ? (own.ClientCertFile, own.ClientKeyFile) : (own.CertFile, own.KeyFile);
         files = flags.Cert.Value.Length > 0 ? (flags.Cert.Value, flags.Key.Value) : files;
-        var tls = new TlsFiles
+        _tls = new ConnectionSettings
         {
             CertFile = files.Cert,
             KeyFile = files.Key,
-            TrustedCaFile = flags.CaCert.Value.Length > 0 ? flags.CaCert.Value : own.TrustedCaFile,
-            TrustsAnyServer = flags.InsecureSkipTlsVerify.Value,
-            Protocols = own.Protocols,
+            CaFile = flags.CaCert.Value.Length > 0 ? flags.CaCert.Value : own.TrustedCaFile,
+            SkipsVerification = flags.InsecureSkipTlsVerify.Value,
+            TlsVersions = own.Protocols,
+            RequiresTls = true,
         };
-        if (tls.IsConfigured)
-        {
-            tls.Check();
-        }
-
-        _connector = new HttpConnector(tls.CreateClient(), proxies: null);
+        _ = _tls.ReadTls();
         _ = ReadPassword();
     }
 
@@ -64,8 +61,8 @@ internal sealed class JoinNetwork : IJoinNetwork
     public Task<IReadOnlyList<JoinEndpoint>> ResolveAsync(string url, CancellationToken cancellation) =>
         TryAsync<IReadOnlyList<JoinEndpoint>>(async limit =>
         {
-            EtcdUrl parsed = EtcdUrl.GetValidationError(url) is { } error ? throw new FormatException(error) : EtcdUrl.Parse(url);
-            if (parsed.IsUnix || IPAddress.TryParse(parsed.Host, out _))
+            var parsed = ClientEndpoint.Parse(url);
+            if (parsed.Place is not DnsEndPoint)
             {
                 return [new JoinEndpoint(url)];
             }
@@ -106,7 +103,11 @@ internal sealed class JoinNetwork : IJoinNetwork
 
     public Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation) => TryAsync(async limit =>
     {
-        (Uri uri, SocketsHttpHandler handler) = Connect(endpoint);
+        var url = ClientEndpoint.Parse(endpoint.Url);
+        Uri uri = url.ToUri(hasTlsOptions: false);
+        ConnectionSettings settings = SettingsFor(endpoint);
+        SocketsHttpHandler handler = new HttpConnector(settings.ReadTls()?.Client ?? TlsClient.Default, proxies: null)
+            .CreateHandler(ClientEndpoint.Parse(settings.Endpoints[0]).Place, url.ServerName);
         using var http = new HttpClient(handler) { MaxResponseContentBufferSize = MaxDescriptionBytes };
         using HttpResponseMessage response = await http.GetAsync(new Uri(uri, WaitingMember.Path), limit).ConfigureAwait(false);
         return WaitingMember.FromJson(await response.Content.ReadAsStringAsync(limit).ConfigureAwait(false))
@@ -123,8 +124,8 @@ internal sealed class JoinNetwork : IJoinNetwork
         {
             return await call(limit.Token).ConfigureAwait(false);
         }
-        catch (Exception error) when (error is RpcException or HttpRequestException or IOException or SocketException
-            or FormatException or OperationCanceledException)
+        catch (Exception error) when (error is EtcdException or HttpRequestException or IOException or SocketException
+            or FormatException or ArgumentException or OperationCanceledException)
         {
             cancellation.ThrowIfCancellationRequested();
             throw limit.IsCancellationRequested ? new EtcdException(StatusCode.DeadlineExceeded, "no answer") : Translate(error);
@@ -133,66 +134,72 @@ internal sealed class JoinNetwork : IJoinNetwork
 
     private static EtcdException Translate(Exception error)
     {
-        if (error is not RpcException { Status.DebugException: null } refusal)
+        if (error is EtcdException { InnerException: RpcException { Status.DebugException: null } } refusal)
         {
-            Exception cause = ((error as RpcException)?.Status.DebugException ?? error).GetBaseException();
-            bool lacksGrpc = cause is HttpProtocolException or HttpIOException
-                || cause.Message.Contains("HTTP/2", StringComparison.Ordinal)
-                || cause.Message.Contains("no application protocol", StringComparison.Ordinal);
-            return new EtcdException(StatusCode.Unavailable, lacksGrpc
-                ? "it serves no gRPC: it has no cluster yet, or expects other TLS settings"
-                : cause.Message);
+            return NeedsLogin(refusal)
+                ? new(refusal.Code, refusal.Message) { Advice = "give --join-user or --join-cert a user with the role root" }
+                : refusal;
         }
 
-        string? advice = refusal.Trailers.GetValueBytes(EtcdException.AdviceTrailer) is { } sent
-            ? Encoding.UTF8.GetString(sent)
-            : null;
-        return new EtcdException(refusal.StatusCode, refusal.Status.Detail)
-        {
-            Advice = NeedsLogin(refusal) ? "give --join-user or --join-cert a user with the role root" : advice,
-        };
+        Exception cause = error.GetBaseException();
+        bool lacksGrpc = cause is HttpProtocolException or HttpIOException
+            || cause.Message.Contains("HTTP/2", StringComparison.Ordinal)
+            || cause.Message.Contains("no application protocol", StringComparison.Ordinal);
+        return new EtcdException(StatusCode.Unavailable, lacksGrpc
+            ? "it serves no gRPC: it has no cluster yet, or expects other TLS settings"
+            : cause.Message);
     }
 
-    private static bool NeedsLogin(RpcException error) => EtcdErrors.KindOf(error.Status.Detail) is EtcdErrorKind.UserNameEmpty
-        or EtcdErrorKind.InvalidAuthToken or EtcdErrorKind.AuthOldRevision or EtcdErrorKind.PermissionDenied
-        or EtcdErrorKind.UserNotFound
-        || error.Status.Detail.StartsWith("auth: ", StringComparison.Ordinal);
+    private static bool NeedsLogin(EtcdException error) => ClusterConnection.IsStale(error.Message)
+        || error.Kind is EtcdErrorKind.PermissionDenied or EtcdErrorKind.UserNotFound
+        || error.Message.StartsWith("auth: ", StringComparison.Ordinal);
 
     /// <summary>Members may also announce URLs without TLS. The password goes there only if --join has such a URL, too.</summary>
     private bool MayLogIn(JoinEndpoint endpoint) =>
-        _flags.User.Value.Length > 0 && (EtcdUrl.Parse(endpoint.Url).IsTls || _flags.Urls.Value.Any(url => !url.IsTls));
+        _flags.User.Value.Length > 0 && (_allowsPlainLogin || ClientEndpoint.Parse(endpoint.Url).UsesTls(hasTlsOptions: false));
 
     /// <summary>Logs in only if a member asks for it. So the same flags work before and after users are turned on.</summary>
     private Task<T> CallAsync<T>(JoinEndpoint endpoint, Func<Cluster.ClusterClient, CallOptions, AsyncUnaryCall<T>> call,
         TimeSpan timeout, CancellationToken cancellation) => TryAsync(async limit =>
     {
-        (Uri uri, SocketsHttpHandler handler) = Connect(endpoint);
-        using var channel = GrpcChannel.ForAddress(uri, new() { HttpHandler = handler, DisposeHttpClient = true });
+        ConnectionSettings anonymous = SettingsFor(endpoint) with { DialTimeout = timeout, CallTimeout = timeout };
         try
         {
-            return await SendAsync().ConfigureAwait(false);
+            return await SendAsync(anonymous with { Token = _tokens.GetValueOrDefault(endpoint) ?? "" }).ConfigureAwait(false);
         }
-        catch (RpcException error) when (MayLogIn(endpoint) && NeedsLogin(error))
+        catch (EtcdException error) when (MayLogIn(endpoint) && NeedsLogin(error))
         {
-            _tokens.TryRemove(endpoint, out _);
-            var login = new AuthenticateRequest { Name = _flags.User.Value.Split(':')[0], Password = ReadPassword() };
-            _tokens[endpoint] = (await new Protocol.Auth.AuthClient(channel).AuthenticateAsync(login, cancellationToken: limit)
-                .ConfigureAwait(false)).Token;
-            return await SendAsync().ConfigureAwait(false);
+            return await SendAsync(anonymous with { User = _flags.User.Value, Password = ReadPassword() }).ConfigureAwait(false);
         }
 
-        Task<T> SendAsync() => call(new Cluster.ClusterClient(channel), new CallOptions(
-            _tokens.TryGetValue(endpoint, out string? token) ? new Metadata { { "token", token } } : null,
-            cancellationToken: limit)).ResponseAsync;
+        async Task<T> SendAsync(ConnectionSettings settings)
+        {
+            await using var client = new EtcdClient(settings.ToOptions() with
+            {
+                WrapHandler = handler => new HostHeader(ClientEndpoint.Parse(endpoint.Url).ToUri(hasTlsOptions: false), handler),
+            });
+            try
+            {
+                return await client.CallAsync((calls, options) => call(new Cluster.ClusterClient(calls), options), isRead: false,
+                    limit).ConfigureAwait(false);
+            }
+            finally
+            {
+                _tokens[endpoint] = client.Connection.Token;
+            }
+        }
     }, timeout, cancellation);
 
-    private (Uri Uri, SocketsHttpHandler Handler) Connect(JoinEndpoint endpoint)
+    /// <summary>Each address of a name may be another member, so the settings lead to just the one of this endpoint.</summary>
+    private ConnectionSettings SettingsFor(JoinEndpoint endpoint)
     {
-        var url = EtcdUrl.Parse(endpoint.Url);
-        var uri = new Uri($"{(url.IsTls ? "https" : "http")}://{(url.IsUnix ? "localhost" : url.Address)}");
-        return (uri, url.IsUnix
-            ? _connector.CreateHandler(BoundSockets.PlaceOf(url), Path.GetFileName(url.Host).Split(':')[0])
-            : _connector.CreateHandler(new IPEndPoint(IPAddress.Parse(endpoint.Address ?? url.Host), url.Port), url.Host));
+        var url = ClientEndpoint.Parse(endpoint.Url);
+        string target = endpoint.Address is { } address
+            ? $"{url.ToUri(hasTlsOptions: false).Scheme}://{new IPEndPoint(IPAddress.Parse(address), url.Port)}"
+            : endpoint.Url;
+        return url.UsesTls(hasTlsOptions: false)
+            ? _tls with { Endpoints = [target], ServerName = url.ServerName }
+            : new ConnectionSettings { Endpoints = [target] };
     }
 
     /// <summary>Reads the file for each login, so that a member which waits gets a corrected password.</summary>
@@ -200,7 +207,7 @@ internal sealed class JoinNetwork : IJoinNetwork
     {
         if (_flags.PasswordFile.Value is not { Length: > 0 } path)
         {
-            return _flags.User.Value.Split(':', 2) is [_, string password] ? password : _flags.Password.Value;
+            return _flags.Password.Value;
         }
 
         try
@@ -210,6 +217,16 @@ internal sealed class JoinNetwork : IJoinNetwork
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             throw new IOException($"cannot read --join-password-file: {error.Message}", error);
+        }
+    }
+
+    /// <summary>Keeps the host name in requests to one of its addresses, because a load balancer may route by it.</summary>
+    private sealed class HostHeader(Uri url, HttpMessageHandler inner) : DelegatingHandler(inner)
+    {
+        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        {
+            request.Headers.Host = url.Authority;
+            return base.SendAsync(request, cancellationToken);
         }
     }
 }
