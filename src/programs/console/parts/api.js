@@ -146,7 +146,7 @@ export function stream(path, request, { onMessage, onEnd }) {
   socket.onmessage = ({ data }) => {
     const answer = JSON.parse(data);
     if (answer.error) {
-      reason = answer.error.message;
+      reason = answer.error.message ?? answer.message;
     } else if (!isClosed) {
       onMessage(answer.result);
     }

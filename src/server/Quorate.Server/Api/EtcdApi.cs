@@ -31,11 +31,13 @@ public sealed class EtcdApi
     private readonly Lazy<JsonGateway>? _gateway;
     private readonly HttpEndpoints _http;
     private readonly BrowserApi? _browser;
+    private readonly OldClients _oldClients;
     private Http2Server? _http2;
 
     public EtcdApi(ServiceContext context, MemberMetrics metrics)
     {
         _context = context;
+        _oldClients = new OldClients(context);
         _services = new GrpcServices(context);
         _dispatcher = new GrpcDispatcher(GrpcRoutes.Make(_services, context, metrics).Methods);
         _http = new HttpEndpoints(context.Member, metrics);
@@ -139,7 +141,9 @@ public sealed class EtcdApi
 
         if (!await _http.TryHandleAsync(context, isMetricsPort: false))
         {
-            await HttpEndpoints.NotFoundAsync(context);
+            await (context.Request.Path.StartsWithSegments("/v2", StringComparison.Ordinal)
+                ? _oldClients.RefuseV2Async(context)
+                : HttpEndpoints.NotFoundAsync(context));
         }
     }
 }

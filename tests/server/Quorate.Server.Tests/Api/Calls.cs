@@ -33,7 +33,7 @@ internal static class Calls
         var method = new Method<string, string>(MethodType.DuplexStreaming, "service", "method",
             Marshallers.StringMarshaller, Marshallers.StringMarshaller);
         Charges charges = new Accounts().Create().StartCharges(close: null);
-        return new GatewayCall(new DefaultHttpContext(), method, charges, DateTime.MaxValue, cancellation);
+        return new GatewayCall(new DefaultHttpContext(), method, charges, timeout: null, cancellation);
     }
 
     public static Metadata With(string key, string value) => new() { { key, value } };

@@ -80,20 +80,27 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("/v3/kv/range", "", 400, """{"code":3,"message":"etcdserver: key is not provided"}""")]
-    [InlineData("/v3/lease/revoke", """{"ID":"999"}""", 404, """{"code":5,"message":"etcdserver: requested lease not found"}""")]
-    [InlineData("/v3/kv/lease/revoke", """{"ID":999}""", 404, """{"code":5,"message":"etcdserver: requested lease not found"}""")]
+    [InlineData("/v3/kv/range", "", 400,
+        """{"error":"etcdserver: key is not provided","code":3,"message":"etcdserver: key is not provided"}""")]
+    [InlineData("/v3/lease/revoke", """{"ID":"999"}""", 404,
+        """{"error":"etcdserver: requested lease not found","code":5,"message":"etcdserver: requested lease not found"}""")]
+    [InlineData("/v3/kv/lease/revoke", """{"ID":999}""", 404,
+        """{"error":"etcdserver: requested lease not found","code":5,"message":"etcdserver: requested lease not found"}""")]
     [InlineData("/v3/kv/compaction", """{"revision":"100"}""", 400,
-        """{"code":11,"message":"etcdserver: mvcc: required revision is a future revision"}""")]
+        """{"error":"etcdserver: mvcc: required revision is a future revision","code":11"""
+        + ""","message":"etcdserver: mvcc: required revision is a future revision"}""")]
     [InlineData("/v3/auth/authenticate", """{"name":"x"}""", 400,
-        """{"code":9,"message":"etcdserver: authentication is not enabled"}""")]
-    [InlineData("/v3/kv/range", """{"key":""", 400, """{"code":3,"message":"unexpected EOF"}""")]
-    [InlineData("/v3/lock/unlock", "{}", 500, """{"code":2,"message":"etcdserver: key is not provided"}""")]
-    [InlineData("/v3/election/proclaim", "{}", 500, """{"code":2,"message":"\"leader\" field must be provided"}""")]
-    [InlineData("/v3/nope", "{}", 404, """{"code":5, "message":"Not Found"}""")]
-    [InlineData("/v3/kv/range/", "{}", 404, """{"code":5, "message":"Not Found"}""")]
+        """{"error":"etcdserver: authentication is not enabled","code":9"""
+        + ""","message":"etcdserver: authentication is not enabled"}""")]
+    [InlineData("/v3/kv/range", """{"key":""", 400, """{"error":"unexpected EOF","code":3,"message":"unexpected EOF"}""")]
+    [InlineData("/v3/lock/unlock", "{}", 500,
+        """{"error":"etcdserver: key is not provided","code":2,"message":"etcdserver: key is not provided"}""")]
+    [InlineData("/v3/election/proclaim", "{}", 500,
+        """{"error":"\"leader\" field must be provided","code":2,"message":"\"leader\" field must be provided"}""")]
+    [InlineData("/v3/nope", "{}", 404, """{"error":"Not Found","code":5,"message":"Not Found"}""")]
+    [InlineData("/v3/kv/range/", "{}", 404, """{"error":"Not Found","code":5,"message":"Not Found"}""")]
     [InlineData("/v3alpha/kv/range", "{}", 404, "404 page not found\n")]
-    public async Task The_JSON_gateway_returns_errors_with_the_same_HTTP_status_and_body_as_etcd(
+    public async Task The_JSON_gateway_returns_errors_with_the_HTTP_status_of_etcd_and_the_fields_of_all_its_versions(
         string path, string json, int status, string body)
     {
         using HttpResponseMessage response = await _server.Http.PostAsync(path, new StringContent(json));
@@ -120,7 +127,7 @@ public sealed class GatewayTests : IAsyncLifetime
     {
         using HttpResponseMessage response = await _server.Http.PostAsync("/v3/kv/range", new StringContent(json));
         Assert.Equal(HttpStatusCode.BadRequest, response.StatusCode);
-        Assert.StartsWith("""{"code":3,""", await response.Content.ReadAsStringAsync());
+        Assert.Contains(""","code":3,""", await response.Content.ReadAsStringAsync());
     }
 
     [Fact]
@@ -138,7 +145,8 @@ public sealed class GatewayTests : IAsyncLifetime
     {
         using HttpResponseMessage response = await _server.Http.GetAsync("/v3/kv/range");
         Assert.Equal(501, (int)response.StatusCode);
-        Assert.Equal("""{"code":12, "message":"Method Not Allowed"}""", await response.Content.ReadAsStringAsync());
+        Assert.Equal("""{"error":"Method Not Allowed","code":12,"message":"Method Not Allowed"}""",
+            await response.Content.ReadAsStringAsync());
     }
 
     [Fact]
@@ -201,7 +209,8 @@ public sealed class GatewayTests : IAsyncLifetime
         using ClientWebSocket anonymous = await ConnectAsync("/v3/kv/range"),
             root = await ConnectAsync("/v3/kv/range", "Bearer", token);
         await SendAsync(anonymous, """{"key":"YQ"}""");
-        Assert.Equal("""{"code":3,"message":"etcdserver: user name is empty"}""", await ReceiveAsync(anonymous));
+        Assert.Equal("""{"error":"etcdserver: user name is empty","code":3,"message":"etcdserver: user name is empty"}""",
+            await ReceiveAsync(anonymous));
         await SendAsync(root, """{"key":"YQ"}""");
         Assert.StartsWith("""{"header":{""", await ReceiveAsync(root));
         Assert.Equal("", await ReceiveAsync(root));
@@ -215,7 +224,8 @@ public sealed class GatewayTests : IAsyncLifetime
         using HttpResponseMessage response =
             await _server.Http.PostAsync("/v3/lease/keepalive", new StringContent("""{"ID":"1"}"""));
         Assert.Equal(400, (int)response.StatusCode);
-        Assert.Equal("{\"error\":{\"code\":3,\"message\":\"etcdserver: user name is empty\"}}\n",
+        Assert.Equal("{\"error\":{\"code\":3,\"message\":\"etcdserver: user name is empty\","
+            + "\"grpc_code\":3,\"http_code\":400,\"http_status\":\"Bad Request\"}}\n",
             await response.Content.ReadAsStringAsync());
     }
 
@@ -240,7 +250,8 @@ public sealed class GatewayTests : IAsyncLifetime
     public async Task The_JSON_gateway_rejects_a_malformed_Grpc_Timeout_header()
     {
         using HttpResponseMessage malformed = await SendAsync("/v3/kv/range", """{"key":"YQ"}""", "Grpc-Timeout", "zz");
-        Assert.Equal("""{"code":3,"message":"invalid grpc-timeout: zz"}""", await malformed.Content.ReadAsStringAsync());
+        Assert.Equal("""{"error":"invalid grpc-timeout: zz","code":3,"message":"invalid grpc-timeout: zz"}""",
+            await malformed.Content.ReadAsStringAsync());
         using HttpResponseMessage fine = await SendAsync("/v3/kv/range", """{"key":"YQ"}""", "Grpc-Timeout", "0S");
         Assert.Equal(200, (int)fine.StatusCode);
     }
@@ -267,6 +278,26 @@ public sealed class GatewayTests : IAsyncLifetime
             using HttpResponseMessage response = await _server.Http.GetAsync(path);
             Assert.Equal(501, (int)response.StatusCode);
         }
+    }
+
+    [Theory]
+    [InlineData("/v3/cluster/member/list", 400, """{"error":"etcdserver: user name is empty",""", "use_proxies: true")]
+    [InlineData("/v2/machines", 404, "404 page not found\n", "`etcd3` instead of `etcd`")]
+    public async Task A_request_that_only_older_etcd_serves_gets_a_remedy_which_is_logged_once(
+        string path, int status, string start, string remedy)
+    {
+        await EnableAuthAsync();
+        for (int attempt = 0; attempt < 3; attempt++)
+        {
+            using HttpResponseMessage response = await SendAsync(path, "{}", "User-Agent", "Patroni/3.0.2");
+            Assert.Equal(status, (int)response.StatusCode);
+            Assert.StartsWith(start, await response.Content.ReadAsStringAsync());
+            Assert.Contains(remedy, await response.Content.ReadAsStringAsync());
+        }
+
+        string fields = string.Join(' ', Assert.Single(_server.Lines, line => line.Message.Contains("refused")).Fields);
+        Assert.Contains(remedy, fields);
+        Assert.Contains("Patroni/3.0.2", fields);
     }
 
     private async Task<ClientWebSocket> ConnectAsync(string path, params string[] protocols)

@@ -21,8 +21,8 @@ internal sealed class GatewayCall : ClientCall
     private Metadata? _headers;
     private Dictionary<object, object>? _state;
 
-    public GatewayCall(HttpContext http, IMethod method, Charges charges, DateTime deadline, CancellationToken cancellation)
-        : base(charges.Account, deadline == DateTime.MaxValue ? null : deadline - DateTime.UtcNow)
+    public GatewayCall(HttpContext http, IMethod method, Charges charges, TimeSpan? timeout, CancellationToken cancellation)
+        : base(charges.Account, timeout)
     {
         _http = http;
         _memory = new CallMemory(charges);

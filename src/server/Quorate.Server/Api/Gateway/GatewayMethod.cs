@@ -98,13 +98,17 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     }
 
     /// <summary>Sets the headers of a successful response, unless they are sent already.</summary>
-    protected static void BeginAnswer(HttpContext http, GatewayCall call)
+    protected void BeginAnswer(HttpContext http, GatewayCall call)
     {
         call.Work?.Progress();
         if (!http.Response.HasStarted)
         {
             http.Response.ContentType = "application/json";
             http.Response.Headers["Grpc-Metadata-Content-Type"] = "application/grpc";
+            if (!Metrics.IsUnary)
+            {
+                MessageChunks.BeginBody(http);
+            }
         }
     }
 
@@ -137,6 +141,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         CountSent(size);
         BeginAnswer(http, call);
         ReadOnlyMemory<byte> rest = Convert(message);
+        MessageChunks.BeginMessage(http, rest.Length);
         await call.WritePiecesAsync(() =>
         {
             int count = Math.Min(rest.Length, 2 * LargeSize);
@@ -145,6 +150,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
             held?.Touch();
             return !rest.IsEmpty;
         }, cancellation);
+        MessageChunks.EndMessage(http);
     }
 
     private ReadOnlyMemory<byte> Convert(IMessage message)

@@ -5,6 +5,7 @@ using System.Globalization;
 using System.Text.Json;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.WebUtilities;
 using Quorate.Fairness;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
@@ -23,9 +24,11 @@ internal sealed class JsonGateway
     private readonly FrozenDictionary<string, GatewayMethod> _methods;
     private readonly ServiceContext _context;
     private readonly MemberMetrics _metrics;
+    private readonly OldClients _oldClients;
 
     public JsonGateway(GrpcServices services, ServiceContext context, MemberMetrics metrics)
     {
+        _oldClients = new OldClients(context);
         _context = context;
         _metrics = metrics;
         var binder = new Binder(services, metrics);
@@ -72,6 +75,7 @@ internal sealed class JsonGateway
         else
         {
             await CallAsync(http, method);
+            await MessageChunks.EndBodyAsync(http);
         }
     }
 
@@ -83,17 +87,11 @@ internal sealed class JsonGateway
         StatusCode code = StatusCode.OK;
         try
         {
-            DateTime deadline = DateTime.MaxValue;
-            if (http.Request.Headers.TryGetValue("Grpc-Timeout", out Microsoft.Extensions.Primitives.StringValues text)
-                && Timeout(text[0] ?? "") is { } timeout)
-            {
-                deadline = DateTime.UtcNow + timeout;
-            }
-
+            TimeSpan? timeout = http.Request.Headers["Grpc-Timeout"] is [var text, ..] ? Timeout(text ?? "") : null;
             using WorkCounter.Call? work = method.Metrics.IsUnary && method.Method.Name is not ("Lock" or "Campaign")
                 ? _context.GatewayWork.Begin() : null;
             Charges charges = _context.AccountFinder.ChargesOf(http);
-            using var call = new GatewayCall(http, method.Method, charges, deadline, http.RequestAborted) { Work = work };
+            using var call = new GatewayCall(http, method.Method, charges, timeout, http.RequestAborted) { Work = work };
             await method.CallAsync(http, call, new GatewayLimits(_context.MaxReceiveBytes, _context.Options.MaxTxnOperations));
             code = call.Status.StatusCode;
         }
@@ -133,34 +131,26 @@ internal sealed class JsonGateway
         var body = new ArrayBufferWriter<byte>();
         using (var writer = new Utf8JsonWriter(body, GatewayMethod.JsonOptions))
         {
+            // Clients read the fields of etcd 3.5 or those of 3.6, whatever version the member reports. So both are sent.
             writer.WriteStartObject();
             if (isUnary)
             {
-                if (IsOldForm)
-                {
-                    writer.WriteString("error", status.Detail);
-                }
-
+                writer.WriteString("error", status.Detail);
                 writer.WriteNumber("code", (int)status.StatusCode);
                 writer.WriteString("message", status.Detail);
+                if (_oldClients.ExplainRefusal(http, status) is { } remedy)
+                {
+                    writer.WriteString("remedy", remedy);
+                }
             }
             else
             {
                 writer.WriteStartObject("error");
-                if (IsOldForm)
-                {
-                    writer.WriteNumber("grpc_code", (int)status.StatusCode);
-                    writer.WriteNumber("http_code", HttpStatus(status.StatusCode));
-                    writer.WriteString("message", status.Detail);
-                    writer.WriteString("http_status",
-                        Microsoft.AspNetCore.WebUtilities.ReasonPhrases.GetReasonPhrase(HttpStatus(status.StatusCode)));
-                }
-                else
-                {
-                    writer.WriteNumber("code", (int)status.StatusCode);
-                    writer.WriteString("message", status.Detail);
-                }
-
+                writer.WriteNumber("code", (int)status.StatusCode);
+                writer.WriteString("message", status.Detail);
+                writer.WriteNumber("grpc_code", (int)status.StatusCode);
+                writer.WriteNumber("http_code", HttpStatus(status.StatusCode));
+                writer.WriteString("http_status", ReasonPhrases.GetReasonPhrase(HttpStatus(status.StatusCode)));
                 writer.WriteEndObject();
             }
 
@@ -172,7 +162,10 @@ internal sealed class JsonGateway
             body.Write("\n"u8);
         }
 
-        await http.Response.BodyWriter.WriteAsync(body.WrittenMemory, http.RequestAborted);
+        MessageChunks.BeginMessage(http, body.WrittenCount);
+        http.Response.BodyWriter.Write(body.WrittenSpan);
+        MessageChunks.EndMessage(http);
+        await http.Response.BodyWriter.FlushAsync(http.RequestAborted);
     }
 
     /// <summary>Responds to an unknown path or an unsupported HTTP method.</summary>
@@ -182,7 +175,8 @@ internal sealed class JsonGateway
         http.Response.ContentType = IsOldForm ? "text/plain; charset=utf-8" : "application/json";
         string body = IsOldForm
             ? message
-            : string.Create(CultureInfo.InvariantCulture, $"{{\"code\":{(int)code}, \"message\":\"{message}\"}}");
+            : string.Create(CultureInfo.InvariantCulture,
+                $$"""{"error":"{{message}}","code":{{(int)code}},"message":"{{message}}"}""");
         return http.Response.WriteAsync(body, http.RequestAborted);
     }
 

@@ -38,7 +38,15 @@ internal sealed class WatchGatewayMethod(
         public async Task WriteAsync(WatchFrame message, CancellationToken cancellationToken)
         {
             method.CountSent(message.Size);
-            BeginAnswer(http, call);
+            method.BeginAnswer(http, call);
+            if (MessageChunks.IsFramed(http))
+            {
+                // A chunk begins with its length. Converting the message twice finds that without keeping the text.
+                using var counter = new Utf8JsonWriter(Stream.Null, JsonOptions);
+                await call.WritePiecesAsync(new WatchJson(counter, message).WritePiece, cancellationToken);
+                MessageChunks.BeginMessage(http, LineStart.Length + counter.BytesCommitted + LineEnd.Length);
+            }
+
             http.Response.BodyWriter.Write(LineStart);
             using (var writer = new Utf8JsonWriter(http.Response.BodyWriter, JsonOptions))
             {
@@ -46,6 +54,7 @@ internal sealed class WatchGatewayMethod(
             }
 
             http.Response.BodyWriter.Write(LineEnd);
+            MessageChunks.EndMessage(http);
             await call.FlushAsync(http.RequestAborted).WaitAsync(cancellationToken);
         }
     }
