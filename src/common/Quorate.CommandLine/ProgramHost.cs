@@ -17,6 +17,7 @@ internal static class ProgramHost
         }
 
         StandardStreams.EnsureOpen();
+        InheritedSignals.Prepare();
         if (!SystemLibraries.AreFound())
         {
             return ExitCodes.Error;

@@ -20,6 +20,7 @@ internal sealed class StopSignals : IDisposable
         if (!OperatingSystem.IsWindows())
         {
             _registrations.Add(PosixSignalRegistration.Create(PosixSignal.SIGTERM, handle));
+            InheritedSignals.EnableInterrupt();
             return;
         }
 

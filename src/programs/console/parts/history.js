@@ -83,7 +83,7 @@ const toChange = ({ modified, version, value }) => ({
  */
 export function readChanges({ key, end: after }, from, last, onChange, signal) {
   return new Promise((resolve) => {
-    let heard = Date.now();
+    let heard = performance.now();
     const end = (/** @type {number} */ compacted, /** @type {boolean} */ isWhole) => {
       clearInterval(asking);
       watch.close();
@@ -95,7 +95,7 @@ export function readChanges({ key, end: after }, from, last, onChange, signal) {
       onMessage: (result) => {
         let reached = 0;
         for (const event of result.events ?? []) {
-          heard = Date.now();
+          heard = performance.now();
           reached = Number(event.kv.mod_revision);
           if (reached <= last) {
             onChange(toKeyValue(event.kv));
@@ -113,7 +113,7 @@ export function readChanges({ key, end: after }, from, last, onChange, signal) {
       onEnd: () => end(0, false),
     });
     const asking = setInterval(
-      () => (Date.now() - heard > GIVE_UP ? end(0, false) : watch.send({ progress_request: {} })),
+      () => (performance.now() - heard > GIVE_UP ? end(0, false) : watch.send({ progress_request: {} })),
       ASK_AGAIN,
     );
     signal.addEventListener('abort', () => end(0, false), { once: true });

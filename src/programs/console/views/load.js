@@ -68,7 +68,7 @@ async function look() {
   const text = await metrics();
   const value = (/** @type {string} */ name) => series(text, name).reduce((sum, each) => sum + each.value, 0);
   return {
-    time: Date.now() / 1000,
+    time: (performance.timeOrigin + performance.now()) / 1000,
     puts: value('etcd_mvcc_put_total'),
     ranges: value('etcd_mvcc_range_total'),
     syncs: value('etcd_disk_wal_fsync_duration_seconds_count'),

@@ -20,7 +20,7 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl) : ITokens
     public string Assign(string user, string prefix, ulong index, ulong revision)
     {
         string token = string.Create(CultureInfo.InvariantCulture, $"{prefix}.{index}");
-        _tokens[token] = new Entry(user, time.GetUtcNow());
+        _tokens[token] = new Entry(user, time.GetTimestamp());
         Sweep();
         return token;
     }
@@ -32,8 +32,8 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl) : ITokens
             return null;
         }
 
-        DateTimeOffset now = time.GetUtcNow();
-        if (now - entry.LastUse > ttl)
+        long now = time.GetTimestamp();
+        if (time.GetElapsedTime(entry.LastUse, now) > ttl)
         {
             _tokens.TryRemove(token, out _);
             return null;
@@ -67,20 +67,20 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl) : ITokens
 
     private void Sweep()
     {
-        DateTimeOffset now = time.GetUtcNow();
+        long now = time.GetTimestamp();
         foreach ((string token, Entry entry) in _tokens)
         {
-            if (now - entry.LastUse > ttl)
+            if (time.GetElapsedTime(entry.LastUse, now) > ttl)
             {
                 _tokens.TryRemove(token, out _);
             }
         }
     }
 
-    private sealed class Entry(string user, DateTimeOffset lastUse)
+    private sealed class Entry(string user, long lastUse)
     {
         public string User => user;
 
-        public DateTimeOffset LastUse { get; set; } = lastUse;
+        public long LastUse { get; set; } = lastUse;
     }
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text;
 using Quorate.Mvcc.Backing;
 using Quorate.Server.Logging;
@@ -103,13 +104,13 @@ internal sealed class DataDirectory(string directory, TimeSpan timeout, EtcdLog 
 
     private Backend Open()
     {
-        DateTime deadline = DateTime.UtcNow + timeout;
+        long start = Stopwatch.GetTimestamp();
         return Backend.Open(LocalFileSystem.Instance, _path, new BoltOptions
         {
             InitialMapSize = 1 << 30,
             WaitForLock = () =>
             {
-                if (timeout > TimeSpan.Zero && DateTime.UtcNow >= deadline)
+                if (timeout > TimeSpan.Zero && Stopwatch.GetElapsedTime(start) >= timeout)
                 {
                     throw new BackupException(
                         $"failed to open database: timeout: {_path} is in use by another process");

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 using Quorate.Storage.Files;
@@ -201,7 +202,7 @@ internal sealed unsafe partial class PrivateFile : IFile
     /// </summary>
     private void ReadBetweenCommits(TimeSpan patience)
     {
-        DateTime deadline = DateTime.UtcNow + patience;
+        long start = Stopwatch.GetTimestamp();
         byte[] before = Metas();
         do
         {
@@ -218,7 +219,7 @@ internal sealed unsafe partial class PrivateFile : IFile
                 return;
             }
         }
-        while (patience == TimeSpan.Zero || DateTime.UtcNow < deadline);
+        while (patience == TimeSpan.Zero || Stopwatch.GetElapsedTime(start) < patience);
 
         throw new BackupException(
             $"{Path} is used by a running member, which changes it faster than it can be read: "

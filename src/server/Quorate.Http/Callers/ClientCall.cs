@@ -11,7 +11,6 @@ namespace Quorate.Http.Callers;
 /// <param name="timeout">The time from now until the deadline; null if there is none.</param>
 internal abstract class ClientCall(Account account, TimeSpan? timeout) : ServerCallContext, ICall, IDisposable
 {
-    private readonly DateTime _deadline = timeout is null ? DateTime.MaxValue : DateTime.UtcNow + timeout.Value;
     private CancellationTokenSource? _ended;
 
     /// <summary>
@@ -41,7 +40,8 @@ internal abstract class ClientCall(Account account, TimeSpan? timeout) : ServerC
     /// <summary>Whether <see cref="Aborted"/> is cancelled.</summary>
     protected virtual bool IsAborted => Aborted.IsCancellationRequested;
 
-    protected sealed override DateTime DeadlineCore => _deadline;
+    /// <summary>Computed at each use, so that its distance from now stays right when the wall clock steps.</summary>
+    protected sealed override DateTime DeadlineCore => timeout is null ? DateTime.MaxValue : DateTime.UtcNow + TimeLeft;
 
     protected sealed override CancellationToken CancellationTokenCore =>
         timeout is null ? Aborted : (Volatile.Read(ref _ended) ?? StartTimer()).Token;

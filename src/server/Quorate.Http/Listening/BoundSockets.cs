@@ -100,8 +100,12 @@ internal sealed class BoundSockets(bool reusesPort) : IDisposable
     /// </summary>
     public static IPAddress Everywhere => Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
 
-    /// <summary>Replaces 0.0.0.0 by all addresses, as Go does.</summary>
-    public static IPAddress OrEverywhere(IPAddress address) => address.Equals(IPAddress.Any) ? Everywhere : address;
+    /// <summary>Replaces 0.0.0.0 and [::] by all addresses, and an IPv4-mapped address by the plain one, as Go does.</summary>
+    public static IPAddress OrEverywhere(IPAddress address)
+    {
+        address = address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
+        return address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any) ? Everywhere : address;
+    }
 
     /// <summary>Converts an IPv4 address that is mapped to IPv6 back to IPv4.</summary>
     public static EndPoint? Plain(EndPoint? place) => place is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped

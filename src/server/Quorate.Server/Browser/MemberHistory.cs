@@ -64,12 +64,15 @@ internal sealed class MemberHistory
     /// <summary>The samples, and the prefixes that the caller may read.</summary>
     public ReadOnlyMemory<byte> LoadJson(AuthInfo? caller) => Json(writer =>
     {
+        // The console divides by the time between samples, which a step of the wall clock must not change.
+        TimeProvider time = _member.Options.Time;
+        (DateTimeOffset now, long timestamp) = (time.GetUtcNow(), time.GetTimestamp());
         writer.WriteStartArray("samples");
         lock (_lock)
         {
             foreach (LoadSample sample in _samples)
             {
-                Write(writer, sample);
+                Write(writer, sample, now - time.GetElapsedTime(sample.Timestamp, timestamp));
             }
         }
 
@@ -116,7 +119,7 @@ internal sealed class MemberHistory
 
             if (_steps++ % 2 == 0)
             {
-                _samples.Enqueue(Look(now));
+                _samples.Enqueue(Look());
             }
 
             Trim(_times, MaxTimes);
@@ -132,18 +135,18 @@ internal sealed class MemberHistory
         }
     }
 
-    private LoadSample Look(DateTimeOffset now)
+    private LoadSample Look()
     {
         MemberMetrics metrics = _member.Options.Metrics;
-        return new LoadSample(now.ToUnixTimeMilliseconds() / 1000.0, (long)metrics.Puts.Value, (long)metrics.Ranges.Value,
+        return new LoadSample(_member.Options.Time.GetTimestamp(), (long)metrics.Puts.Value, (long)metrics.Ranges.Value,
             metrics.WalSync.Count, metrics.WalSync.Sum, metrics.BackendCommit.Count, metrics.BackendCommit.Sum,
             _member.Backend.Size, _member.Backend.SizeInUse, _member.Watches.WatcherCount, Environment.WorkingSet);
     }
 
-    private static void Write(Utf8JsonWriter writer, in LoadSample sample)
+    private static void Write(Utf8JsonWriter writer, in LoadSample sample, DateTimeOffset time)
     {
         writer.WriteStartObject();
-        writer.WriteNumber("time", sample.Time);
+        writer.WriteNumber("time", time.ToUnixTimeMilliseconds() / 1000.0);
         writer.WriteNumber("puts", sample.Puts);
         writer.WriteNumber("ranges", sample.Ranges);
         writer.WriteNumber("syncs", sample.Syncs);

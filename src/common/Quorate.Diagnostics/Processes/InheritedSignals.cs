@@ -1,0 +1,60 @@
+using System.Runtime.InteropServices;
+
+namespace Quorate.Diagnostics.Processes;
+
+/// <summary>
+/// Treats stop signals that the parent left ignored as Go does. A script starts its background jobs with SIGINT ignored, and .NET
+/// never handles such a signal. In Go it stays ignored only until the program asks for it, and SIGTERM is never ignored.
+/// </summary>
+internal static partial class InheritedSignals
+{
+    private const int Interrupt = 2;
+    private const int Terminate = 15;
+    private const int Default = 0;
+    private const int Ignore = 1;
+
+    /// <summary>Room for a struct sigaction on any system. Its first word is the handler.</summary>
+    private const int ActionWords = 64;
+
+    /// <summary>The runtime's action for SIGINT, and the registration that keeps it valid.</summary>
+    private static (nint[] Action, PosixSignalRegistration Registration)? s_interrupt;
+
+    /// <summary>Must precede any use of the console or of signals: .NET looks at the inherited actions only once.</summary>
+    public static void Prepare()
+    {
+        if (ActionOf(Terminate)[0] == Ignore)
+        {
+            _ = SetHandler(Terminate, Default);
+        }
+
+        if (ActionOf(Interrupt)[0] == Ignore)
+        {
+            _ = SetHandler(Interrupt, Default);
+            var registration = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => { });
+            s_interrupt = (ActionOf(Interrupt), registration);
+            _ = SetHandler(Interrupt, Ignore);
+        }
+    }
+
+    /// <summary>Delivers SIGINT to the program's handlers from now on.</summary>
+    public static void EnableInterrupt()
+    {
+        if (s_interrupt is { } saved)
+        {
+            _ = ExchangeAction(Interrupt, saved.Action, null);
+        }
+    }
+
+    private static nint[] ActionOf(int signal)
+    {
+        nint[] action = new nint[ActionWords];
+        _ = ExchangeAction(signal, null, action);
+        return action;
+    }
+
+    [LibraryImport("libc", EntryPoint = "sigaction")]
+    private static partial int ExchangeAction(int signal, [In] nint[]? action, [Out] nint[]? previous);
+
+    [LibraryImport("libc", EntryPoint = "signal")]
+    private static partial nint SetHandler(int signal, nint handler);
+}
