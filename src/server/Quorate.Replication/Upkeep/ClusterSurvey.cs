@@ -94,6 +94,14 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
             return false;
         }
 
+        if (missing.FirstOrDefault(each => each.Answer?.ClusterId == local.ClusterId).Peer is { } refuser)
+        {
+            // Start scripts wait for one of several texts (spec 06 §13). All others make them delete the data directory, which
+            // may hold the only copy of this history.
+            _log.Warn("established TCP streaming connection with remote peer, but it refuses this member's history",
+                _log.Local, ("remote-peer-id", refuser.Id.ToString("x")));
+        }
+
         if (missing.Length == others.Length && missing.FirstOrDefault(each => each.Answer is not null) is (var peer, { } foreign))
         {
             _log.Error("this member is of another cluster than its peers; waiting for members of its own",

@@ -81,6 +81,10 @@ public sealed class TwoHistoriesTests
         Assert.StartsWith("history mismatch", (await survivor.LineAsync("of another cluster"))["error"],
             StringComparison.Ordinal);
         Assert.DoesNotContain("ready to serve", survivor.Program!.Output, StringComparison.Ordinal);
+
+        // Bitnami's start script waits for one of these texts, and keeps the data only after the first.
+        Assert.Contains("established TCP streaming connection with remote peer", survivor.Program.Output);
+        Assert.DoesNotMatch("ID mismatch|permanently removed|\"level\":\"fatal\"", survivor.Program.Output);
         Assert.Equal("key\nsecond\n", await Ctl.To(cluster.Members[1]).RunAsync("get", "key"));
 
         // Simulate an operator who goes back to the old data, by running --force-new-cluster on the member that was not wiped.
