@@ -1,4 +1,6 @@
+using System.Reflection;
 using Microsoft.Extensions.Configuration;
+using Quorate.Client.Connections;
 
 namespace Quorate.Client;
 
@@ -30,7 +32,7 @@ public static class EtcdClientConfiguration
         try
         {
             CheckNames(section);
-            EtcdClientSettings settings = section.Get<EtcdClientSettings>() ?? new EtcdClientSettings();
+            EtcdClientSettings settings = Read(section);
             string[]? endpoints = EndpointsOf(configuration, section.GetSection(Endpoints));
             string? given = string.IsNullOrWhiteSpace(settings.ConnectionString) ? connection ?? settings.ConnectionString
                 : settings.ConnectionString;
@@ -49,7 +51,23 @@ public static class EtcdClientConfiguration
         }
     }
 
-    /// <summary>The binder skips what it cannot use. The client would then use a default, such as the local member.</summary>
+    /// <summary>Reads everything but the endpoints. An empty value keeps the default, unless the setting is a text.</summary>
+    private static EtcdClientSettings Read(IConfigurationSection section)
+    {
+        var settings = new EtcdClientSettings { ConnectionString = section[nameof(EtcdClientSettings.ConnectionString)] };
+        foreach (PropertyInfo setting in typeof(EtcdClientSettings).GetProperties())
+        {
+            if (setting.Name is not (Endpoints or nameof(EtcdClientSettings.ConnectionString))
+                && section[setting.Name] is { } value && (value.Length > 0 || setting.PropertyType == typeof(string)))
+            {
+                ConnectionString.Set(settings, setting.Name, value, "the section");
+            }
+        }
+
+        return settings;
+    }
+
+    /// <summary>If a misspelled setting were skipped, the client would use a default, such as the local member.</summary>
     private static void CheckNames(IConfigurationSection section)
     {
         foreach (IConfigurationSection setting in WithoutComments(section))

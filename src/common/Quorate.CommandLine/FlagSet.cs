@@ -1,4 +1,5 @@
 using Quorate.Protocol;
+using Quorate.Protocol.GoSyntax;
 
 namespace Quorate.CommandLine;
 
@@ -23,6 +24,12 @@ public sealed class FlagSet
 
         /// <summary>A list of endpoints, parsed by <see cref="EndpointList"/>.</summary>
         Endpoints,
+
+        /// <summary>An integer that counts bytes, or a size such as 8MB.</summary>
+        Bytes,
+
+        /// <summary>An integer that counts seconds, or a duration such as 5m.</summary>
+        Seconds,
     }
 
     public IEnumerable<Flag> All => _flags.Values;
@@ -57,7 +64,7 @@ public sealed class FlagSet
 
     public bool Boolean(string name) => GoValues.TryBoolean(Text(name), out bool value) && value;
 
-    public long Integer(string name) => TryInteger(Text(name), out long value) ? value : 0;
+    public long Integer(string name) => TryInteger(ToPlain(_flags[name], Text(name)), out long value) ? value : 0;
 
     /// <summary>Returns a time to wait. It is cut to 24 days, because some timers of .NET refuse more.</summary>
     public TimeSpan Duration(string name) => Durations.TryParse(Text(name), out TimeSpan value)
@@ -167,12 +174,20 @@ public sealed class FlagSet
     {
         Kind.Boolean => GoValues.TryBoolean(value, out _) ? null
             : $"strconv.ParseBool: parsing {GoText.Quote(value)}: invalid syntax",
-        Kind.Integer => TryInteger(value, out _) ? null : DescribeInvalidInteger(value),
+        Kind.Integer or Kind.Bytes or Kind.Seconds =>
+            TryInteger(ToPlain(flag, value), out _) ? null : DescribeInvalidInteger(value),
         Kind.Unsigned => TryInteger(value, out _) && value[0] is not ('-' or '+') ? null
             : $"strconv.ParseUint: parsing {GoText.Quote(value)}: invalid syntax",
         Kind.Duration => Durations.TryParse(value, out _) ? null : DescribeInvalidDuration(value),
         Kind.List => CommaSeparated.Parse(value, out string? error) is null ? null : error,
         _ => null,
+    };
+
+    private static string ToPlain(Flag flag, string value) => flag.Kind switch
+    {
+        Kind.Bytes => NumberUnit.Bytes.ToPlain(value),
+        Kind.Seconds => NumberUnit.Seconds.ToPlain(value),
+        _ => value,
     };
 
     private static string DescribeInvalidInteger(string value)

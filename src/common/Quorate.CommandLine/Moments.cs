@@ -13,17 +13,19 @@ internal static class Moments
     private const decimal LastUnixSecond = 99_999_999_999;
 
     private static readonly CultureInfo s_culture = CultureInfo.InvariantCulture;
+    private static readonly DateTimeFormatInfo s_dayFirst =
+        new() { ShortDatePattern = "dd/MM/yyyy", MonthDayPattern = "dd MMMM" };
 
     /// <summary>
     /// Parses a date and time with a zone, the output of date(1), Unix seconds, or a time before now such as -10m or -1d12h.
     /// </summary>
     /// <param name="flag">The name of the flag, without dashes, for the error.</param>
     /// <param name="time">Supplies the present, and the zone whose abbreviations are understood.</param>
-    /// <exception cref="CommandException">The text is no time, or its zone is missing or unknown.</exception>
+    /// <exception cref="CommandException">The text is no time or ambiguous, or its zone is missing or unknown.</exception>
     public static DateTimeOffset Parse(string flag, string text, TimeProvider time)
     {
         string given = text.Trim();
-        if (given.StartsWith('-') && TryParseDays(given[1..], out TimeSpan ago))
+        if (given.StartsWith('-') && Durations.TryParse(given[1..], out TimeSpan ago) && ago > TimeSpan.Zero)
         {
             return time.GetUtcNow() - ago;
         }
@@ -52,6 +54,13 @@ internal static class Moments
             throw NoTime(flag, text);
         }
 
+        if (DateTimeOffset.TryParse(rest, s_dayFirst, DateTimeStyles.AssumeUniversal, out DateTimeOffset other)
+            && other != moment)
+        {
+            throw CommandException.BadArguments(string.Create(s_culture,
+                $"--{flag} {text} is ambiguous: write the date as {other:yyyy-MM-dd} or {moment:yyyy-MM-dd}"));
+        }
+
         if (plain.Kind != DateTimeKind.Unspecified || zone is "UTC" or "GMT")
         {
             return moment;
@@ -68,22 +77,6 @@ internal static class Moments
 
     /// <summary>The same for milliseconds since 1970.</summary>
     public static string Text(long time) => Text(DateTimeOffset.FromUnixTimeMilliseconds(time));
-
-    /// <summary>Parses a positive duration as Go writes it, and also in days: 7d, 1d12h.</summary>
-    public static bool TryParseDays(string text, out TimeSpan duration)
-    {
-        int letter = text.IndexOf('d', StringComparison.Ordinal);
-        string days = letter < 0 ? "0" : text[..letter], rest = letter < 0 ? text : text[(letter + 1)..];
-        duration = default;
-        if (!ushort.TryParse(days, out ushort count) || (rest.Length > 0 && !Durations.TryParse(rest, out duration))
-            || duration < TimeSpan.Zero)
-        {
-            return false;
-        }
-
-        duration += TimeSpan.FromDays(count);
-        return duration > TimeSpan.Zero;
-    }
 
     private static CommandException NoTime(string flag, string text) =>
         CommandException.BadArguments($"--{flag} must be a time such as {Examples}, not {GoText.Quote(text)}");

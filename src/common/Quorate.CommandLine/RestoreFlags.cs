@@ -18,7 +18,7 @@ internal static class RestoreFlags
         .Add("data-dir", FlagSet.Kind.Text, "", "Data directory to create, which must be missing or empty; by default, NAME.etcd")
         .Add("skip-hash-check", FlagSet.Kind.Boolean, "false",
             "Do not verify the snapshot's checksum; required for a database file that was copied from a data directory")
-        .Add("initial-memory-map-size", FlagSet.Kind.Unsigned, "10737418240", "Accepted for compatibility; it has no effect")
+        .Add("initial-memory-map-size", FlagSet.Kind.Bytes, "10737418240", "Accepted for compatibility; it has no effect")
         .Add("bump-revision", FlagSet.Kind.Unsigned, "0", "Number to add to the snapshot's revision; requires --mark-compacted")
         .Add("mark-compacted", FlagSet.Kind.Boolean, "false",
             "After increasing the revision with --bump-revision (required), mark all earlier revisions as compacted");

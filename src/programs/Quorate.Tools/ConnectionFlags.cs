@@ -23,8 +23,8 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         .Add("keepalive-time", FlagSet.Kind.Duration, "2s",
             "Idle time after which the connection is checked with a ping; less than 10s counts as 10s, and 0 disables pings")
         .Add("keepalive-timeout", FlagSet.Kind.Duration, "6s", "Close the connection if a ping is not answered within this time")
-        .Add("max-request-bytes", FlagSet.Kind.Integer, "0", "Largest request to send, in bytes; 0 means no limit in the client")
-        .Add("max-recv-bytes", FlagSet.Kind.Integer, "0", "Largest response to accept, in bytes; 0 means no limit")
+        .Add("max-request-bytes", FlagSet.Kind.Bytes, "0", "Largest request to send, in bytes; 0 means no limit in the client")
+        .Add("max-recv-bytes", FlagSet.Kind.Bytes, "0", "Largest response to accept, in bytes; 0 means no limit")
         .Add("insecure-transport", FlagSet.Kind.Boolean, "true",
             "Connect without TLS, unless an https:// endpoint or another TLS flag is given")
         .Add("insecure-discovery", FlagSet.Kind.Boolean, "true", "Also use endpoints without TLS that --discovery-srv finds")

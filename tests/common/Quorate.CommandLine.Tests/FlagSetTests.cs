@@ -85,6 +85,18 @@ public sealed class FlagSetTests
         Assert.Equal((ExitCodes.Error, text), (error.ExitCode, error.Message));
     }
 
+    [Theory]
+    [InlineData(FlagSet.Kind.Bytes, "2MiB", 2 << 20)]
+    [InlineData(FlagSet.Kind.Bytes, "0x1b", 27)]
+    [InlineData(FlagSet.Kind.Seconds, "5m", 300)]
+    [InlineData(FlagSet.Kind.Seconds, "0x1d", 29)]
+    public void A_flag_that_counts_bytes_or_seconds_takes_units_and_Go_integers(FlagSet.Kind kind, string text, long expected)
+    {
+        FlagSet flags = new FlagSet().Add("amount", kind, "0", "");
+        flags.Parse(["--amount", text], out _);
+        Assert.Equal(expected, flags.Integer("amount"));
+    }
+
     private static FlagSet New() => new FlagSet()
         .Add("endpoints", FlagSet.Kind.List, "127.0.0.1:2379", "")
         .Add("interactive", FlagSet.Kind.Boolean, "false", "", 'i')

@@ -1,4 +1,5 @@
-using System.Globalization;
+using Quorate.Protocol;
+using Quorate.Protocol.GoSyntax;
 
 namespace Quorate.Client.Connections;
 
@@ -20,8 +21,8 @@ internal static class ConnectionString
             ["serverName"] = (settings, value) => settings.ServerName = value,
             ["callTimeout"] = (settings, value) => settings.CallTimeout = Time(value),
             ["connectTimeout"] = (settings, value) => settings.ConnectTimeout = Time(value),
-            ["addressRefresh"] = (settings, value) => settings.AddressRefresh = Time(value),
-            ["memberRefresh"] = (settings, value) => settings.MemberRefresh = Time(value),
+            ["addressRefresh"] = (settings, value) => settings.AddressRefresh = Time(value, mayBeZero: true),
+            ["memberRefresh"] = (settings, value) => settings.MemberRefresh = Time(value, mayBeZero: true),
             ["balancing"] = (settings, value) => settings.Balancing = Balance(value),
             ["waitsForMember"] = (settings, value) => settings.WaitsForMember = Truth(value),
             ["neverReadsBackwards"] = (settings, value) => settings.NeverReadsBackwards = Truth(value),
@@ -56,23 +57,31 @@ internal static class ConnectionString
                 continue;
             }
 
-            if (!s_settings.TryGetValue(name, out Action<EtcdClientSettings, string>? set))
+            if (!s_settings.ContainsKey(name))
             {
                 throw new ArgumentException(name.Length == 0 ? "a setting of a connection string has the form name=value"
                     : $"a connection string has no setting \"{name}\"; there are {string.Join(", ", s_settings.Keys)}");
             }
 
-            try
-            {
-                set(settings, Unquote(part[(equals + 1)..].Trim()));
-            }
-            catch (FormatException error)
-            {
-                throw new ArgumentException($"the setting \"{name}\" of the connection string must be {error.Message}", error);
-            }
+            Set(settings, name, Unquote(part[(equals + 1)..].Trim()), "the connection string");
         }
 
         return settings;
+    }
+
+    /// <summary>Parses one known setting. Configuration sections use it too, so that a text has one meaning.</summary>
+    /// <param name="source">Where the setting is from, for the error.</param>
+    /// <exception cref="ArgumentException">The value is malformed.</exception>
+    public static void Set(EtcdClientSettings settings, string name, string value, string source)
+    {
+        try
+        {
+            s_settings[name](settings, value);
+        }
+        catch (FormatException error)
+        {
+            throw new ArgumentException($"the setting \"{name}\" of {source} must be {error.Message}", error);
+        }
     }
 
     private static string[] Endpoints(string text) => text.Split(',',
@@ -103,33 +112,14 @@ internal static class ConnectionString
     private static bool Truth(string value) =>
         bool.TryParse(value, out bool truth) ? truth : throw new FormatException("true or false");
 
-    private static int Size(string value) => int.TryParse(value, CultureInfo.InvariantCulture, out int bytes) && bytes > 0 ? bytes
-        : throw new FormatException("a number of bytes above zero");
+    private static int Size(string value) => Sizes.Parse(value.Trim()) is > 0 and <= int.MaxValue and long bytes ? (int)bytes
+        : throw new FormatException("a number of bytes above zero and below 2GiB, such as 4096, 500kB or 16MiB");
 
     private static Balancing Balance(string value) => Enum.TryParse(value, ignoreCase: true, out Balancing balancing)
         && Enum.IsDefined(balancing) ? balancing : throw new FormatException(string.Join(" or ", Enum.GetNames<Balancing>()));
 
-    private static TimeSpan Time(string value)
-    {
-        (string number, double milliseconds) = value switch
-        {
-            [.. var amount, 'm', 's'] => (amount, 1),
-            [.. var amount, 's'] => (amount, 1000),
-            [.. var amount, 'm'] => (amount, 60_000),
-            [.. var amount, 'h'] => (amount, 3_600_000),
-            _ => (value, 1000),
-        };
-        if (value.Contains(':', StringComparison.Ordinal)
-            ? TimeSpan.TryParse(value, CultureInfo.InvariantCulture, out TimeSpan time) && time > TimeSpan.Zero
-            : double.TryParse(number, CultureInfo.InvariantCulture, out double amountOfTime)
-                && (time = Span(amountOfTime * milliseconds)) > TimeSpan.Zero)
-        {
-            return time;
-        }
-
-        throw new FormatException("a time longer than zero, such as 1500ms, 2s, 5m or 00:00:02");
-
-        static TimeSpan Span(double milliseconds) =>
-            milliseconds < TimeSpan.MaxValue.TotalMilliseconds ? TimeSpan.FromMilliseconds(milliseconds) : default;
-    }
+    private static TimeSpan Time(string value, bool mayBeZero = false) =>
+        Durations.TryParseSetting(value.Trim(), out TimeSpan time)
+        && (time > TimeSpan.Zero || time == Timeout.InfiniteTimeSpan || (mayBeZero && time == TimeSpan.Zero)) ? time
+        : throw new FormatException("a time longer than zero, such as 1500ms, 2s, 1m30s or 00:00:02");
 }

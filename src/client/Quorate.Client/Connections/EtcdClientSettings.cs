@@ -5,6 +5,10 @@ namespace Quorate.Client;
 /// configuration binder can set them, including the source generator. A null value stands for the default of
 /// <see cref="EtcdClientOptions"/>.
 /// </summary>
+/// <remarks>
+/// A binder converts values by its own rules, under which the time "5" is five days. <c>GetEtcdClientOptions</c> of
+/// Quorate.Extensions.Configuration reads a section by the rules of connection strings.
+/// </remarks>
 public sealed class EtcdClientSettings
 {
     /// <summary>

@@ -2,15 +2,18 @@ using System.Globalization;
 
 namespace Quorate.Protocol;
 
-/// <summary>Parses durations in Go's format, such as 1h30m, 500ms or 2.5s.</summary>
+/// <summary>Parses durations in Go's format, such as 1h30m, 500ms or 2.5s, and also with days of 24 hours: 7d.</summary>
 public static class Durations
 {
     /// <summary>Go counts nanoseconds in 64 bits, which is about 292 years.</summary>
     private const long MaxTicks = long.MaxValue / TimeSpan.NanosecondsPerTick;
 
     /// <summary>Microseconds may be written with the micro sign or with the Greek letter mu.</summary>
-    private static readonly (string Unit, double Seconds)[] s_units =
-        [("ns", 1e-9), ("us", 1e-6), ("\u00b5s", 1e-6), ("\u03bcs", 1e-6), ("ms", 1e-3), ("s", 1), ("m", 60), ("h", 3600)];
+    private static readonly (string Unit, double Ticks)[] s_units =
+    [
+        ("ns", 0.01), ("us", 10), ("\u00b5s", 10), ("\u03bcs", 10), ("ms", TimeSpan.TicksPerMillisecond),
+        ("s", TimeSpan.TicksPerSecond), ("m", TimeSpan.TicksPerMinute), ("h", TimeSpan.TicksPerHour), ("d", TimeSpan.TicksPerDay),
+    ];
 
     /// <summary>Returns false if the text is malformed, or longer than Go's longest duration of about 292 years.</summary>
     public static bool TryParse(string text, out TimeSpan value)
@@ -29,7 +32,7 @@ public static class Durations
             return true;
         }
 
-        double seconds = 0;
+        double total = 0;
         while (rest.Length > 0)
         {
             int digits = rest.IndexOfAnyExcept("0123456789.");
@@ -41,25 +44,49 @@ public static class Durations
             rest = rest[digits..];
             int letters = rest.IndexOfAny("0123456789.");
             string unit = (letters < 0 ? rest : rest[..letters]).ToString();
-            (string Unit, double Seconds) known = s_units.FirstOrDefault(each => each.Unit == unit);
+            (string Unit, double Ticks) known = s_units.FirstOrDefault(each => each.Unit == unit);
             if (known.Unit is null)
             {
                 return false;
             }
 
-            seconds += number * known.Seconds;
+            total += number * known.Ticks;
             rest = rest[unit.Length..];
         }
 
-        if (seconds > long.MaxValue / 1e9)
+        if (total > MaxTicks)
         {
             return false;
         }
 
         // A duration below 100 ns becomes one tick, not zero, because zero often means a default value.
-        long ticks = Math.Clamp(TimeSpan.FromSeconds(seconds).Ticks, seconds > 0 ? 1 : 0, MaxTicks);
+        long ticks = Math.Clamp((long)Math.Round(total), total > 0 ? 1 : 0, MaxTicks);
         value = new TimeSpan(isNegative ? -ticks : ticks);
         return true;
+    }
+
+    /// <summary>
+    /// Parses a setting of a .NET program, which may also be a number of seconds, or have the format of <see cref="TimeSpan"/>.
+    /// </summary>
+    internal static bool TryParseSetting(string text, out TimeSpan value)
+    {
+        if (text.Split(':') is [var first, _, ..] parts)
+        {
+            // TimeSpan takes 1:30 for 90 minutes, and 24:00:00 for 24 days.
+            return TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out value)
+                && (first.Contains('.', StringComparison.Ordinal) || parts.Length == 4 || (parts.Length == 3 && value.Days == 0));
+        }
+
+        int end = text.AsSpan().LastIndexOfAny("0123456789. ") + 1;
+        if (double.TryParse(text.AsSpan(0, end), NumberStyles.Float, CultureInfo.InvariantCulture, out double count)
+            && Array.Find(s_units, each => each.Unit == (end == text.Length ? "s" : text[end..])) is (not null, var ticks)
+            && Math.Abs(count * ticks) < long.MaxValue)
+        {
+            value = new TimeSpan((long)Math.Round(count * ticks));
+            return true;
+        }
+
+        return TryParse(text, out value);
     }
 
     private static bool TryParseNumber(ReadOnlySpan<char> digits, out double number) =>

@@ -96,6 +96,12 @@ function revisionOf(text, known, isEnd) {
     return text ? Number(text) : null;
   }
 
+  // Browsers take 01.12.2026 for January 12.
+  const [, first, second] = (/(?:^|\s)(\d\d?)[./-] ?(\d\d?)(?![\d:])/.exec(text) ?? []).map(Number);
+  if (first <= 12 && second <= 12 && first !== second) {
+    throw new Error(`“${text}” is ambiguous: write the date as year-month-day.`);
+  }
+
   const seconds = Date.parse(/^\d\d?:/.test(text) ? `${new Date().toDateString()} ${text}` : text) / 1000;
   if (!known || Number.isNaN(seconds)) {
     throw new Error(known ? `“${text}” is neither a revision nor a time.` : 'This member records no times: give a revision.');

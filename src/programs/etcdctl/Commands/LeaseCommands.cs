@@ -3,6 +3,7 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
+using Quorate.Protocol.GoSyntax;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -32,7 +33,7 @@ internal static class LeaseCommands
             throw CommandException.BadArguments("lease grant command needs TTL argument");
         }
 
-        if (!GoText.TryInt64(context.Arguments[0], out long ttl, out string problem))
+        if (!GoText.TryInt64(NumberUnit.Seconds.ToPlain(context.Arguments[0]), out long ttl, out string problem))
         {
             throw CommandException.BadArguments($"bad TTL ({problem})");
         }

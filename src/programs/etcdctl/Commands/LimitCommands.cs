@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
+using Quorate.Protocol.GoSyntax;
 using Quorate.Protocol.Tenants;
 using Kind = Quorate.Protocol.Tenants.Limit.Types.Kind;
 
@@ -124,7 +125,7 @@ internal static class LimitCommands
     {
         if (kind == Kind.Bytes)
         {
-            return SizeArgument.Parse(text) ?? throw CommandException.BadArguments(
+            return Sizes.Parse(text) ?? throw CommandException.BadArguments(
                 $"--bytes needs a size such as 4096, 500kB, 1.5GB or 64MiB, not {GoText.Quote(text)}");
         }
 

@@ -16,7 +16,7 @@ internal static class LockCommands
         new("lock", "<lockname> [exec-command arg1 arg2 ...]",
             "Acquires a named lock, and holds it while a command runs or until etcdctl is stopped",
             "etcdctl lock build -- make all",
-            flags => flags.Add("ttl", FlagSet.Kind.Integer, "10", "TTL of the lease that holds the lock, in seconds"), LockAsync),
+            flags => flags.Add("ttl", FlagSet.Kind.Seconds, "10", "TTL of the lease that holds the lock, in seconds"), LockAsync),
         new("elect", "<election-name> [proposal]", "Campaigns in a leader election, or observes the election",
             "etcdctl elect primary $(hostname)",
             flags => flags.Add("listen", FlagSet.Kind.Boolean, "false",

@@ -6,6 +6,7 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Diagnostics.Processes;
+using Quorate.Protocol;
 using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;
@@ -34,7 +35,8 @@ internal static class BackupRunCommand
 
     /// <summary>A duration as Go writes it, and also in days: 7d, 1d12h.</summary>
     /// <exception cref="CommandException">It is none, or not more than 0.</exception>
-    internal static TimeSpan ParseDays(string name, string text) => Moments.TryParseDays(text, out TimeSpan duration) ? duration
+    internal static TimeSpan ParseDays(string name, string text) =>
+        Durations.TryParse(text, out TimeSpan duration) && duration > TimeSpan.Zero ? duration
         : throw CommandException.BadArguments($"--{name} must be a time such as 7d or 36h, not {GoText.Quote(text)}");
 
     private static async Task<int> RunAsync(UtlContext context)

@@ -4,6 +4,7 @@ using Quorate.Backup.Undo;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdutl.Commands;
+using Quorate.Protocol;
 
 namespace Quorate.Etcdutl.Undo;
 
@@ -97,7 +98,7 @@ internal sealed class UndoCommand
     private static TimeSpan? ReadNewLeaseTtl(string text) => text switch
     {
         "skip" or "permanent" => null,
-        _ when Moments.TryParseDays(text, out TimeSpan ttl) && ttl.TotalSeconds >= 1 => ttl,
+        _ when Durations.TryParse(text, out TimeSpan ttl) && ttl.TotalSeconds >= 1 => ttl,
         _ => throw CommandException.BadArguments(
             $"--ended-leases must be skip, permanent or a time of at least 1s, not {GoText.Quote(text)}"),
     };

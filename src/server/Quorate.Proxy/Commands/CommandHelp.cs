@@ -46,7 +46,7 @@ internal static class CommandHelp
     private static string TypeOf(FlagSet.Flag flag) => flag.Kind switch
     {
         FlagSet.Kind.Boolean => "",
-        FlagSet.Kind.Integer => " int",
+        FlagSet.Kind.Integer or FlagSet.Kind.Bytes or FlagSet.Kind.Seconds => " int",
         FlagSet.Kind.Duration => " duration",
         FlagSet.Kind.List or FlagSet.Kind.Endpoints => " strings",
         _ => " string",

@@ -23,6 +23,12 @@ internal sealed class FlagReader(FlagSet flags)
     public long Integer(string name, string initial, string help) =>
         flags.Add(name, FlagSet.Kind.Integer, initial, help).Integer(name);
 
+    public long Bytes(string name, string initial, string help) =>
+        flags.Add(name, FlagSet.Kind.Bytes, initial, help).Integer(name);
+
+    public long Seconds(string name, string initial, string help) =>
+        flags.Add(name, FlagSet.Kind.Seconds, initial, help).Integer(name);
+
     public TimeSpan Duration(string name, string initial, string help) =>
         flags.Add(name, FlagSet.Kind.Duration, initial, help).Duration(name);
 

@@ -11,7 +11,7 @@ internal sealed class GrpcProxyOptions(FlagReader flags)
     public string ResolverPrefix { get; } = flags.Text("resolver-prefix", "",
         "key prefix under which the proxy registers its address in etcd; requires --resolver-ttl");
 
-    public long ResolverTtlSeconds { get; } = flags.Integer("resolver-ttl", "0",
+    public long ResolverTtlSeconds { get; } = flags.Seconds("resolver-ttl", "0",
         "TTL in seconds of the lease of the proxy's registration; requires --resolver-prefix");
 
     public string Namespace { get; } = flags.Text("namespace", "",

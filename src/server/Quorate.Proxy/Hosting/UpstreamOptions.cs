@@ -11,10 +11,10 @@ internal sealed class UpstreamOptions(FlagReader flags)
     public TimeSpan SyncInterval { get; } = flags.Duration("endpoints-auto-sync-interval", "0s",
         "interval at which to update the endpoints from the cluster's member list; 0 disables updates");
 
-    public long MaxSendBytes { get; } = flags.Integer("max-send-bytes", "1572864",
+    public long MaxSendBytes { get; } = flags.Bytes("max-send-bytes", "1572864",
         "maximum size in bytes of a request sent to a member");
 
-    public long MaxReceiveBytes { get; } = flags.Integer("max-recv-bytes", "2147483647",
+    public long MaxReceiveBytes { get; } = flags.Bytes("max-recv-bytes", "2147483647",
         "maximum size in bytes of a response received from a member");
 
     public TimeSpan PingInterval { get; } = flags.Duration("dial-keepalive-time", "0s",

@@ -176,7 +176,7 @@ public sealed class EtcdOptions
 
     public bool Boolean(string name) => FlagValues.ToBoolean(Text(name));
 
-    public long Integer(string name) => FlagValues.ToInteger(Text(name));
+    public long Integer(string name) => FlagValues.ToInteger(ServerFlags.ByName[name].ToPlain(Text(name)));
 
     public TimeSpan Duration(string name) => FlagValues.ToDuration(Text(name));
 

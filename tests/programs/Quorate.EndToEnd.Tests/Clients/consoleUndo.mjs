@@ -81,6 +81,7 @@ export async function afterCompaction() {
   await watch.locator('.events li').waitFor();
   assert.match(await shownCommand(watch, ' watch '), new RegExp(` --rev=${compacted + 1}$`));
 
+  await (await open('changes?prefix=/old/&since=01.12.2026')).getByText('is ambiguous').waitFor();
   const changes = await open('changes?prefix=/old/');
   await changes.getByText(`The changes up to revision ${compacted} are compacted.`).waitFor();
   assert.equal(await changes.locator('.events li').count(), 1);

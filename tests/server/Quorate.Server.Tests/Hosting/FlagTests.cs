@@ -217,9 +217,9 @@ public sealed class FlagTests : IDisposable
     }
 
     [Theory]
-    [InlineData("grpc-keepalive-min-time: 5s", "line 2: grpc-keepalive-min-time must be in nanoseconds: 5000000000, not \"5s\"")]
-    [InlineData("heartbeat-interval: -1", "line 2: heartbeat-interval must be a whole number of milliseconds, not \"-1\"")]
-    [InlineData("quota-backend-bytes: 8G", "line 2: quota-backend-bytes must be a whole number of bytes, not \"8G\"")]
+    [InlineData("grpc-keepalive-min-time: 5x", "line 2: grpc-keepalive-min-time must be a duration such as 5s")]
+    [InlineData("heartbeat-interval: -1", "line 2: heartbeat-interval must be a whole number of milliseconds, such as")]
+    [InlineData("quota-backend-bytes: 8,5G", "line 2: quota-backend-bytes must be a whole number of bytes, or a size")]
     [InlineData("pre-vote: maybe", "line 2: pre-vote must be true or false, not \"maybe\"")]
     [InlineData("peer-transport-security: foo", "line 2: peer-transport-security must have settings of its own")]
     [InlineData("name: {a: b}", "line 2: name must be one value, not a section with keys")]
@@ -383,7 +383,7 @@ public sealed class FlagTests : IDisposable
     [Theory]
     [InlineData("log-level", "verbose")]
     [InlineData("log-format", "x")]
-    [InlineData("auto-compaction-retention", "1d")]
+    [InlineData("auto-compaction-retention", "1w")]
     [InlineData("auto-compaction-mode", "x")]
     [InlineData("listen-metrics-urls", "127.0.0.1:1")]
     [InlineData("election-timeout", "7")]

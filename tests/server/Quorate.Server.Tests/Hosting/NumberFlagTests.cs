@@ -1,6 +1,7 @@
 using System.Reflection;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Operations.Compaction;
 using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;
@@ -34,6 +35,63 @@ public sealed class NumberFlagTests
             Dictionary<string, long> after = SettingsOf($"--{name}={value}");
             Assert.Empty(after.Where(setting => setting.Value < before[setting.Key]).Select(setting => $"{setting} for {value}"));
             Assert.InRange(after["MaxRequestBytes"] + (512 * 1024), 0, Array.MaxLength);
+        }
+    }
+
+    [Theory]
+    [InlineData("quota-backend-bytes", "8GB", 8_000_000_000)]
+    [InlineData("quota-backend-bytes", "8Gi", 8L << 30)]
+    [InlineData("quota-backend-bytes", "0x1B", 27)]
+    [InlineData("quota-backend-bytes", "010", 8)]
+    [InlineData("max-request-bytes", "1.5MiB", 1_572_864)]
+    [InlineData("bootstrap-defrag-threshold-megabytes", "1GiB", 1024)]
+    [InlineData("heartbeat-interval", "70ms", 70)]
+    [InlineData("election-timeout", "1.1s", 1100)]
+    [InlineData("auth-token-ttl", "1d", 86_400)]
+    [InlineData("auth-token-ttl", "1ms", 1)]
+    public void A_number_may_have_a_unit_in_a_flag_a_variable_and_a_file(string name, string text, long expected) =>
+        Assert.All(FromEverySource(name, text), options =>
+        {
+            Flag<long>[] flags =
+            [
+                options.Member.QuotaBackendBytes, options.Member.MaxRequestBytes, options.Member.HeartbeatInterval,
+                options.Member.ElectionTimeout, options.Features.BootstrapDefragThresholdMegabytes, options.Auth.TokenTtl,
+            ];
+            Assert.Equal((expected, expected), (options.Integer(name), flags.Single(flag => flag.Name == name).Value));
+        });
+
+    [Fact]
+    public void A_duration_has_the_same_syntax_in_a_flag_a_variable_and_a_file() =>
+        Assert.All(FromEverySource("corrupt-check-time", "1d12h"),
+            options => Assert.Equal(TimeSpan.FromHours(36), options.Duration("corrupt-check-time")));
+
+    [Theory]
+    [InlineData("--quota-backend-bytes=8.000MB")]
+    [InlineData("--quota-backend-bytes=1.000")]
+    [InlineData("--quota-backend-bytes=8s")]
+    [InlineData("--election-timeout=-1s")]
+    [InlineData("--snapshot-count=10k")]
+    public void An_ambiguous_number_or_a_wrong_unit_is_rejected(string flag) => Assert.Throws<FlagException>(() => Parse(flag));
+
+    [Fact]
+    public void The_retention_takes_days_unless_it_counts_revisions()
+    {
+        Assert.Equal(TimeSpan.FromDays(7), CompactionRetention.Parse("periodic", "7d").Period);
+        Assert.Throws<FormatException>(() => CompactionRetention.Parse("revision", "7d"));
+    }
+
+    private static EtcdOptions[] FromEverySource(string name, string text)
+    {
+        string file = Path.GetTempFileName();
+        try
+        {
+            File.WriteAllText(file, $"{name}: {text}\n");
+            var environment = new Dictionary<string, string> { [ServerFlags.ByName[name].Variable] = text };
+            return [Parse($"--{name}={text}"), EtcdOptions.FromCommandLine([], environment), Parse("--config-file", file)];
+        }
+        finally
+        {
+            File.Delete(file);
         }
     }
 

@@ -32,7 +32,8 @@ public readonly record struct CompactionRetention(TimeSpan Period, long Revision
             return isPeriodic ? Parse(mode, $"{number}h") : new(TimeSpan.Zero, number);
         }
 
-        if (!Durations.TryParse(text, out TimeSpan duration))
+        // etcd refuses days. Taking their nanoseconds for revisions would silently turn compaction off.
+        if (!Durations.TryParse(text, out TimeSpan duration) || (!isPeriodic && text.Contains('d', StringComparison.Ordinal)))
         {
             throw new FormatException($"error parsing CompactionRetention: time: invalid duration \"{text}\"");
         }

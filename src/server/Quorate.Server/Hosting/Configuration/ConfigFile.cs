@@ -211,10 +211,12 @@ internal sealed class ConfigFile
         string? text = flag.Kind switch
         {
             FlagKind.Boolean => BooleanText(scalar),
-            FlagKind.Integer or FlagKind.Unsigned or FlagKind.Duration => NumberText(flag.Kind, scalar.Text),
+            FlagKind.Integer or FlagKind.Unsigned => NumberText(flag.Kind, flag.ToPlain(scalar.Text)),
+            FlagKind.Duration => NumberText(flag.Kind, scalar.Text)
+                ?? (Durations.TryParse(scalar.Text, out _) ? scalar.Text : null),
             _ => scalar.Text,
         };
-        return text ?? throw ErrorAt(line, $"{key} must be {Expected(flag, scalar.Text)}, not \"{scalar.Text}\"");
+        return text ?? throw ErrorAt(line, $"{key} must be {Expected(flag)}, not \"{scalar.Text}\"");
     }
 
     private static bool Is(FlagDefinition definition, params Flag[] flags) => flags.Any(flag => flag.Name == definition.Name);
@@ -259,14 +261,11 @@ internal sealed class ConfigFile
     }
 
     /// <summary>Describes the values that a boolean or numeric flag accepts in a file.</summary>
-    private static string Expected(FlagDefinition flag, string given) => flag.Kind switch
+    private static string Expected(FlagDefinition flag) => flag.Kind switch
     {
         FlagKind.Boolean => "true or false",
-        FlagKind.Duration when Durations.TryParse(given, out TimeSpan time) =>
-            $"in nanoseconds: {time.Ticks * TimeSpan.NanosecondsPerTick}",
-        FlagKind.Duration => "a whole number of nanoseconds",
-        _ when Is(flag, s_flags.Member.HeartbeatInterval, s_flags.Member.ElectionTimeout) => "a whole number of milliseconds",
-        _ when flag.Name.EndsWith("-bytes", StringComparison.Ordinal) => "a whole number of bytes",
+        FlagKind.Duration => "a duration such as 5s, or a whole number of nanoseconds",
+        _ when flag.Unit is { } unit => $"a whole number of {unit.Description}",
         _ => "a whole number",
     };
 }

@@ -1,3 +1,5 @@
+using Quorate.Protocol.GoSyntax;
+
 namespace Quorate.Server.Hosting.Flags;
 
 /// <summary>The flags for auth tokens and passwords.</summary>
@@ -12,7 +14,7 @@ internal sealed class AuthFlags(FlagReader flags)
     public Flag<long> BcryptCost { get; } = flags.Unsigned("bcrypt-cost", "10",
         "Cost factor of bcrypt for hashing passwords, from 4 to 31.");
 
-    public Flag<long> TokenTtl { get; } = flags.Unsigned("auth-token-ttl", "300",
+    public Flag<long> TokenTtl { get; } = flags.Unsigned("auth-token-ttl", "300", NumberUnit.Seconds,
         "Time after which an unused 'simple' token expires, in seconds.");
 
     public bool HasValidBcryptCost => BcryptCost.Value is >= MinBcryptCost and <= MaxBcryptCost;

@@ -1,3 +1,5 @@
+using Quorate.Protocol.GoSyntax;
+
 namespace Quorate.Server.Hosting.Flags;
 
 /// <summary>What the parsers and the help text need to know about a flag.</summary>
@@ -11,6 +13,9 @@ internal sealed record FlagDefinition(string Name, FlagKind Kind, string Default
     /// <summary>Whether only a configuration file can set it (spec 06 §3.3).</summary>
     public bool IsFileOnly { get; init; }
 
+    /// <summary>What an integer flag counts, if that is a size or a time.</summary>
+    public NumberUnit? Unit { get; init; }
+
     /// <summary>Replaces the check of <see cref="Kind"/>. Returns why a value is invalid; null if it is valid.</summary>
     public Func<string, string?>? Validate { get; init; }
 
@@ -19,5 +24,8 @@ internal sealed record FlagDefinition(string Name, FlagKind Kind, string Default
 
     /// <summary>Returns why a value is invalid; null if it is valid.</summary>
     public string? GetValidationError(string value) =>
-        Validate is null ? FlagValues.GetValidationError(Kind, value) : Validate(value);
+        Validate is null ? FlagValues.GetValidationError(Kind, ToPlain(value)) : Validate(value);
+
+    /// <inheritdoc cref="NumberUnit.ToPlain"/>
+    public string ToPlain(string value) => Unit?.ToPlain(value) ?? value;
 }

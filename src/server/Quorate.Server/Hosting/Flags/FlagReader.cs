@@ -1,3 +1,5 @@
+using Quorate.Protocol.GoSyntax;
+
 namespace Quorate.Server.Hosting.Flags;
 
 /// <summary>
@@ -20,6 +22,12 @@ internal sealed class FlagReader(string group, IReadOnlyDictionary<string, strin
     /// <param name="zeroMeans">The value that a default of 0 stands for.</param>
     public Flag<long> Integer(string name, string defaultValue, string help, string? zeroMeans = null) =>
         Read(Define(name, FlagKind.Integer, defaultValue, help), FlagValues.ToInteger, zeroMeans);
+
+    public Flag<long> Integer(string name, string defaultValue, NumberUnit unit, string help) =>
+        Read(Define(name, FlagKind.Integer, defaultValue, help) with { Unit = unit }, FlagValues.ToInteger);
+
+    public Flag<long> Unsigned(string name, string defaultValue, NumberUnit unit, string help) =>
+        Read(Define(name, FlagKind.Unsigned, defaultValue, help) with { Unit = unit }, FlagValues.ToInteger);
 
     public Flag<long> Unsigned(string name, string defaultValue, string help, Func<string, string?>? validate = null) =>
         Read(Define(name, FlagKind.Unsigned, defaultValue, help, validate: validate), FlagValues.ToInteger);
@@ -54,7 +62,7 @@ internal sealed class FlagReader(string group, IReadOnlyDictionary<string, strin
 
         declared.Add(definition);
         string? configured = values.GetValueOrDefault(definition.Name);
-        T value = parse(configured ?? definition.Default);
+        T value = parse(definition.ToPlain(configured ?? definition.Default));
         return new Flag<T>(definition, configured, value, fallback: parse(zeroMeans ?? definition.Default));
     }
 }

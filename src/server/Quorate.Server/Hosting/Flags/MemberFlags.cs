@@ -1,3 +1,5 @@
+using Quorate.Protocol.GoSyntax;
+
 namespace Quorate.Server.Hosting.Flags;
 
 /// <summary>The flags for the storage, listeners, timeouts and limits of one member.</summary>
@@ -22,10 +24,10 @@ internal sealed class MemberFlags(FlagReader flags)
     public Flag<long> SnapshotCatchUpEntries { get; } = flags.Unsigned("snapshot-catchup-entries", "5000",
         "Number of log entries to keep after a snapshot, so that slow followers can catch up without receiving the snapshot.");
 
-    public Flag<long> HeartbeatInterval { get; } = flags.Unsigned("heartbeat-interval", "100",
+    public Flag<long> HeartbeatInterval { get; } = flags.Unsigned("heartbeat-interval", "100", NumberUnit.Milliseconds,
         "Time between the leader's heartbeats, in milliseconds.");
 
-    public Flag<long> ElectionTimeout { get; } = flags.Unsigned("election-timeout", "1000",
+    public Flag<long> ElectionTimeout { get; } = flags.Unsigned("election-timeout", "1000", NumberUnit.Milliseconds,
         "Time that a follower waits for a heartbeat before it starts an election, in milliseconds.");
 
     public Flag<bool> InitialElectionTickAdvance { get; } = flags.Boolean("initial-election-tick-advance", "true",
@@ -50,7 +52,7 @@ internal sealed class MemberFlags(FlagReader flags)
     public Flag<bool> MemoryMlock { get; } = flags.Boolean("memory-mlock", "false",
         "Lock the process's memory, including the database pages that it has read, so that it is not swapped out. Linux only.");
 
-    public Flag<long> QuotaBackendBytes { get; } = flags.Integer("quota-backend-bytes", "0",
+    public Flag<long> QuotaBackendBytes { get; } = flags.Integer("quota-backend-bytes", "0", NumberUnit.Bytes,
         "Database size in bytes at which the member raises the NOSPACE alarm and rejects writes. 0 means a quarter of the disk's "
         + "size, but at least 2 GiB and at most 8 GiB. A negative value disables the quota.");
 
@@ -68,7 +70,7 @@ internal sealed class MemberFlags(FlagReader flags)
     public Flag<long> MaxTxnOps { get; } = flags.Unsigned("max-txn-ops", "128",
         "Maximum number of operations in a transaction.");
 
-    public Flag<long> MaxRequestBytes { get; } = flags.Unsigned("max-request-bytes", "1572864",
+    public Flag<long> MaxRequestBytes { get; } = flags.Unsigned("max-request-bytes", "1572864", NumberUnit.Bytes,
         "Maximum size of a client request, in bytes.");
 
     public Flag<long> MaxConcurrentStreams { get; } = flags.Unsigned("max-concurrent-streams", "4294967295",

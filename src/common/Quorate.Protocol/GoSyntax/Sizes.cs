@@ -1,18 +1,19 @@
 using System.Globalization;
 
-namespace Quorate.Etcdctl.Commands;
+namespace Quorate.Protocol.GoSyntax;
 
 /// <summary>Parses sizes as people type them: 4096, 500kB, "1.5 GB", 64MiB, 2G, 512Mi.</summary>
-internal static class SizeArgument
+internal static class Sizes
 {
     /// <summary>Returns the number of bytes; null if the text is no size. Units with an "i" are powers of 1024.</summary>
     public static long? Parse(string text)
     {
+        text = text is ['+', .. var unsigned] ? unsigned : text;
         int digits = text.AsSpan().LastIndexOfAnyInRange('0', '9') + 1;
         string unit = text[digits..].Trim().ToUpperInvariant();
         unit = unit.EndsWith('B') ? unit[..^1] : unit;
         int power = unit is [_] or [_, 'I'] ? "KMGT".IndexOf(unit[0], StringComparison.Ordinal) + 1 : 0;
-        if ((power == 0 && unit.Length > 0)
+        if ((power == 0 && unit.Length > 0) || IsAmbiguous(text[..digits])
             || !decimal.TryParse(text[..digits], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out decimal number)
             || (power == 0 && number != decimal.Truncate(number)))
         {
@@ -26,4 +27,7 @@ internal static class SizeArgument
 
         return number <= long.MaxValue ? (long)number : null;
     }
+
+    /// <summary>In much of the world, the point in 1.000 or 12.500 separates thousands.</summary>
+    private static bool IsAmbiguous(string number) => number is [not '0', .., '.', _, _, _] and { Length: <= 7 };
 }

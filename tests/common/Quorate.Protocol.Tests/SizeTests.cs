@@ -1,8 +1,8 @@
-using Quorate.Etcdctl.Commands;
+using Quorate.Protocol.GoSyntax;
 
-namespace Quorate.Tools.Tests;
+namespace Quorate.Protocol.Tests;
 
-public sealed class SizeArgumentTests
+public sealed class SizeTests
 {
     [Theory]
     [InlineData("0", 0L)]
@@ -13,6 +13,11 @@ public sealed class SizeArgumentTests
     [InlineData("64MiB", 64L << 20)]
     [InlineData("2gi", 2L << 30)]
     [InlineData("1T", 1_000_000_000_000L)]
+    [InlineData("1.0", 1L)]
+    [InlineData("0.125GiB", 128L << 20)]
+    [InlineData("1.000", null)]
+    [InlineData("12.500MB", null)]
+    [InlineData("1.000.000", null)]
     [InlineData("", null)]
     [InlineData("MB", null)]
     [InlineData("-1", null)]
@@ -23,5 +28,5 @@ public sealed class SizeArgumentTests
     [InlineData("9223372036854775808", null)]
     [InlineData("9999999999999999999999999999TiB", null)]
     public void Byte_sizes_on_the_command_line_accept_decimal_and_binary_units(string text, long? bytes) =>
-        Assert.Equal(bytes, SizeArgument.Parse(text));
+        Assert.Equal(bytes, Sizes.Parse(text));
 }

@@ -1,0 +1,31 @@
+using System.Globalization;
+
+namespace Quorate.Protocol.GoSyntax;
+
+/// <summary>What an integer flag of etcd counts. Such a flag also takes a size or a duration: 8GB, 500ms.</summary>
+internal sealed class NumberUnit
+{
+    public static readonly NumberUnit Bytes = new("bytes, or a size such as 8GB or 512MiB", Sizes.Parse, 1);
+    public static readonly NumberUnit Mebibytes = new("mebibytes, such as 100 or 1GiB", Sizes.Parse, 1 << 20);
+    public static readonly NumberUnit Milliseconds = new("milliseconds, such as 100 or 1s", Ticks, TimeSpan.TicksPerMillisecond);
+    public static readonly NumberUnit Seconds = new("seconds, such as 60 or 5m", Ticks, TimeSpan.TicksPerSecond);
+
+    private readonly Func<string, long?> _parse;
+    private readonly long _size;
+
+    private NumberUnit(string description, Func<string, long?> parse, long size) =>
+        (Description, _parse, _size) = (description, parse, size);
+
+    /// <summary>Completes "a whole number of" in error messages.</summary>
+    public string Description { get; }
+
+    /// <summary>
+    /// Converts a value with a unit to a plain number, rounded up because 0 often means a default. Any other text is returned as
+    /// it is, so that it has Go's meaning or gets Go's error.
+    /// </summary>
+    public string ToPlain(string text) => text is [.., var last] && char.IsLetter(last) && _parse(text) is >= 0 and long amount
+        ? Math.Ceiling((decimal)amount / _size).ToString(CultureInfo.InvariantCulture)
+        : text;
+
+    private static long? Ticks(string text) => Durations.TryParse(text, out TimeSpan value) ? value.Ticks : null;
+}
