@@ -114,14 +114,15 @@ public sealed partial class EtcdClient
     /// <summary>Renews a lease once. In the answer, the time to live is 0 if the lease does not exist.</summary>
     internal async Task<LeaseKeepAliveResponse> RenewLeaseOnceAsync(long id, CancellationToken cancellation = default)
     {
+        var deadline = new Deadline(Options, Options.CallTimeout);
         for (int attempt = 1; ; attempt++)
         {
             Endpoint? endpoint = null;
             try
             {
                 (AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream, endpoint) = await OpenAtAsync(
-                    (calls, options) => new Lease.LeaseClient(calls).LeaseKeepAlive(Options.CallTimeout is { } limit
-                        ? options.WithDeadline(Options.UtcNow + limit) : options), cancellation).ConfigureAwait(false);
+                    (calls, options) => new Lease.LeaseClient(calls).LeaseKeepAlive(deadline.ToUtc() is { } end
+                        ? options.WithDeadline(end) : options), cancellation, limit: deadline.Left).ConfigureAwait(false);
                 using (stream)
                 {
                     await stream.SendAsync(new LeaseKeepAliveRequest { ID = id }, cancellation)
@@ -137,18 +138,16 @@ public sealed partial class EtcdClient
                 // The request is repeated with a new token.
             }
             catch (RpcException error) when (!cancellation.IsCancellationRequested && Connection.HasAttemptsLeft(error, attempt)
-                && (error.StatusCode == StatusCode.Unavailable || CallFailure.WasTurnedAway(error)))
+                && !deadline.HasPassed && (error.StatusCode == StatusCode.Unavailable || CallFailure.WasTurnedAway(error)
+                    || CallFailure.LostConnection(error)))
             {
                 // A lease can be renewed twice without harm, so the request is repeated at the next member.
-                if (endpoint is not null)
-                {
-                    Connection.Endpoints.Avoid(endpoint, CallFailure.Reason(error));
-                }
+                endpoint?.Degrade(CallFailure.Reason(error));
             }
             catch (RpcException error)
             {
                 cancellation.ThrowIfCancellationRequested();
-                throw CallFailure.Explain(error, isRead: true, endpoint);
+                throw CallFailure.Explain(error, isRead: true);
             }
         }
     }

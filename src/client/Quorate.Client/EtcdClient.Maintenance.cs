@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Client.Connections;
 using Quorate.Client.Operations;
 using Quorate.Protocol;
 
@@ -80,8 +81,7 @@ public sealed partial class EtcdClient
     {
         for (bool hasNewToken = false; ; hasNewToken = true)
         {
-            var snapshot = new SnapshotStream(await OpenAsync((calls, options) => new Maintenance.MaintenanceClient(calls)
-                .Snapshot(new SnapshotRequest(), options), cancellation).ConfigureAwait(false));
+            SnapshotStream snapshot = await RequestSnapshotAsync(cancellation).ConfigureAwait(false);
             try
             {
                 // Wait for the first part. If the token has expired, the error arrives here and the request is repeated.
@@ -106,6 +106,19 @@ public sealed partial class EtcdClient
         await using Stream snapshot = await OpenSnapshotAsync(cancellation).ConfigureAwait(false);
         await snapshot.CopyToAsync(destination, cancellation).ConfigureAwait(false);
         return snapshot.Position;
+    }
+
+    private async Task<SnapshotStream> RequestSnapshotAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            return new SnapshotStream(await OpenAsync((calls, options) => new Maintenance.MaintenanceClient(calls)
+                .Snapshot(new SnapshotRequest(), options), cancellation).ConfigureAwait(false));
+        }
+        catch (RpcException error)
+        {
+            throw CallFailure.Explain(error, isRead: true);
+        }
     }
 
     private Task<T> CallMaintenanceAsync<T>(Func<Maintenance.MaintenanceClient, CallOptions, AsyncUnaryCall<T>> call, bool isRead,

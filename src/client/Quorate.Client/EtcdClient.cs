@@ -76,9 +76,9 @@ public sealed partial class EtcdClient : IAsyncDisposable, IDisposable
         (await OpenAtAsync(call, cancellation, headers).ConfigureAwait(false)).Stream;
 
     internal Task<(T Stream, Endpoint Endpoint)> OpenAtAsync<T>(Func<CallInvoker, CallOptions, T> call,
-        CancellationToken cancellation, Metadata? headers = null) =>
+        CancellationToken cancellation, Metadata? headers = null, TimeSpan? limit = null) =>
         Connection.OpenAsync((calls, options) => call(NamespaceInterceptor.Apply(_namespace, calls), options), cancellation,
-            headers);
+            headers, limit);
 
     /// <summary>Makes a call without allocating a function for it.</summary>
     /// <inheritdoc cref="ClusterConnection.CallAsync"/>

@@ -154,7 +154,7 @@ internal sealed class WatchReader : IDisposable
                 }
 
                 if (!_isStarted && StartLimit is not null && _failures >= _client.Connection.Endpoints.Count - 1
-                    && CallFailure.Explain(error, isRead: true, _endpoint) is { IsTransient: false } permanent)
+                    && CallFailure.Explain(error, isRead: true) is { IsTransient: false } permanent)
                 {
                     // No member accepts the connection, for example because of a certificate. Waiting would not change that.
                     throw permanent;
@@ -293,7 +293,8 @@ internal sealed class WatchReader : IDisposable
         request.StartRevision = _next;
 
         (AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream, _endpoint) = await _client
-            .OpenAtAsync((calls, callOptions) => new Watch.WatchClient(calls).Watch(callOptions), _cancellation, _headers)
+            .OpenAtAsync((calls, callOptions) => new Watch.WatchClient(calls).Watch(callOptions), _cancellation, _headers,
+                _isStarted ? null : StartTimeLeft)
             .ConfigureAwait(false);
         try
         {
@@ -358,12 +359,8 @@ internal sealed class WatchReader : IDisposable
         Close();
         WasInterrupted = true;
         Interrupted?.Invoke();
-        if (_endpoint is not null)
-        {
-            _client.Connection.Endpoints.Avoid(_endpoint, failure);
-            _endpoint = null;
-        }
-
+        _endpoint?.Degrade(failure);
+        _endpoint = null;
         _client.Connection.Log.WatchResumed(_next, failure);
         ClientTelemetry.Resumptions.Add(1, new KeyValuePair<string, object?>("kind", "watch"));
         TimeSpan pause = TimeSpan.FromMilliseconds(Math.Min(25 << Math.Min(_failures++, 6), s_longestPause.TotalMilliseconds));

@@ -18,9 +18,9 @@ internal sealed class HttpConnector(TlsClient tls, WebProxies? proxies)
         UseCookies = false,
         ConnectCallback = async (context, cancellation) =>
         {
-            (string host, int port) = (context.DnsEndPoint.Host, context.DnsEndPoint.Port);
-            Stream connection = await OpenAsync(host, port, cancellation).ConfigureAwait(false);
-            return await SecureAsync(connection, host, context.InitialRequestMessage, cancellation).ConfigureAwait(false);
+            Stream connection = await OpenAsync(context.DnsEndPoint, proxies, wrap: null, cancellation).ConfigureAwait(false);
+            return await SecureAsync(connection, context.DnsEndPoint.Host, context.InitialRequestMessage, cancellation)
+                .ConfigureAwait(false);
         },
     };
 
@@ -34,9 +34,7 @@ internal sealed class HttpConnector(TlsClient tls, WebProxies? proxies)
         AllowAutoRedirect = false,
         ConnectCallback = async (context, cancellation) =>
         {
-            Stream connection = await (place is DnsEndPoint name
-                ? OpenAsync(name.Host, name.Port, cancellation)
-                : DialAsync(place, cancellation)).ConfigureAwait(false);
+            Stream connection = await OpenAsync(place, proxies, wrap: null, cancellation).ConfigureAwait(false);
             return await SecureAsync(connection, host, context.InitialRequestMessage, cancellation).ConfigureAwait(false);
         },
     };
@@ -48,35 +46,19 @@ internal sealed class HttpConnector(TlsClient tls, WebProxies? proxies)
             : await tls.ConnectAsync(connection, host, cancellation,
                 request.Version.Major >= 2 ? SslApplicationProtocol.Http2 : SslApplicationProtocol.Http11).ConfigureAwait(false);
 
-    private async Task<Stream> OpenAsync(string host, int port, CancellationToken cancellation)
+    /// <summary>Connects without TLS, through the web proxy of the place if it has one.</summary>
+    /// <param name="wrap">Creates the stream that owns the socket; null for a plain one.</param>
+    public static async Task<Stream> OpenAsync(EndPoint place, WebProxies? proxies, Func<Socket, Stream>? wrap,
+        CancellationToken cancellation)
     {
-        if (proxies?.For(host, port) is not { } proxy)
+        if (place is DnsEndPoint name && proxies?.For(name.Host, name.Port) is { } proxy)
         {
-            return await DialAsync(host, port, cancellation).ConfigureAwait(false);
+            Stream connection = await OpenAsync(new DnsEndPoint(proxy.DnsSafeHost, proxy.Port), null, wrap, cancellation)
+                .ConfigureAwait(false);
+            return await ProxyTunnel.OpenAsync(connection, proxy, name.Host, name.Port, cancellation).ConfigureAwait(false);
         }
 
-        Stream connection = await DialAsync(proxy.DnsSafeHost, proxy.Port, cancellation).ConfigureAwait(false);
-        return await ProxyTunnel.OpenAsync(connection, proxy, host, port, cancellation).ConfigureAwait(false);
-    }
-
-    private static Task<Stream> DialAsync(string host, int port, CancellationToken cancellation) => DialAsync(
-        IPAddress.TryParse(host, out IPAddress? address) ? new IPEndPoint(address, port) : new DnsEndPoint(host, port),
-        cancellation);
-
-    private static async Task<Stream> DialAsync(EndPoint place, CancellationToken cancellation)
-    {
-        Socket socket = place is UnixDomainSocketEndPoint
-            ? new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified)
-            : new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(place, cancellation).ConfigureAwait(false);
-            return new NetworkStream(socket.WithKnownPeer(), ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
+        Socket socket = await Dialer.Default.ConnectAsync(place, cancellation).ConfigureAwait(false);
+        return wrap?.Invoke(socket) ?? new NetworkStream(socket, ownsSocket: true);
     }
 }

@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
@@ -13,7 +12,7 @@ public sealed class BalancingTests
     {
         Keys one = new(5), other = new(5);
         await using FakeServer first = await FakeServer.StartAsync(one), second = await FakeServer.StartAsync(other);
-        await using var client = new EtcdClient(first.Endpoint, "unix:/nowhere/at/all", second.Endpoint);
+        await using var client = new EtcdClient(InOrder(first.Endpoint, "unix:/nowhere/at/all", second.Endpoint));
         for (int call = 0; call < 20; call++)
         {
             await client.GetAsync("k");
@@ -28,11 +27,7 @@ public sealed class BalancingTests
     {
         Keys one = new(5), other = new(5);
         await using FakeServer first = await FakeServer.StartAsync(one), second = await FakeServer.StartAsync(other);
-        await using var client = new EtcdClient(new EtcdClientOptions
-        {
-            Endpoints = [first.Endpoint, second.Endpoint],
-            Balancing = Balancing.Sticky,
-        });
+        await using var client = new EtcdClient(InOrder(first.Endpoint, second.Endpoint) with { Balancing = Balancing.Sticky });
         for (int call = 0; call < 5; call++)
         {
             await client.GetAsync("k");
@@ -46,11 +41,7 @@ public sealed class BalancingTests
     {
         Keys ahead = new(9), behind = new(5);
         await using FakeServer first = await FakeServer.StartAsync(ahead), second = await FakeServer.StartAsync(behind);
-        await using var client = new EtcdClient(new EtcdClientOptions
-        {
-            Endpoints = [first.Endpoint, second.Endpoint],
-            NeverReadsBackwards = true,
-        });
+        await using var client = new EtcdClient(InOrder(first.Endpoint, second.Endpoint) with { NeverReadsBackwards = true });
         for (int call = 0; call < 5; call++)
         {
             Assert.Equal(9, (await client.RangeAsync("k", new RangeOptions { IsSerializable = true })).Revision);
@@ -71,17 +62,14 @@ public sealed class BalancingTests
         Assert.Equal((0, 1), (one.Ranges, other.Ranges));
     }
 
-    [Fact]
-    [NotUnderWine]
-    public async Task Each_IP_address_of_a_host_name_becomes_an_endpoint()
+    /// <summary>The client waits for each endpoint in turn, however slow the machine is.</summary>
+    internal static EtcdClientOptions InOrder(params string[] endpoints) => new()
     {
-        var resolver = new EndpointResolver(new EtcdClientOptions());
-        IReadOnlyList<EndpointAddress> found = await resolver.ResolveAsync(["localhost:1", "127.0.0.9:2", "unix:/a/b"], default);
-        Assert.All(found.SkipLast(2), each => Assert.Equal("http://localhost:1/", each.Uri.ToString()));
-        Assert.Equal("127.0.0.9:2", found[^2].Address.ToString());
-        Assert.Equal("/a/b", found[^1].Address.ToString());
-        Assert.Equal((await System.Net.Dns.GetHostAddressesAsync("localhost")).Length, found.Count - 2);
-    }
+        Endpoints = endpoints,
+        CallTimeout = TimeSpan.FromMinutes(2),
+        ConnectTimeout = TimeSpan.FromMinutes(1),
+        AttemptDelay = TimeSpan.FromMinutes(1),
+    };
 
     private sealed class Keys(long revision) : KV.KVBase
     {

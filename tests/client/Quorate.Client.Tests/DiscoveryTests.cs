@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Connections;
 using Quorate.Client.Telemetry;
@@ -38,19 +39,24 @@ public sealed class DiscoveryTests
     [Fact]
     public async Task A_lower_priority_SRV_target_is_used_only_while_the_preferred_target_fails()
     {
+        await using FakeServer member = await FakeServer.StartAsync();
+        var loopback = new IPEndPoint(IPAddress.Loopback, 0);
+        await using Relay preferred = new(member.Endpoint, loopback), other = new(member.Endpoint, loopback);
         using var server = new NameServer(new()
         {
-            ["_etcd-client._tcp.example.org"] = [(20, 0, 2, "127.0.0.1"), (10, 0, 1, "127.0.0.1")],
+            ["_etcd-client._tcp.example.org"] = [(20, 0, other.Port, "127.0.0.1"), (10, 0, preferred.Port, "127.0.0.1")],
         });
-        var options = new EtcdClientOptions { DiscoveryDomain = "example.org" };
+        EtcdClientOptions options = BalancingTests.InOrder() with { DiscoveryDomain = "example.org" };
         using var log = new RecordingLogs();
         using var pool = new EndpointPool(options, new ClientLog(log), new EndpointResolver(options, server.Lookup));
-        Endpoint first = await pool.NextAsync(default);
-        Assert.Equal((1, 1), (first.Address.Uri.Port, (await pool.NextAsync(default)).Address.Uri.Port));
-        pool.Avoid(first, "gone");
-        Assert.Equal(2, (await pool.NextAsync(default)).Address.Uri.Port);
-        first.Succeeded();
-        Assert.Equal(1, (await pool.NextAsync(default)).Address.Uri.Port);
+        Assert.Equal((preferred.Port, preferred.Port), (await NextPortAsync(), await NextPortAsync()));
+        preferred.Cut();
+        await Eventually.HoldsAsync(async () => await NextPortAsync() == other.Port);
+        preferred.Reconnect();
+        await Eventually.HoldsAsync(async () => await NextPortAsync() == preferred.Port);
+
+        async Task<ushort> NextPortAsync() =>
+            (ushort)(await pool.NextAsync(new Deadline(options, null), default)).Address.Uri.Port;
     }
 
     [Fact]

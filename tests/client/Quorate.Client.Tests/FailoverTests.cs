@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Grpc.Core;
+using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
@@ -81,26 +82,6 @@ public sealed class FailoverTests
         Assert.Equal((1, 0), (losing.Puts, other.Puts));
     }
 
-    /// <summary>Later calls skip the hung member.</summary>
-    [Fact]
-    public async Task A_read_fails_over_when_a_member_hangs()
-    {
-        var hung = new Hung();
-        var keys = new Keys(losesConnection: false);
-        await using FakeServer first = await FakeServer.StartAsync(new HungKeys(), hung);
-        await using FakeServer second = await FakeServer.StartAsync(keys);
-        await using EtcdClient client = new(new EtcdClientOptions
-        {
-            Endpoints = [first.Endpoint, second.Endpoint],
-            ConnectTimeout = TimeSpan.FromSeconds(1),
-            CallTimeout = TimeSpan.FromSeconds(60),
-        });
-        Assert.Equal(0, await client.CountAsync("k"));
-        await client.PutAsync("k", "v");
-        await client.PutAsync("k", "v");
-        Assert.Equal((1, 2, true), (keys.Ranges, keys.Puts, hung.WasAsked));
-    }
-
     [Fact]
     [NotUnderWine]
     public async Task A_call_fails_with_a_transient_error_when_no_member_is_reachable()
@@ -139,6 +120,7 @@ public sealed class FailoverTests
             Endpoints = [server.Endpoint],
             CallTimeout = TimeSpan.FromSeconds(2)
         });
+        await sent.Connection.Endpoints.NextAsync(new Deadline(sent.Options, null), default);
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => sent.PutAsync("k", "v"));
         Assert.Equal((StatusCode.DeadlineExceeded, true), (error.Code, error.MayHaveHappened));
         await using var unsent = new EtcdClient(new EtcdClientOptions
@@ -187,8 +169,7 @@ public sealed class FailoverTests
         Assert.Equal(1, keys.Puts);
     }
 
-    private static EtcdClient Connect(params string[] endpoints) =>
-        new(new EtcdClientOptions { Endpoints = endpoints, CallTimeout = TimeSpan.FromSeconds(60) });
+    private static EtcdClient Connect(params string[] endpoints) => new(BalancingTests.InOrder(endpoints));
 
     private sealed class SlowKeys : KV.KVBase
     {
@@ -199,27 +180,6 @@ public sealed class FailoverTests
             WasAsked.TrySetResult();
             await Task.Delay(Timeout.Infinite, context.CancellationToken);
             return new PutResponse();
-        }
-    }
-
-    private sealed class HungKeys : KV.KVBase
-    {
-        public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
-        {
-            await Task.Delay(Timeout.Infinite, context.CancellationToken);
-            return new RangeResponse();
-        }
-    }
-
-    private sealed class Hung : Maintenance.MaintenanceBase
-    {
-        public bool WasAsked { get; private set; }
-
-        public override async Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
-        {
-            WasAsked = true;
-            await Task.Delay(Timeout.Infinite, context.CancellationToken);
-            return new StatusResponse();
         }
     }
 

@@ -48,9 +48,8 @@ public sealed class LeaseKeeperTests
     {
         Leases silent = new() { IsSilent = true }, other = new();
         await using FakeServer first = await FakeServer.StartAsync(silent), second = await FakeServer.StartAsync(other);
-        await using var client = new EtcdClient(new EtcdClientOptions
+        await using var client = new EtcdClient(BalancingTests.InOrder(first.Endpoint, second.Endpoint) with
         {
-            Endpoints = [first.Endpoint, second.Endpoint],
             Balancing = Balancing.Sticky,
         });
         await using EtcdSession session = await client.OpenSessionAsync(TimeSpan.FromSeconds(6));

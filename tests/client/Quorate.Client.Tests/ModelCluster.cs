@@ -3,6 +3,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
+using Quorate.Protocol.Health;
 using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Client.Tests;
@@ -128,6 +129,7 @@ internal sealed class ModelCluster : ICallTransport
             },
             ContactListRequest => throw new RpcException(new Status(StatusCode.Unimplemented, "unknown service")),
             _ when own.IsLearner => throw Refusal(EtcdErrors.NotSupportedForLearner),
+            HealthCheckRequest => new HealthCheckResponse(),
             MemberListRequest { Linearizable: true } when own.IsStalled => throw Refusal(EtcdErrors.TimedOut),
             MemberListRequest list when !list.Linearizable || leader != 0 =>
                 new MemberListResponse { Header = header, Members = { Members.Select(each => each.Message) } },

@@ -86,7 +86,7 @@ public sealed class OptionsTests
     [InlineData("localhost:1", "http://localhost:1/")]
     [InlineData("http://127.0.0.1", "http://127.0.0.1/")]
     public async Task An_endpoint_without_scheme_and_port_uses_port_2379(string endpoint, string url) => Assert.Equal(url,
-        (await new EndpointResolver(new EtcdClientOptions()).ResolveAsync([endpoint], default))[0].Uri.ToString());
+        (await new EndpointResolver(new EtcdClientOptions()).ResolveAsync(endpoint, default))[0].Uri.ToString());
 
     [Fact]
     public async Task A_client_moves_credentials_from_an_endpoint_URL_to_its_User_and_Password_options()

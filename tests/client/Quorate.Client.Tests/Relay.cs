@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 
 namespace Quorate.Client.Tests;
@@ -10,13 +11,17 @@ public sealed class Relay : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly List<Socket> _open = [];
     private readonly Socket _listener;
+    private readonly TaskCompletionSource _resumed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile int _hungConnections;
     private bool _isCut;
 
-    public Relay(string target)
+    /// <param name="place">Where to listen; null for a <see cref="LocalSocket"/>.</param>
+    public Relay(string target, EndPoint? place = null)
     {
         _target = target;
-        _listener = LocalSocket.For(LocalSocket.In(_directory));
-        _listener.Bind(LocalSocket.In(_directory));
+        place ??= LocalSocket.In(_directory);
+        _listener = LocalSocket.For(place);
+        _listener.Bind(place);
         Endpoint = LocalSocket.Format(_listener.LocalEndPoint!);
         _listener.Listen();
         _ = AcceptAsync();
@@ -26,6 +31,13 @@ public sealed class Relay : IAsyncDisposable
 
     /// <summary>The number of connections that clients have opened, including those that were closed at once.</summary>
     public int Connections { get; private set; }
+
+    public ushort Port => (ushort)((IPEndPoint)_listener.LocalEndPoint!).Port;
+
+    /// <summary>Forwards nothing more on the first connections until <see cref="Resume"/>, like a paused member.</summary>
+    public void Hang(int connections = int.MaxValue) => _hungConnections = connections;
+
+    public void Resume() => _resumed.TrySetResult();
 
     /// <summary>Closes all connections. New ones are closed at once until <see cref="Reconnect"/> is called.</summary>
     public void Cut()
@@ -63,7 +75,7 @@ public sealed class Relay : IAsyncDisposable
             while (true)
             {
                 Socket client = await _listener.AcceptAsync();
-                Socket member = LocalSocket.For(_listener.LocalEndPoint!);
+                Socket member = LocalSocket.For(LocalSocket.Parse(_target));
                 lock (_lock)
                 {
                     Connections++;
@@ -88,13 +100,15 @@ public sealed class Relay : IAsyncDisposable
         }
     }
 
-    private static async Task CopyAsync(Socket from, Socket to)
+    private async Task CopyAsync(Socket from, Socket to)
     {
+        int number = Connections;
         byte[] buffer = new byte[64 * 1024];
         try
         {
             for (int read; (read = await from.ReceiveAsync(buffer)) > 0;)
             {
+                await (number <= _hungConnections ? _resumed.Task : Task.CompletedTask);
                 for (int sent = 0; sent < read;)
                 {
                     sent += await to.SendAsync(buffer.AsMemory(sent, read - sent));

@@ -1,10 +1,12 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
+using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Logging;
 using Quorate.Client.DependencyInjection;
+using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
 
@@ -54,10 +56,12 @@ public sealed class TelemetryTests
 
     [Fact]
     [NotUnderWine]
-    public async Task The_span_of_a_retry_is_a_sibling_of_the_span_of_the_failed_attempt()
+    public async Task A_failed_attempt_its_retry_and_a_call_without_a_connection_have_sibling_spans()
     {
         await using TestMember member = await TestMember.StartAsync();
-        await using var client = new EtcdClient("unix:/nowhere/at/all", member.Endpoint);
+        await using FakeServer failing = await FakeServer.StartAsync(new FailingKeys());
+        await using EtcdClient client = new(BalancingTests.InOrder(failing.Endpoint, member.Endpoint)),
+            unconnected = new("unix:/nowhere/at/all");
         using var parent = new Activity("the test").Start();
         List<Activity> spans = [];
         using var traces = new ActivityListener
@@ -74,7 +78,10 @@ public sealed class TelemetryTests
         };
         ActivitySource.AddActivityListener(traces);
         await client.GetAsync("k");
-        Assert.Equal([ActivityStatusCode.Error, ActivityStatusCode.Unset], spans.Select(span => span.Status));
+        await Assert.ThrowsAsync<EtcdException>(() => unconnected.GetAsync("k"));
+        Assert.All(spans, span => Assert.Equal("etcdserverpb.KV/Range", span.DisplayName));
+        Assert.Equal([ActivityStatusCode.Error, ActivityStatusCode.Unset, ActivityStatusCode.Error],
+            spans.Select(span => span.Status));
         Assert.All(spans, span => Assert.Equal(parent.SpanId, span.ParentSpanId));
         Assert.All(spans, span => Assert.Equal(("localhost", 80),
             (span.GetTagItem("server.address"), span.GetTagItem("server.port"))));
@@ -94,10 +101,17 @@ public sealed class TelemetryTests
         await using ServiceProvider provider = services.BuildServiceProvider();
         EtcdClient client = provider.GetRequiredService<EtcdClient>();
         await client.PutAsync("k", "v");
-        Assert.Contains(log.Lines, line => line.StartsWith("Quorate.Client: Endpoint", StringComparison.Ordinal));
+        await Eventually.HoldsAsync(() =>
+            log.Lines.Any(line => line.StartsWith("Quorate.Client: Endpoint", StringComparison.Ordinal)));
         HealthReport report = await provider.GetRequiredService<HealthCheckService>().CheckHealthAsync();
         Assert.Equal(HealthStatus.Healthy, report.Entries["etcd"].Status);
         Assert.Equal(HealthStatus.Unhealthy, report.Entries["lost"].Status);
+    }
+
+    private sealed class FailingKeys : KV.KVBase
+    {
+        public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context) =>
+            throw new RpcException(new Status(StatusCode.Unavailable, EtcdErrors.TimedOut.Message));
     }
 
     private sealed class Log : ILoggerProvider, ILogger

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Protocol;
+using Quorate.Protocol.Health;
 using Status = Grpc.Core.Status;
 
 namespace Quorate.Client.Tests;
@@ -53,7 +54,7 @@ public sealed class UnusableMemberTests
     {
         FakeMember alone = new() { HasLeader = false }, hung = new() { Hangs = true };
         await using FakeServer first = await alone.StartAsync(), second = await hung.StartAsync();
-        await using var client = new EtcdClient(Options(first, second) with { Balancing = Balancing.Sticky });
+        await using var client = new EtcdClient(Options(first, second) with { AttemptDelay = TimeSpan.Zero });
         var serializable = new RangeOptions { IsSerializable = true };
         await client.RangeAsync("k", serializable);
         await client.CommitAsync(new EtcdTransaction().Then(Operation.Get("k", serializable)));
@@ -66,7 +67,7 @@ public sealed class UnusableMemberTests
     {
         FakeMember electing = new() { HasLeader = false }, hung = new() { Hangs = true };
         await using FakeServer first = await electing.StartAsync(), second = await hung.StartAsync();
-        await using var client = new EtcdClient(Options(first, second) with { Balancing = Balancing.Sticky });
+        await using var client = new EtcdClient(Options(first, second) with { AttemptDelay = TimeSpan.Zero });
         Task put = client.PutAsync("k", "v");
         await Eventually.HoldsAsync(() => electing.Refusals > 0);
         electing.HasLeader = true;
@@ -78,17 +79,10 @@ public sealed class UnusableMemberTests
     public async Task A_read_fails_over_when_its_member_loses_the_leader_during_the_call()
     {
         FakeMember cut = new() { LosesLeaderAtRead = true }, good = new();
-        var time = new FakeTimeProvider();
         await using FakeServer first = await cut.StartAsync(), second = await good.StartAsync();
-        await using var client = new EtcdClient(Options(first, second) with { TimeProvider = time });
-        Task<EtcdPair?> read = client.GetAsync("k");
-        await Eventually.HoldsAsync(() => !cut.HasLeader);
-        await Eventually.HoldsAsync(() =>
-        {
-            time.Advance(TimeSpan.FromSeconds(1));
-            return read.IsCompleted;
-        });
-        Assert.Null(await read);
+        await using var client = new EtcdClient(Options(first, second));
+        Assert.Null(await client.GetAsync("k"));
+        Assert.False(cut.HasLeader);
     }
 
     [Fact]
@@ -125,7 +119,7 @@ public sealed class UnusableMemberTests
     }
 
     private static EtcdClientOptions Options(params FakeServer[] servers) =>
-        new() { Endpoints = [.. servers.Select(server => server.Endpoint)], CallTimeout = s_long, ConnectTimeout = s_long };
+        BalancingTests.InOrder([.. servers.Select(server => server.Endpoint)]);
 
     /// <summary>Rejects calls as a real member does (spec 02 §12). A call that would wait for a leader fails at once.</summary>
     private sealed class FakeMember : KV.KVBase
@@ -146,7 +140,7 @@ public sealed class UnusableMemberTests
 
         private static ResponseHeader Header => new() { Revision = 1 };
 
-        public Task<FakeServer> StartAsync() => FakeServer.StartAsync(this, new Watches(this), new Statuses(this));
+        public Task<FakeServer> StartAsync() => FakeServer.StartAsync(this, new Watches(this), new Statuses(this), new Checks(this));
 
         public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
         {
@@ -192,7 +186,7 @@ public sealed class UnusableMemberTests
 
             if (!HasLeader && context.RequestHeaders.GetValue("hasleader") == "true")
             {
-                Refusals++;
+                Refusals += context.Method.EndsWith("/Check", StringComparison.Ordinal) ? 0 : 1;
                 throw new RpcException(new Status(StatusCode.Unavailable, EtcdErrors.NoLeader.Message));
             }
 
@@ -210,6 +204,15 @@ public sealed class UnusableMemberTests
                 await requests.MoveNext(context.CancellationToken);
                 await member.CheckAsync(context, needsLeader: true);
                 await responses.WriteAsync(new WatchResponse { Created = true, Header = Header });
+            }
+        }
+
+        private sealed class Checks(FakeMember member) : Health.HealthBase
+        {
+            public override async Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context)
+            {
+                await member.CheckAsync(context, needsLeader: true);
+                return new HealthCheckResponse();
             }
         }
 

@@ -1,11 +1,12 @@
 using Grpc.Core;
 using Quorate.Protocol;
+using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Client.Connections;
 
 /// <summary>
-/// Starts one attempt of a unary call. If a member can answer the request without a leader, it removes the header that the
-/// connection has added to ask for one.
+/// Starts one attempt of a unary call. Unless a member can serve the request without a leader, it adds the header that
+/// asks for one.
 /// </summary>
 internal sealed class AttemptInvoker(CallInvoker calls) : CallInvoker
 {
@@ -16,9 +17,9 @@ internal sealed class AttemptInvoker(CallInvoker calls) : CallInvoker
         string? host, CallOptions options, TRequest request)
     {
         NeedsLeader = !IsLocal(request);
-        if (!NeedsLeader && options.Headers is { IsReadOnly: false } headers)
+        if (NeedsLeader && options.Headers?.Get(ClusterConnection.HasLeader.Key) is null)
         {
-            headers.Remove(ClusterConnection.HasLeader);
+            options = options.WithHeaders([.. options.Headers ?? Metadata.Empty, ClusterConnection.HasLeader]);
         }
 
         return calls.AsyncUnaryCall(method, host, options, request);

@@ -63,10 +63,9 @@ internal static class CallFailure
 
     /// <summary>Converts the error of a call to the exception that users of the library get.</summary>
     /// <param name="isRead">The call changes nothing, so <see cref="EtcdException.MayHaveHappened"/> is false.</param>
-    /// <param name="endpoint">The endpoint that was called, if one was found.</param>
-    public static EtcdException Explain(RpcException error, bool isRead, Endpoint? endpoint = null)
+    public static EtcdException Explain(RpcException error, bool isRead)
     {
-        if (endpoint?.Refusal is { } refusal && (FoundNoConnection(error) || LostConnection(error)))
+        if (error.Status.DebugException is NoConnectionException { Refusal: { } refusal })
         {
             return new EtcdException(StatusCode.Unavailable, $"the member refused the connection: {refusal}", error)
             {
@@ -164,7 +163,7 @@ internal static class CallFailure
         HttpRequestException { InnerException: null } http when EndedAtOnce(http) => true,
         HttpRequestException http => http.HttpRequestError
             is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError,
-        SocketException or TimeoutException => true,
+        NoConnectionException or SocketException or TimeoutException => true,
 
         // The timeout for the connection expired. If the time of the call expires, gRPC reports the status DeadlineExceeded.
         OperationCanceledException cancelled => cancelled.GetBaseException() is TimeoutException,

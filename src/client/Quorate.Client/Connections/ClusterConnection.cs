@@ -13,6 +13,7 @@ namespace Quorate.Client.Connections;
 /// </summary>
 internal class ClusterConnection : IAsyncDisposable
 {
+    private const string DeadlineText = "context deadline exceeded";
     private const int MaxRefusals = 32;
     private const int MostTokens = 3;
 
@@ -21,7 +22,6 @@ internal class ClusterConnection : IAsyncDisposable
 
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan s_searchPause = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(1);
 
     /// <summary>The time limit for calls that the client makes by itself, if the options have none.</summary>
     private static readonly TimeSpan s_ownCallTimeout = TimeSpan.FromSeconds(5);
@@ -77,21 +77,25 @@ internal class ClusterConnection : IAsyncDisposable
     public Task<TAnswer> CallAsync<TRequest, TAnswer>(TRequest request,
         Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, TimeSpan? timeout,
         CancellationToken cancellation, KeyNamespace? keys = null) =>
-        RepeatAsync(request, call, isRead, needsToken: true, Options.UtcNow + timeout, keys, cancellation);
+        RetryAsync(request, call, isRead, needsToken: true, new Deadline(Options, timeout), keys, cancellation);
 
-    /// <summary>Opens a stream. It also returns the endpoint, so that the caller can avoid it if the stream fails.</summary>
+    /// <summary>Opens a stream. It also returns the endpoint, so that the caller can report a failure of the stream.</summary>
+    /// <param name="limit">How long to wait for a ready connection; null for the call timeout.</param>
+    /// <exception cref="RpcException">No member can be reached.</exception>
     public async Task<(T Stream, Endpoint Endpoint)> OpenAsync<T>(Func<CallInvoker, CallOptions, T> call,
-        CancellationToken cancellation, Metadata? headers = null)
+        CancellationToken cancellation, Metadata? headers = null, TimeSpan? limit = null)
     {
-        await AuthenticateAsync(null, cancellation).ConfigureAwait(false);
-        CallOptions options = ToOptions(Volatile.Read(ref _token), asksForLeader: false, null, cancellation);
+        var deadline = new Deadline(Options, limit ?? (Options.CallTimeout > TimeSpan.Zero ? Options.CallTimeout : null));
+        await AuthenticateAsync(limit, cancellation).ConfigureAwait(false);
+        CallOptions options = ToOptions(Volatile.Read(ref _token), null, cancellation);
         if (headers is not null)
         {
             options = options.WithHeaders([.. options.Headers ?? [], .. headers]);
         }
 
-        Endpoint endpoint = await Endpoints.NextAsync(cancellation).ConfigureAwait(false);
-        return (call(endpoint.Calls, options), endpoint);
+        Endpoint endpoint = await Endpoints.NextAsync(deadline, cancellation).ConfigureAwait(false);
+        _ = endpoint.ExpectResponseAsync();
+        return (call(endpoint.Connection.Streams, options), endpoint);
     }
 
     /// <summary>
@@ -124,9 +128,8 @@ internal class ClusterConnection : IAsyncDisposable
     /// <exception cref="RpcException">The member does not answer, or the user may not ask.</exception>
     public async Task<string> GetVersionAsync(Endpoint endpoint, CancellationToken cancellation)
     {
-        CallOptions options = ToOptions(Volatile.Read(ref _token), asksForLeader: false, Options.UtcNow + Options.ConnectTimeout,
-            cancellation);
-        return (await new Maintenance.MaintenanceClient(endpoint.Calls).StatusAsync(new StatusRequest(), options)
+        CallOptions options = ToOptions(Volatile.Read(ref _token), Options.UtcNow + Options.ConnectTimeout, cancellation);
+        return (await new Maintenance.MaintenanceClient(endpoint.Connection.Calls).StatusAsync(new StatusRequest(), options)
             .ConfigureAwait(false)).Version;
     }
 
@@ -173,23 +176,23 @@ internal class ClusterConnection : IAsyncDisposable
     }
 
     /// <summary>Requests a token if the client has a user and no token yet.</summary>
-    public async Task AuthenticateAsync(DateTime? deadline, CancellationToken cancellation)
+    public async Task AuthenticateAsync(TimeSpan? limit, CancellationToken cancellation)
     {
         if (Options.User is null || Volatile.Read(ref _token) is not null)
         {
             return;
         }
 
+        var deadline = new Deadline(Options, limit ?? Options.CallTimeout ?? s_ownCallTimeout);
         await _authenticating.WaitAsync(cancellation).ConfigureAwait(false);
         try
         {
             if (Volatile.Read(ref _token) is null)
             {
                 var request = new AuthenticateRequest { Name = Options.User, Password = Options.Password ?? "" };
-                AuthenticateResponse response = await RepeatAsync(request, static (calls, options, it) =>
+                AuthenticateResponse response = await RetryAsync(request, static (calls, options, it) =>
                     new Auth.AuthClient(calls).AuthenticateAsync(it, options), isRead: true, needsToken: false,
-                    deadline ?? Options.UtcNow + (Options.CallTimeout ?? s_ownCallTimeout), keys: null, cancellation)
-                    .ConfigureAwait(false);
+                    deadline, keys: null, cancellation).ConfigureAwait(false);
                 Volatile.Write(ref _token, response.Token);
                 Log.Authenticated(Options.User);
             }
@@ -219,7 +222,7 @@ internal class ClusterConnection : IAsyncDisposable
                 Log.MembersFound(found);
             }
 
-            await Endpoints.ReplaceAsync(urls, cancellation).ConfigureAwait(false);
+            Endpoints.Replace(urls);
         }
     }
 
@@ -234,152 +237,142 @@ internal class ClusterConnection : IAsyncDisposable
     private static int MostTokensFor(RpcException error) =>
         CallFailure.KindOf(error.Status.Detail) == EtcdErrorKind.AuthOldRevision ? MostAuthChanges : MostTokens;
 
-    private async Task<TAnswer> RepeatAsync<TRequest, TAnswer>(TRequest request,
-        Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, bool needsToken, DateTime? deadline,
+    private async Task<TAnswer> RetryAsync<TRequest, TAnswer>(TRequest request,
+        Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, bool needsToken, Deadline deadline,
         KeyNamespace? keys, CancellationToken cancellation)
     {
-        int staleTokens = 0, leaderless = 0;
-        Endpoint? next = null;
-        Task<Endpoint?>? search = null;
-        for (int attempt = 1; ; attempt++)
+        int staleTokens = 0;
+        Task? search = null;
+        for (int attempt = 1; ;)
         {
             Endpoint? endpoint = null;
             string? token = null;
-            bool wasConnected = false, asksForLeader = false;
-            long connections = 0;
+            bool asksForLeader = false;
             try
             {
                 if (needsToken)
                 {
-                    await AuthenticateAsync(deadline, cancellation).ConfigureAwait(false);
+                    await AuthenticateAsync(deadline.Left, cancellation).ConfigureAwait(false);
                     token = Volatile.Read(ref _token);
                 }
 
-                (endpoint, next) = (next ?? await Endpoints.NextAsync(cancellation).ConfigureAwait(false), null);
-                (wasConnected, connections) = (endpoint.IsConnected, endpoint.ConnectionsMade);
+                endpoint = await Endpoints.NextAsync(deadline, cancellation).ConfigureAwait(false);
+                MemberConnection connection = endpoint.Connection;
+                if (!connection.TryHold())
+                {
+                    continue;
+                }
 
-                // A member without a leader would keep the call waiting, although another member could serve it. If no member has
-                // a leader, the call is sent without asking for one: an election may end in time.
-                asksForLeader = Endpoints.Count > 1 && leaderless < Endpoints.Count;
-                AttemptInvoker? asking = asksForLeader ? new AttemptInvoker(endpoint.Calls) : null;
-                AsyncUnaryCall<TAnswer> started = call(NamespaceInterceptor.Apply(keys, asking ?? endpoint.Calls),
-                    ToOptions(token, asksForLeader, deadline, cancellation), request);
-                asksForLeader = asking is { NeedsLeader: true };
-                TAnswer answer = await (Endpoints.Count > 1 ? AwaitOrLeaveAsync(started, endpoint, isRead, asksForLeader)
-                    : started.ResponseAsync).ConfigureAwait(false);
-                endpoint.Answered(hasLeader: asksForLeader || !endpoint.LacksLeader);
-                return answer;
+                try
+                {
+                    // A member without a leader would keep the call waiting, although another member could serve it. If no member
+                    // has a leader, the call is sent without asking for one: an election may end in time.
+                    bool hasChoice = search is not { IsCompleted: true } || endpoint.State == EndpointState.Ready;
+                    AttemptInvoker? asking = Endpoints.Count > 1 && hasChoice ? new AttemptInvoker(connection.Calls) : null;
+                    AsyncUnaryCall<TAnswer> started = call(NamespaceInterceptor.Apply(keys, asking ?? connection.Calls),
+                        ToOptions(token, deadline.ToUtc(), cancellation), request);
+                    asksForLeader = asking is { NeedsLeader: true };
+                    await ((Task)started.ResponseAsync).WaitAsync(Endpoint.Patience, Options.NetworkTime, CancellationToken.None)
+                        .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    TAnswer answer = await (started.ResponseAsync.IsCompleted ? started.ResponseAsync
+                        : AwaitLateAsync(started, endpoint, connection, isRead, asksForLeader, deadline)).ConfigureAwait(false);
+                    if (asksForLeader)
+                    {
+                        endpoint.Succeeded();
+                    }
+
+                    return answer;
+                }
+                finally
+                {
+                    connection.Release();
+                }
             }
             catch (RpcException error) when (asksForLeader && EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoLeader)
             {
-                // The other members may hang, so the call goes only to one that has just shown that it has a leader. During the
-                // search, this member is asked again, because its election may end first.
-                search ??= Endpoints.FindWithLeaderAsync(endpoint!);
-                await ((Task)search).WaitAsync(s_searchPause, Options.TimeProvider, cancellation)
+                // While the others are checked, this member is asked again, because its election may end first.
+                endpoint!.Degrade(error.Status.Detail);
+                search ??= Endpoints.CheckOthersAsync(endpoint);
+                await search.WaitAsync(s_searchPause, Options.NetworkTime, cancellation)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 cancellation.ThrowIfCancellationRequested();
-                next = endpoint;
-                if (search.IsCompleted)
-                {
-                    Endpoint? found = await search.ConfigureAwait(false);
-                    (next, search, leaderless) = (found ?? endpoint, null, found is null ? Endpoints.Count : leaderless + 1);
-                }
-
-                attempt--;
-                continue;
             }
             catch (RpcException error) when (needsToken && staleTokens < MostTokensFor(error)
                 && TryReauthenticate(error.Status.Detail, token))
             {
                 staleTokens++;
-                continue;
             }
-            catch (RpcException error) when (!cancellation.IsCancellationRequested && !(deadline < Options.UtcNow)
-                && MayRepeat(error, isRead, attempt))
+            catch (RpcException error) when (!cancellation.IsCancellationRequested && !deadline.HasPassed
+                && MayRetry(error, isRead, attempt + (endpoint is null ? Endpoints.Count - 1 : 0)))
             {
                 Log.CallRepeated(error.Status.Detail);
-                if (endpoint is not null)
+                endpoint?.Degrade(CallFailure.Reason(error));
+
+                // If the pool has found no endpoint, it has made an attempt at each.
+                attempt += endpoint is null ? Endpoints.Count : 1;
+                if (attempt > Endpoints.Count)
                 {
-                    Endpoints.Avoid(endpoint, CallFailure.Reason(error));
+                    await Task.Delay(s_pause, Options.NetworkTime, cancellation).ConfigureAwait(false);
                 }
             }
             catch (RpcException error)
             {
+                endpoint?.CheckIfQuiet();
                 cancellation.ThrowIfCancellationRequested();
-                if (endpoint is not null && (CallFailure.FoundNoConnection(error) || CallFailure.LostConnection(error)))
+                if (endpoint is null && ClientTelemetry.IsObserved)
                 {
-                    Endpoints.Avoid(endpoint, CallFailure.Reason(error));
+                    await UnsentCall.RecordAsync(Endpoints.FirstUri, error, request, call).ConfigureAwait(false);
                 }
 
-                throw deadline < Options.UtcNow
-                    ? new EtcdException(StatusCode.DeadlineExceeded, "context deadline exceeded", error)
+                throw deadline.HasPassed
+                    ? new EtcdException(StatusCode.DeadlineExceeded, DeadlineText, error)
                     {
-                        // Without a connection, the request cannot have been sent.
-                        MayHaveHappened = !isRead && endpoint is not null
-                            && (wasConnected || endpoint.ConnectionsMade != connections),
+                        MayHaveHappened = !isRead && !CallFailure.FoundNoConnection(error),
                     }
-                    : CallFailure.Explain(error, isRead, endpoint);
-            }
-
-            if (attempt >= Endpoints.Count)
-            {
-                await Task.Delay(s_pause, Options.TimeProvider, cancellation).ConfigureAwait(false);
+                    : CallFailure.Explain(error, isRead);
             }
         }
     }
 
     /// <summary>
-    /// Waits for an answer. After a second without one, it checks whether the member still answers and has a leader. If not,
-    /// later calls go to other members, and so does this one if it is a read. For a read, the check is repeated every second,
-    /// because a member needs some time to notice that it has lost its leader.
+    /// Waits for a late response, and has the endpoint checked. A read leaves a member that is silent or has lost its leader,
+    /// which the member needs some time to notice. A write stays, because it may still succeed there.
     /// </summary>
-    private async Task<T> AwaitOrLeaveAsync<T>(AsyncUnaryCall<T> call, Endpoint endpoint, bool isRead, bool asksForLeader)
+    private async Task<T> AwaitLateAsync<T>(AsyncUnaryCall<T> call, Endpoint endpoint, MemberConnection connection, bool isRead,
+        bool asksForLeader, Deadline deadline)
     {
-        Task answer = call.ResponseAsync;
-        do
+        Task response = call.ResponseAsync;
+        for (bool checks = true; !response.IsCompleted && (checks || deadline.Left is not null); checks = isRead)
         {
-            await answer.WaitAsync(s_patience, Options.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (answer.IsCompleted)
+            if (checks && !connection.IsRetired)
             {
-                break;
+                await Task.WhenAny(response, endpoint.CheckAsync()).ConfigureAwait(false);
             }
 
-            Task<MemberState> check = endpoint.CheckAsync();
-            if (await Task.WhenAny(answer, check).ConfigureAwait(false) == answer)
+            RpcException? departure = isRead switch
             {
-                break;
-            }
-
-            MemberState state = await check.ConfigureAwait(false);
-            if (isRead && (state == MemberState.Unusable || (state == MemberState.WithoutLeader && asksForLeader)))
+                // gRPC's own timer follows the wall clock.
+                _ when deadline.HasPassed => new(new Status(StatusCode.DeadlineExceeded, DeadlineText)),
+                true when connection.IsSilent => connection.Silence().ToCallError(),
+                true when asksForLeader && endpoint.LacksLeader =>
+                    new(new Status(StatusCode.Unavailable, EtcdErrors.NoLeader.Message)),
+                _ => null,
+            };
+            if (departure is not null && !response.IsCompleted)
             {
                 call.Dispose();
-                throw new RpcException(state == MemberState.WithoutLeader
-                    ? new Status(StatusCode.Unavailable, EtcdErrors.NoLeader.Message)
-                    : new Status(StatusCode.Unavailable, $"{endpoint.Address.Uri.Authority} gives no answer",
-                        new TimeoutException("the member gives no answer")));
+                throw departure;
             }
 
-            if (state == MemberState.Unusable)
-            {
-                Endpoints.Avoid(endpoint, "no answer");
-            }
+            await response.WaitAsync(Endpoint.Patience, Options.NetworkTime)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
-        while (isRead);
 
         return await call.ResponseAsync.ConfigureAwait(false);
     }
 
-    private static CallOptions ToOptions(string? token, bool asksForLeader, DateTime? deadline, CancellationToken cancellation)
-    {
-        Metadata? headers = asksForLeader ? [HasLeader] : null;
-        if (!string.IsNullOrEmpty(token))
-        {
-            (headers ??= []).Add("token", token);
-        }
-
-        return new CallOptions(headers, deadline, cancellation);
-    }
+    private static CallOptions ToOptions(string? token, DateTime? deadline, CancellationToken cancellation) =>
+        new(string.IsNullOrEmpty(token) ? null : new Metadata { { "token", token } }, deadline, cancellation);
 
     /// <summary>
     /// Decides whether to repeat a failed call. Without a connection, no member received the call, so it is always safe to
@@ -387,7 +380,7 @@ internal class ClusterConnection : IAsyncDisposable
     /// reads are repeated. A new cluster refuses every call until its members have agreed on a version, so such a call is
     /// repeated until its time is over.
     /// </summary>
-    private bool MayRepeat(RpcException error, bool isRead, int attempt)
+    private bool MayRetry(RpcException error, bool isRead, int attempt)
     {
         if (EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NotCapable)
         {

@@ -8,7 +8,7 @@ internal static class EffectiveOptions
     private const string DefaultEndpoint = "http://127.0.0.1:2379";
 
     /// <summary>
-    /// Longer times count as unlimited. <see cref="SocketsHttpHandler"/> accepts 24 days, and gets twice the connect timeout.
+    /// Longer times count as unlimited. Some timers accept only 24 days, and a handshake gets twice the connect timeout.
     /// </summary>
     private static readonly TimeSpan s_longest = TimeSpan.FromDays(12);
 

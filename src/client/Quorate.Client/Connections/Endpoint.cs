@@ -1,267 +1,267 @@
-using System.Net;
-using System.Net.Sockets;
-using Grpc.Core;
-using Grpc.Core.Interceptors;
-using Grpc.Net.Client;
-using Quorate.Client.Telemetry;
-using Quorate.Protocol;
-using Quorate.Transport;
-using Quorate.Transport.Proxies;
-
 namespace Quorate.Client.Connections;
 
 /// <summary>
-/// One address of a member, with the connection to it. A host name with several addresses becomes several endpoints.
+/// One address of a member, and the state of the connection to it. One operation settles every doubt about that state:
+/// <see cref="CheckAsync"/>, which dials if there is no connection, and asks the member for its health.
 /// </summary>
-internal sealed class Endpoint : IDisposable
+/// <param name="names">Confirms the address before each dial.</param>
+/// <param name="changed">Called when a check has ended, or a call has changed the state.</param>
+/// <param name="disposed">Cancelled when the client is disposed.</param>
+internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions options, AddressBook names, Action<Endpoint> changed,
+    CancellationToken disposed)
 {
-    private const int LongestPauseShift = 4;
+    /// <summary>The time for which a call waits before it has its connection checked.</summary>
+    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_firstBackoff = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_longestCheck = TimeSpan.FromHours(1);
 
-    private readonly GrpcChannel? _channel;
-    private readonly CallInvoker _calls;
-    private readonly CallInvoker _observedCalls;
-    private readonly EndpointSecurity _security;
-    private readonly TimeProvider _time;
-    private readonly EtcdClientOptions _options;
-    private readonly Action _recovered;
-    private readonly Lock _refreshing = new();
+    /// <summary>Longer than an election. After it, a new connection may reach another member behind a load balancer.</summary>
+    private static readonly TimeSpan s_longestDegraded = TimeSpan.FromSeconds(5);
+
+    private static long s_checksEnded;
+
+    private readonly TimeProvider _time = options.NetworkTime;
+    private readonly Lock _lock = new();
+    private volatile EndpointState _state;
+    private volatile MemberConnection? _connection;
+    private Task? _check;
+    private long _lastCheck;
+    private long _changedAt;
+    private long? _unhealthySince;
     private int _failures;
-    private long _failedAt;
-    private volatile bool _lacksLeader;
-    private Task<MemberState>? _refresh;
-    private int _connections;
-    private long _connectionsMade;
+    private int _silentDials;
+    private bool _isRemoved;
 
-    /// <param name="recovered">Called when the endpoint answers again after a failure.</param>
-    public Endpoint(EndpointAddress address, EtcdClientOptions options, Action recovered)
+    /// <summary>A logical clock, by which a call tells the checks that ended after its start from older ones.</summary>
+    public static long ChecksEnded => Volatile.Read(ref s_checksEnded);
+
+    /// <summary>The value of <see cref="ChecksEnded"/> after the last check of this endpoint.</summary>
+    public long LastCheck => Volatile.Read(ref _lastCheck);
+
+    public EndpointAddress Address => address;
+
+    public EndpointState State => _state;
+
+    /// <summary>The last connection on which the member responded. An endpoint that was chosen for a call has one.</summary>
+    public MemberConnection Connection => _connection!;
+
+    /// <summary>Why the endpoint failed last; null if it never did.</summary>
+    public NoConnectionException? Failure { get; private set; }
+
+    /// <summary>Why the endpoint is degraded or failed; null since it was ready.</summary>
+    public string? Trouble { get; private set; }
+
+    /// <summary>The timestamp of the last call that failed here.</summary>
+    public long DegradedAt { get; private set; }
+
+    public bool LacksLeader => Trouble is { } trouble && CallFailure.KindOf(trouble) == EtcdErrorKind.NoLeader;
+
+    /// <summary>The cluster cannot be reached here. One failure may only mean that a connection has to be reopened.</summary>
+    public bool IsLost => _failures > 1 && (_state == EndpointState.Failed || LacksLeader);
+
+    /// <summary>The time since the state was last set.</summary>
+    public TimeSpan Age => _time.GetElapsedTime(Volatile.Read(ref _changedAt));
+
+    /// <summary>The pause before a degraded or failed endpoint is checked again while others are ready: 0.5 to 4 s.</summary>
+    public TimeSpan Backoff => s_firstBackoff * (1 << Math.Clamp(_failures - 1, 0, 3));
+
+    /// <summary>Finds out the state. Callers share the check that is in flight. It never throws.</summary>
+    public Task CheckAsync()
     {
-        Address = address;
-        _recovered = recovered;
-        _time = options.TimeProvider;
-        _options = options;
-        _security = new EndpointSecurity(options.Tls);
-        _channel = options.Transport is null ? Open(address, options) : null;
-        _calls = _channel?.CreateCallInvoker() ?? options.Transport!.Connect(address);
-        _calls = options.Interceptor is { } interceptor ? _calls.Intercept(interceptor) : _calls;
-        _observedCalls = _calls.Intercept(new TelemetryInterceptor(address.Uri));
+        var check = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        lock (_lock)
+        {
+            if (_check is not null || _isRemoved)
+            {
+                return _check ?? Task.CompletedTask;
+            }
+
+            if (_state != EndpointState.Failed && _connection is not { IsQuiet: false })
+            {
+                Enter(EndpointState.Connecting);
+            }
+
+            _check = check.Task;
+        }
+
+        // The check serves all calls, so it must not keep the context of this one, such as its memory account in the proxy.
+        using AsyncFlowControl unrelated = ExecutionContext.SuppressFlow();
+        _ = RunCheckAsync(check);
+        return check.Task;
     }
 
-    public EndpointAddress Address { get; }
-
-    public CallInvoker Calls => ClientTelemetry.IsObserved ? _observedCalls : _calls;
-
-    /// <inheritdoc cref="EndpointSecurity.Refusal"/>
-    public string? Refusal => _security.Refusal;
-
-    /// <summary>The timestamp of the last failure.</summary>
-    public long FailedAt => Volatile.Read(ref _failedAt);
-
-    /// <summary>The last attempt to use the endpoint failed. Calls go to other endpoints until a probe succeeds.</summary>
-    public bool IsAvoided => Volatile.Read(ref _failures) > 0;
-
-    /// <summary>
-    /// The endpoint failed at least twice in a row. A single failure may only mean that a stream ended and has to be reopened.
-    /// </summary>
-    public bool IsLost => Volatile.Read(ref _failures) > 1;
-
-    /// <summary>The member knew no leader when it was last asked. Calls go to members with a leader first.</summary>
-    public bool LacksLeader => _lacksLeader;
-
-    /// <summary>A connection is open. Its TLS handshake may still be in progress.</summary>
-    public bool IsConnected => _channel is null || Volatile.Read(ref _connections) > 0;
-
-    /// <summary>The number of connections that were opened since the endpoint was created.</summary>
-    public long ConnectionsMade => Volatile.Read(ref _connectionsMade);
-
-    public void Failed()
+    /// <summary>Checks the connection if the member sends nothing soon. It is for messages on streams.</summary>
+    public async Task ExpectResponseAsync()
     {
-        Volatile.Write(ref _failedAt, _time.GetTimestamp());
-        Interlocked.Increment(ref _failures);
+        long sent = _time.GetTimestamp();
+        await Task.Delay(Patience, _time, disposed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (Connection.HeardAt <= sent)
+        {
+            CheckIfQuiet();
+        }
     }
 
+    public void CheckIfQuiet()
+    {
+        if (Connection is { IsQuiet: true, IsRetired: false })
+        {
+            _ = CheckAsync();
+        }
+    }
+
+    /// <summary>Records that a call or a stream has failed here, so that its retry goes to another endpoint.</summary>
+    public void Degrade(string reason)
+    {
+        DegradedAt = _time.GetTimestamp();
+        Change(EndpointState.Degraded, reason);
+        CheckIfQuiet();
+    }
+
+    /// <summary>Records that the member has served a call that needs a leader.</summary>
     public void Succeeded()
     {
-        if (_failures != 0 && Interlocked.Exchange(ref _failures, 0) != 0)
+        Connection.Heard();
+        if (_state == EndpointState.Degraded)
         {
-            _recovered();
+            Change(EndpointState.Ready, trouble: null);
         }
     }
 
-    /// <summary>Records that the member has answered, and whether it knows a leader.</summary>
-    public void Answered(bool hasLeader)
+    /// <summary>Takes the endpoint out of use. Calls that are in flight can finish.</summary>
+    public void Remove()
     {
-        if (!hasLeader)
+        lock (_lock)
         {
-            Volatile.Write(ref _failedAt, _time.GetTimestamp());
-        }
-
-        _lacksLeader = !hasLeader;
-        Succeeded();
-    }
-
-    /// <summary>
-    /// Checks in the background whether the member is usable again. The pause between two checks grows with each failure.
-    /// </summary>
-    public void Probe()
-    {
-        TimeSpan pause = s_firstPause * (1 << Math.Min(Volatile.Read(ref _failures), LongestPauseShift));
-        if (_time.GetElapsedTime(FailedAt) >= pause)
-        {
-            _ = RefreshAsync();
+            _isRemoved = true;
+            _connection?.Retire();
         }
     }
 
-    /// <summary>Checks the member and records its state. Callers share a check that is in progress.</summary>
-    public Task<MemberState> RefreshAsync()
+    private async Task RunCheckAsync(TaskCompletionSource check)
     {
-        lock (_refreshing)
-        {
-            return _refresh = _refresh is { IsCompleted: false } ? _refresh : ProbeAsync();
-        }
-    }
-
-    /// <summary>
-    /// Asks the member for its state. It is not enough that it accepts connections, because the operating system does that even
-    /// if the process hangs. A member checks the header "hasleader" before the token, so the request needs no token.
-    /// </summary>
-    public async Task<MemberState> CheckAsync()
-    {
+        MemberConnection? connection = _connection is { IsRetired: false } open ? open : null;
+        NoConnectionException? failure = null;
+        string? trouble = null;
         try
         {
-            StatusResponse status = await new Maintenance.MaintenanceClient(_calls)
-                .StatusAsync(new StatusRequest(), [ClusterConnection.HasLeader], _options.UtcNow + _options.ConnectTimeout)
-                .ConfigureAwait(false);
-            return status.IsLearner ? MemberState.Unusable : MemberState.Usable;
-        }
-        catch (RpcException error) when (EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoLeader)
-        {
-            return MemberState.WithoutLeader;
-        }
-        catch (RpcException error)
-        {
-            return error.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled
-                ? MemberState.Unusable : MemberState.Usable;
-        }
-        catch (ObjectDisposedException)
-        {
-            return MemberState.Unusable;
-        }
-    }
-
-    public void Dispose() => _channel?.Dispose();
-
-    private async Task<MemberState> ProbeAsync()
-    {
-        MemberState state = await CheckAsync().ConfigureAwait(false);
-        if (state == MemberState.Unusable)
-        {
-            Failed();
-        }
-        else
-        {
-            Answered(hasLeader: state == MemberState.Usable);
-        }
-
-        return state;
-    }
-
-    private GrpcChannel Open(EndpointAddress address, EtcdClientOptions options)
-    {
-        var handler = new SocketsHttpHandler
-        {
-            // ConnectAsync below enforces the limit for the TCP connection. This longer one includes the TLS handshake.
-            ConnectTimeout = options.ConnectTimeout * 2,
-            ConnectCallback = async (_, cancellation) =>
+            if (connection is not null)
             {
-                Stream connection = await ConnectAsync(address, options, cancellation).ConfigureAwait(false);
-                return address.Uri.Scheme != Uri.UriSchemeHttps ? connection
-                    : await _security.SecureAsync(connection, address.ServerName, cancellation).ConfigureAwait(false);
-            },
-            EnableMultipleHttp2Connections = true,
-
-            // Members close a connection if the client pings it while no call is open (spec 03 §9).
-            KeepAlivePingPolicy = options.KeepsIdleConnectionsAlive ? HttpKeepAlivePingPolicy.Always
-                : HttpKeepAlivePingPolicy.WithActiveRequests,
-            KeepAlivePingDelay = options.KeepAliveTime,
-            KeepAlivePingTimeout = options.KeepAliveTimeout,
-            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
-            UseProxy = false,
-            AllowAutoRedirect = false,
-        };
-        return GrpcChannel.ForAddress(address.Uri, new GrpcChannelOptions
-        {
-            HttpHandler = new DuplexRetryGuard(options.WrapHandler?.Invoke(handler) ?? handler),
-            DisposeHttpClient = true,
-            MaxReceiveMessageSize = options.MaxReceiveBytes,
-            MaxSendMessageSize = options.MaxSendBytes,
-
-            // No LoggerFactory: gRPC would log several lines for each failed attempt, and this client repeats many of them.
-        });
-    }
-
-    private async Task<Stream> ConnectAsync(EndpointAddress address, EtcdClientOptions options, CancellationToken cancellation)
-    {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(options.ConnectTimeout);
-        try
-        {
-            if (address.Address is DnsEndPoint target && options.Proxies?.For(target.Host, target.Port) is { } proxy)
-            {
-                Stream connection = await ConnectAsync(new DnsEndPoint(proxy.DnsSafeHost, proxy.Port), timeout.Token)
-                    .ConfigureAwait(false);
-                return await ProxyTunnel.OpenAsync(connection, proxy, target.Host, target.Port, timeout.Token)
-                    .ConfigureAwait(false);
+                trouble = await connection.CheckHealthAsync(Limit(1)).ConfigureAwait(false);
             }
 
-            return await ConnectAsync(address.Address, timeout.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
-        {
-            throw new TimeoutException($"no connection to {address.Address} within {options.ConnectTimeout.TotalSeconds} s");
-        }
-    }
-
-    private async Task<Stream> ConnectAsync(EndPoint place, CancellationToken cancellation)
-    {
-        Socket socket = place is UnixDomainSocketEndPoint
-            ? new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified)
-            : new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(place, cancellation).ConfigureAwait(false);
-            socket.WithKnownPeer();
-            Interlocked.Increment(ref _connectionsMade);
-            return new Connection(socket, this);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
-    }
-
-    /// <summary>A connection that updates the counter of open connections of its endpoint.</summary>
-    private sealed class Connection : NetworkStream
-    {
-        private Endpoint? _endpoint;
-
-        public Connection(Socket socket, Endpoint endpoint)
-            : base(socket, ownsSocket: true)
-        {
-            _endpoint = endpoint;
-            Interlocked.Increment(ref endpoint._connections);
-        }
-
-        protected override void Dispose(bool disposing)
-        {
-            if (Interlocked.Exchange(ref _endpoint, null) is { } endpoint)
+            if (connection is null || (trouble is not null && GivesUp(connection)))
             {
-                Interlocked.Decrement(ref endpoint._connections);
+                await names.ConfirmAsync(address).ConfigureAwait(false);
+                connection = new MemberConnection(address, options, OnLost, disposed);
+
+                // The limit grows, so that an overloaded member is reached in the end.
+                trouble = await connection.CheckHealthAsync(Limit(2 << Math.Min(_silentDials, 2))).ConfigureAwait(false);
+            }
+        }
+        catch (Exception error)
+        {
+            failure = error as NoConnectionException ?? new NoConnectionException(error.Message, error);
+        }
+
+        Conclude(connection, trouble, failure);
+        check.SetResult();
+        changed(this);
+    }
+
+    private TimeSpan Limit(int connectTimeouts) =>
+        new(Math.Clamp(connectTimeouts * options.ConnectTimeout.Ticks, Patience.Ticks, s_longestCheck.Ticks));
+
+    /// <summary>Retires a connection whose member has been unhealthy for too long.</summary>
+    private bool GivesUp(MemberConnection connection)
+    {
+        lock (_lock)
+        {
+            if (_time.GetElapsedTime(_unhealthySince ??= _time.GetTimestamp()) < s_longestDegraded)
+            {
+                return false;
             }
 
-            base.Dispose(disposing);
+            _unhealthySince = null;
+            Enter(EndpointState.Connecting);
+            connection.Retire();
+            return true;
         }
+    }
+
+    private void Conclude(MemberConnection? connection, string? trouble, NoConnectionException? failure)
+    {
+        lock (_lock)
+        {
+            _check = null;
+            _silentDials = failure is { IsSilence: true } && connection != _connection ? _silentDials + 1 : 0;
+            if (failure is null && !_isRemoved && connection is { IsRetired: false })
+            {
+                // A member can pass the check and still fail calls, so the retry of a failed call must not return at once.
+                if (connection == _connection && !LacksLeader && _time.GetElapsedTime(DegradedAt) < s_firstBackoff)
+                {
+                    trouble ??= Trouble;
+                }
+
+                _connection = connection;
+                Settle(trouble is null ? EndpointState.Ready : EndpointState.Degraded, trouble);
+            }
+            else
+            {
+                Fail(failure);
+                connection?.Retire();
+            }
+
+            Volatile.Write(ref _lastCheck, Interlocked.Increment(ref s_checksEnded));
+        }
+    }
+
+    /// <remarks>The HTTP handler calls this with its own locks held, so it calls no logger.</remarks>
+    private void OnLost(MemberConnection connection)
+    {
+        lock (_lock)
+        {
+            if (connection == _connection && !connection.IsRetired)
+            {
+                Fail(null);
+            }
+
+            connection.Retire();
+        }
+    }
+
+    private void Change(EndpointState state, string? trouble)
+    {
+        lock (_lock)
+        {
+            if (_state == state || _state is not (EndpointState.Ready or EndpointState.Degraded))
+            {
+                return;
+            }
+
+            Settle(state, trouble);
+        }
+
+        changed(this);
+    }
+
+    private void Fail(NoConnectionException? failure)
+    {
+        Failure = failure ?? new NoConnectionException($"the connection to {address.Uri.Authority} was closed");
+        Settle(EndpointState.Failed, Failure.Refusal ?? CallFailure.Reason(Failure));
+    }
+
+    private void Settle(EndpointState state, string? trouble)
+    {
+        Trouble = trouble;
+        _failures = state == EndpointState.Ready ? 0 : _failures + 1;
+        _unhealthySince = state == EndpointState.Degraded ? _unhealthySince : null;
+        Enter(state);
+    }
+
+    private void Enter(EndpointState state)
+    {
+        Volatile.Write(ref _changedAt, _time.GetTimestamp());
+        _state = state;
     }
 }

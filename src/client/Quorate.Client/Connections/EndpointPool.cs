@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using Grpc.Core;
 using Quorate.Client.Telemetry;
@@ -5,250 +6,225 @@ using Quorate.Client.Telemetry;
 namespace Quorate.Client.Connections;
 
 /// <summary>
-/// The endpoints of a cluster. The pool chooses the endpoint for each call: a usable member if there is one, otherwise one
-/// without a leader, otherwise one that has failed. It resolves host names again every
-/// <see cref="EtcdClientOptions.AddressRefresh"/>, because the members behind a name can change.
+/// The endpoints of a cluster. The pool gives each call a ready one. It dials an endpoint when its turn comes, and races it with
+/// the next one if it is slow (RFC 8305), so a dead or hung member delays a call only by a moment.
 /// </summary>
-/// <param name="resolver">Resolves the endpoints; null for one that uses the system's name servers.</param>
-internal sealed class EndpointPool(EtcdClientOptions options, ClientLog log, EndpointResolver? resolver = null) : IDisposable
+internal sealed class EndpointPool : IDisposable
 {
-    /// <summary>The time that open calls have to finish after their endpoint was removed from the pool.</summary>
-    private static readonly TimeSpan s_retirement = TimeSpan.FromMinutes(1);
+    /// <summary>While a call waits and no endpoint is ready, this pause replaces their backoff.</summary>
+    private static readonly TimeSpan s_redialPause = TimeSpan.FromMilliseconds(50);
 
-    private readonly EndpointResolver _resolver = resolver ?? new EndpointResolver(options);
-    private readonly SemaphoreSlim _resolving = new(1, 1);
-    private readonly List<(Endpoint Endpoint, long Since)> _retired = [];
+    private readonly EtcdClientOptions _options;
+    private readonly ClientLog _log;
+    private readonly AddressBook _book;
+    private readonly CancellationTokenSource _disposed = new();
     private volatile Endpoint[] _endpoints = [];
-    private volatile IReadOnlyList<string> _names = options.Endpoints;
-    private volatile bool _mayChange = EndpointResolver.MayChange(options.Endpoints, options);
+    private volatile IReadOnlyList<string> _names;
+    private volatile Endpoint? _sticky;
+    private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private uint _turn = uint.MaxValue;
     private int _isLost;
     private long _lostAt;
-    private int _cursor = options.Balancing == Balancing.RoundRobin ? -1 : 0;
-    private long _resolvedAt;
-    private volatile bool _hasPriorities;
-    private volatile bool _isDisposed;
 
-    public int Count => Math.Max(1, _endpoints.Length);
+    /// <param name="resolver">Resolves the endpoints; null for one that uses the system's name servers.</param>
+    public EndpointPool(EtcdClientOptions options, ClientLog log, EndpointResolver? resolver = null)
+    {
+        (_options, _log, _names) = (options, log, options.Endpoints);
+        _book = new AddressBook(options, resolver ?? new EndpointResolver(options), log, Use);
+        _book.Use(_names);
+    }
+
+    public int Count => _endpoints.Length;
 
     public IReadOnlyList<string> Names => _names;
 
-    public bool IsDisposed => _isDisposed;
+    public Uri FirstUri => _endpoints[0].Address.Uri;
 
-    /// <summary>Chooses the endpoint for the next call.</summary>
-    /// <exception cref="RpcException">No host name could be resolved.</exception>
-    public async ValueTask<Endpoint> NextAsync(CancellationToken cancellation)
+    public bool IsDisposed => _disposed.IsCancellationRequested;
+
+    /// <summary>Chooses the endpoint for the next call, and waits for one if necessary.</summary>
+    /// <exception cref="RpcException">All endpoints were dialed and have failed, or the deadline has passed.</exception>
+    public ValueTask<Endpoint> NextAsync(Deadline deadline, CancellationToken cancellation)
     {
-        ClusterConnection.ThrowIfDisposed(_isDisposed);
-        if (_endpoints.Length == 0)
-        {
-            await ResolveAsync(isFirst: true, cancellation).ConfigureAwait(false);
-        }
-        else if (_mayChange && IsOld())
-        {
-            _ = ResolveInBackgroundAsync();
-        }
-
-        return Choose(_endpoints);
-    }
-
-    /// <summary>Records that an endpoint failed, so that calls go to others first.</summary>
-    /// <param name="reason">The cause, for the log.</param>
-    public void Avoid(Endpoint endpoint, string reason)
-    {
-        if (!endpoint.IsAvoided)
-        {
-            log.EndpointFailed(endpoint.Address.Uri, endpoint.Address.Address, reason);
-        }
-
-        endpoint.Failed();
-        if (_endpoints.All(each => each.IsLost))
-        {
-            ReportLost(reason);
-        }
-
-        Skip();
+        ClusterConnection.ThrowIfDisposed(IsDisposed);
+        _book.RefreshIfOld();
+        uint turn = _options.Balancing == Balancing.RoundRobin ? Interlocked.Increment(ref _turn) : 0;
+        Endpoint[] endpoints = _endpoints;
+        Endpoint first = endpoints[StartOf(endpoints, turn)];
+        return first.State == EndpointState.Ready && first.Address.Priority == endpoints[0].Address.Priority
+            ? new(Choose(first)) : new(WaitAsync(turn, deadline, cancellation));
     }
 
     /// <summary>
-    /// Asks the other members whether they have a leader, and returns the first that has. Calls then avoid the member without
-    /// one. Returns null if there is none; that member then stays in use, because it answers at least.
+    /// Checks the other endpoints after one has lost its leader, because the cause may be that one of them hangs. It ends when
+    /// one has proved to be ready, or when none is.
     /// </summary>
-    public async Task<Endpoint?> FindWithLeaderAsync(Endpoint leaderless)
+    public async Task CheckOthersAsync(Endpoint leaderless)
     {
-        Endpoint[] others = [.. _endpoints.Where(each => each != leaderless)];
-        Array.ForEach([.. others.Where(each => each.IsLost)], each => each.Probe());
-        List<Task<Endpoint?>> checks = [.. others.Where(each => !each.IsLost).Select(async each =>
-            await each.RefreshAsync().ConfigureAwait(false) == MemberState.Usable ? each : null)];
-        while (checks.Count > 0)
+        List<Task<bool>> checks = [.. _endpoints.Where(each => each != leaderless && !each.IsLost).Select(async each =>
         {
-            Task<Endpoint?> check = await Task.WhenAny(checks).ConfigureAwait(false);
-            checks.Remove(check);
-            if (await check.ConfigureAwait(false) is { } found)
+            await each.CheckAsync().ConfigureAwait(false);
+            return each.State == EndpointState.Ready;
+        })];
+        while (checks.Count > 0 && await Task.WhenAny(checks).ConfigureAwait(false) is { Result: false } failed)
+        {
+            checks.Remove(failed);
+        }
+    }
+
+    /// <summary>Sends the next call to another endpoint than the last one, also with <see cref="Balancing.Sticky"/>.</summary>
+    public void Skip()
+    {
+        Endpoint[] endpoints = _endpoints;
+        Choose(endpoints[(StartOf(endpoints, 0) + 1) % endpoints.Length]);
+    }
+
+    /// <summary>Replaces the endpoints. Calls that are in flight at the old ones can finish.</summary>
+    public void Replace(IReadOnlyList<string> names)
+    {
+        _book.Use(names);
+        _names = names;
+    }
+
+    public void Dispose()
+    {
+        _disposed.Cancel();
+        Array.ForEach(_endpoints, endpoint => endpoint.Remove());
+        WakeCalls();
+    }
+
+    /// <summary>Prefers a failure with a cause such as a certificate to one of an address where nothing listens.</summary>
+    private static RpcException FailureOf(Endpoint[] endpoints) =>
+        (endpoints.Where(each => each.State == EndpointState.Failed).Select(each => each.Failure!)
+            .MinBy(failure => failure.Refusal is null && failure.GetBaseException() is SocketException)
+            ?? new NoConnectionException("no connection was ready in time")).ToCallError();
+
+    private int StartOf(Endpoint[] endpoints, uint turn) =>
+        _sticky is { } sticky ? Math.Max(0, Array.IndexOf(endpoints, sticky)) : (int)(turn % (uint)endpoints.Length);
+
+    private Endpoint Choose(Endpoint endpoint) => _options.Balancing == Balancing.Sticky ? _sticky = endpoint : endpoint;
+
+    private async Task<Endpoint> WaitAsync(uint turn, Deadline deadline, CancellationToken cancellation)
+    {
+        long arrival = Endpoint.ChecksEnded;
+
+        // A call with a short deadline must have time left for the next endpoint.
+        TimeSpan headStart = deadline.Left / 4 is { } share && share < _options.AttemptDelay ? share : _options.AttemptDelay;
+        while (true)
+        {
+            Task changed = Volatile.Read(ref _changed).Task;
+            cancellation.ThrowIfCancellationRequested();
+            ClusterConnection.ThrowIfDisposed(IsDisposed);
+            Endpoint[] endpoints = _endpoints;
+            int start = StartOf(endpoints, turn);
+            Endpoint[] inTurn = [.. endpoints.Skip(start).Concat(endpoints.Take(start)).OrderBy(each => each.Address.Priority)];
+            Endpoint? preferred = FindPreferred(inTurn, headStart);
+            if (preferred is { State: EndpointState.Ready })
             {
-                Demote(leaderless);
-                return found;
+                return Choose(preferred);
+            }
+
+            if (preferred is null && FindLastResort(inTurn, arrival) is { } degraded)
+            {
+                return degraded;
+            }
+
+            // A silent member may only be paused, so a call waits for it as long as its deadline allows.
+            bool haveAllFailed = endpoints.All(each => each.LastCheck > arrival && each.State == EndpointState.Failed
+                && (!each.Failure!.IsSilence || deadline.Left is null));
+            if (deadline.HasPassed || (haveAllFailed && endpoints == _endpoints))
+            {
+                throw FailureOf(endpoints);
+            }
+
+            await changed.WaitAsync(s_redialPause, _options.NetworkTime, cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Dials the failed endpoints despite their backoff, and returns the degraded one to use.</summary>
+    /// <param name="arrival">The value of <see cref="Endpoint.ChecksEnded"/> when the call began to wait.</param>
+    private static Endpoint? FindLastResort(Endpoint[] endpoints, long arrival)
+    {
+        Endpoint? degraded = endpoints.Where(each => each.State == EndpointState.Degraded).MinBy(each => each.DegradedAt);
+        foreach (Endpoint failed in endpoints.Where(each => each.State == EndpointState.Failed))
+        {
+            if (failed.Age >= s_redialPause || (degraded is null && failed.LastCheck <= arrival))
+            {
+                _ = failed.CheckAsync();
+            }
+        }
+
+        return degraded;
+    }
+
+    /// <summary>
+    /// Returns the first endpoint that is ready or still has its head start. On the way, it starts the checks that are due.
+    /// </summary>
+    private static Endpoint? FindPreferred(Endpoint[] endpoints, TimeSpan headStart)
+    {
+        foreach (Endpoint endpoint in endpoints)
+        {
+            if (endpoint.State == EndpointState.Idle || (endpoint.Trouble is not null && endpoint.Age >= endpoint.Backoff))
+            {
+                _ = endpoint.CheckAsync();
+            }
+
+            if (endpoint.Trouble is null && (endpoint.State == EndpointState.Ready || endpoint.Age < headStart))
+            {
+                return endpoint;
             }
         }
 
         return null;
     }
 
-    /// <summary>Sends the next call to another endpoint than the last one, also with <see cref="Balancing.Sticky"/>.</summary>
-    public void Skip()
+    private void OnChanged(Endpoint endpoint)
     {
-        if (options.Balancing == Balancing.Sticky)
+        WakeCalls();
+        Endpoint[] endpoints = _endpoints;
+        if (IsDisposed || !endpoints.Contains(endpoint))
         {
-            Interlocked.Increment(ref _cursor);
-        }
-    }
-
-    /// <summary>Replaces the endpoints. Calls that are still open at the old ones have a minute to finish.</summary>
-    public async Task ReplaceAsync(IReadOnlyList<string> names, CancellationToken cancellation)
-    {
-        if (!names.Order().SequenceEqual(_names.Order()))
-        {
-            (_names, _mayChange) = (names, EndpointResolver.MayChange(names, options));
-            await ResolveAsync(isFirst: false, cancellation).ConfigureAwait(false);
-        }
-    }
-
-    public void Dispose()
-    {
-        _isDisposed = true;
-        foreach (Endpoint endpoint in _endpoints.Concat(_retired.Select(each => each.Endpoint)))
-        {
-            endpoint.Dispose();
-        }
-    }
-
-    private void Demote(Endpoint endpoint)
-    {
-        if (!endpoint.LacksLeader)
-        {
-            log.EndpointFailed(endpoint.Address.Uri, endpoint.Address.Address, "the member knows no leader");
+            return;
         }
 
-        endpoint.Answered(hasLeader: false);
-        Skip();
-    }
-
-    private Endpoint Choose(Endpoint[] endpoints)
-    {
-        int start = options.Balancing == Balancing.RoundRobin ? Interlocked.Increment(ref _cursor)
-            : Volatile.Read(ref _cursor);
-        Endpoint? best = null, fallback = null;
-        for (int offset = 0; offset < endpoints.Length; offset++)
+        if (endpoint.Trouble is { } trouble)
         {
-            Endpoint endpoint = endpoints[(int)((uint)(start + offset) % (uint)endpoints.Length)];
-            if (endpoint.IsAvoided || endpoint.LacksLeader)
+            _log.EndpointFailed(endpoint.Address.Uri, endpoint.Address.Address, trouble);
+            if (endpoints.All(each => each.IsLost) && Interlocked.Exchange(ref _isLost, 1) == 0)
             {
-                endpoint.Probe();
-                fallback = fallback is null || IsBetterFallback(endpoint, fallback) ? endpoint : fallback;
-            }
-            else if (!_hasPriorities)
-            {
-                return endpoint;
-            }
-            else if (best is null || endpoint.Address.Priority < best.Address.Priority)
-            {
-                best = endpoint;
+                Volatile.Write(ref _lostAt, _options.TimeProvider.GetTimestamp());
+                _log.ClusterLost(trouble);
             }
         }
-
-        return best ?? fallback!;
-    }
-
-    /// <summary>Prefers a member that answers, and among equals the one with the older failure.</summary>
-    private static bool IsBetterFallback(Endpoint one, Endpoint other) =>
-        one.IsAvoided == other.IsAvoided ? one.FailedAt < other.FailedAt : other.IsAvoided;
-
-    /// <summary>Logs the loss of the last reachable member. Later failures are not logged again.</summary>
-    private void ReportLost(string reason)
-    {
-        if (Interlocked.Exchange(ref _isLost, 1) == 0)
+        else if (Interlocked.Exchange(ref _isLost, 0) != 0)
         {
-            Volatile.Write(ref _lostAt, options.TimeProvider.GetTimestamp());
-            log.ClusterLost(reason);
+            _log.ClusterFound(_options.TimeProvider.GetElapsedTime(Volatile.Read(ref _lostAt)).TotalSeconds);
         }
     }
 
-    private void ReportFound()
-    {
-        if (Interlocked.Exchange(ref _isLost, 0) != 0)
-        {
-            log.ClusterFound(options.TimeProvider.GetElapsedTime(Volatile.Read(ref _lostAt)).TotalSeconds);
-        }
-    }
-
-    private bool IsOld() => options.TimeProvider.GetElapsedTime(Volatile.Read(ref _resolvedAt)) >= options.AddressRefresh;
-
-    private async Task ResolveInBackgroundAsync()
-    {
-        Volatile.Write(ref _resolvedAt, options.TimeProvider.GetTimestamp());
-        try
-        {
-            await ResolveAsync(isFirst: false, CancellationToken.None).ConfigureAwait(false);
-        }
-        catch (Exception error) when (error is RpcException or ObjectDisposedException)
-        {
-            // The known addresses stay in use. ResolveAsync has logged the failure.
-        }
-    }
-
-    private async Task ResolveAsync(bool isFirst, CancellationToken cancellation)
-    {
-        await _resolving.WaitAsync(cancellation).ConfigureAwait(false);
-        try
-        {
-            if (!isFirst || _endpoints.Length == 0)
-            {
-                Use(await _resolver.ResolveAsync(_names, cancellation).ConfigureAwait(false));
-            }
-        }
-        catch (SocketException error)
-        {
-            log.NamesNotFound(error.Message);
-            if (_endpoints.Length == 0)
-            {
-                ReportLost(error.Message);
-            }
-
-            throw new RpcException(new Status(StatusCode.Unavailable, error.Message, error));
-        }
-        finally
-        {
-            _resolving.Release();
-        }
-    }
+    private void WakeCalls() =>
+        Interlocked.Exchange(ref _changed, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
     /// <summary>Applies a new list of addresses. Endpoints that are in both lists keep their connections.</summary>
-    private void Use(IReadOnlyList<EndpointAddress> addresses)
+    private void Use(IEnumerable<EndpointAddress> addresses)
     {
         Endpoint[] before = _endpoints;
-        Endpoint[] now = [.. addresses.Distinct().Select(address =>
-            before.FirstOrDefault(each => each.Address == address) ?? new Endpoint(address, options, ReportFound))];
-        if (_isLost != 0)
+        Endpoint[] now = [.. addresses.Distinct().OrderBy(address => address.Priority).Select(address =>
+            Array.Find(before, each => each.Address == address)
+                ?? new Endpoint(address, _options, _book, OnChanged, _disposed.Token))];
+        if (before.SequenceEqual(now))
         {
-            // The cluster was lost because its names could not be resolved. The first answer of an endpoint reports it as found.
-            Array.ForEach([.. now.Except(before)], endpoint => endpoint.Failed());
+            return;
         }
 
-        _hasPriorities = now.DistinctBy(endpoint => endpoint.Address.Priority).Skip(1).Any();
-        Volatile.Write(ref _resolvedAt, options.TimeProvider.GetTimestamp());
         _endpoints = now;
-        _retired.AddRange(before.Except(now).Select(endpoint => (endpoint, options.TimeProvider.GetTimestamp())));
-        foreach ((Endpoint endpoint, long since) in _retired.ToArray())
+        Endpoint[] removed = [.. before.Except(now)];
+        Array.ForEach(removed, endpoint => endpoint.Remove());
+        WakeCalls();
+        if (before.Length > 0 && removed is not [{ Address.Address: DnsEndPoint }])
         {
-            if (_isDisposed || options.TimeProvider.GetElapsedTime(since) > s_retirement)
-            {
-                endpoint.Dispose();
-                _retired.Remove((endpoint, since));
-            }
-        }
-
-        if (before.Length > 0 && !before.SequenceEqual(now))
-        {
-            log.EndpointsChanged(string.Join(", ", now.Select(endpoint => endpoint.Address.Address)));
+            _log.EndpointsChanged(string.Join(", ", now.Select(endpoint => endpoint.Address)));
         }
     }
 }

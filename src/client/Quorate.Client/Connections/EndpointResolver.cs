@@ -5,60 +5,51 @@ using Quorate.Transport;
 
 namespace Quorate.Client.Connections;
 
-/// <summary>Finds all addresses of the endpoints: those of host names, and those in the SRV records of a domain.</summary>
+/// <summary>Finds the addresses of endpoints: those of host names, and those in the SRV records of a domain.</summary>
 /// <param name="lookup">The client for SRV records; null for one that uses the system's name servers.</param>
 internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient? lookup = null)
 {
-    /// <summary>Returns true if the endpoints have names, whose addresses can change. IP addresses and sockets cannot.</summary>
-    public static bool MayChange(IReadOnlyList<string> endpoints, EtcdClientOptions options) =>
-        options.DiscoveryDomain is not null
-        || endpoints.Any(text => !string.IsNullOrWhiteSpace(text) && ClientEndpoint.Parse(text).Place is DnsEndPoint);
+    /// <summary>Stands for the members in the SRV records.</summary>
+    private static readonly EndpointAddress s_domain = new(new Uri("dns://srv-records"), new DnsEndPoint("srv-records", 0), "");
 
-    /// <exception cref="SocketException">None of the names could be found.</exception>
-    public async Task<IReadOnlyList<EndpointAddress>> ResolveAsync(IReadOnlyList<string> endpoints,
-        CancellationToken cancellation)
+    /// <summary>Returns the endpoints without resolving them. A discovery domain replaces them all.</summary>
+    /// <exception cref="ArgumentException">An endpoint is malformed.</exception>
+    public IReadOnlyList<EndpointAddress> Parse(IEnumerable<string> endpoints) => options.DiscoveryDomain is not null ? [s_domain]
+        : [.. endpoints.Where(endpoint => !string.IsNullOrWhiteSpace(endpoint)).Select(endpoint => Parse(endpoint, priority: 0))];
+
+    /// <summary>Whether the client has to resolve the address. A web proxy resolves the names behind it.</summary>
+    public bool IsName(EndpointAddress address) =>
+        address == s_domain || (address.Address is DnsEndPoint name && options.Proxies?.For(name.Host, name.Port) is null);
+
+    /// <summary>Resolves a name by one step: the domain to host names, a host name to IP addresses.</summary>
+    /// <exception cref="SocketException">The name was not found.</exception>
+    public async Task<IReadOnlyList<EndpointAddress>> ExpandAsync(EndpointAddress name, CancellationToken cancellation)
     {
-        IEnumerable<(string Url, int Priority)> targets = endpoints.Select(endpoint => (endpoint.Trim(), 0));
-        if (options.DiscoveryDomain is { } domain)
+        if (name == s_domain)
         {
-            targets = (await ServiceDiscovery.FindClientsAsync(domain, options.DiscoveryService, cancellation, lookup)
-                .ConfigureAwait(false)).Select(target => (target.Url, target.Priority));
+            IReadOnlyList<ServiceTarget> targets = await ServiceDiscovery
+                .FindClientsAsync(options.DiscoveryDomain!, options.DiscoveryService, cancellation, lookup).ConfigureAwait(false);
+            return [.. targets.Select(target => Parse(target.Url, target.Priority))];
         }
 
-        List<EndpointAddress> found = [];
-        SocketException? failure = null;
-        foreach ((string endpoint, int priority) in targets.Where(target => target.Url.Length > 0))
-        {
-            try
-            {
-                found.AddRange((await AddressesAsync(endpoint, cancellation).ConfigureAwait(false))
-                    .Select(address => address with { Priority = priority }));
-            }
-            catch (SocketException error)
-            {
-                failure = error;
-            }
-        }
-
-        return found.Count > 0 ? found
-            : throw failure ?? new SocketException((int)SocketError.HostNotFound, "no endpoints were found");
+        var host = (DnsEndPoint)name.Address;
+        IPAddress[] addresses = await options.Lookup(host.Host, cancellation).ConfigureAwait(false);
+        return [.. Dialer.Interleave(addresses).Select(address => name with { Address = new IPEndPoint(address, host.Port) })];
     }
 
-    private async Task<IEnumerable<EndpointAddress>> AddressesAsync(string endpoint, CancellationToken cancellation)
+    /// <summary>Returns all addresses of one endpoint.</summary>
+    /// <exception cref="SocketException">Its name was not found.</exception>
+    public async Task<IReadOnlyList<EndpointAddress>> ResolveAsync(string endpoint, CancellationToken cancellation)
     {
-        var parsed = ClientEndpoint.Parse(endpoint);
-        Uri uri = parsed.ToUri(options.Tls is not null);
-        if (!parsed.IsUnix && options.Proxies?.For(parsed.Host, parsed.Port) is not null)
-        {
-            return [new EndpointAddress(uri, new DnsEndPoint(parsed.Host, parsed.Port), parsed.Host)];
-        }
+        EndpointAddress address = Parse(endpoint, priority: 0);
+        return IsName(address) ? await ExpandAsync(address, cancellation).ConfigureAwait(false) : [address];
+    }
 
-        if (parsed.Place is not DnsEndPoint)
-        {
-            return [new EndpointAddress(uri, parsed.Place, parsed.ServerName)];
-        }
-
-        IPAddress[] addresses = await Dns.GetHostAddressesAsync(parsed.Host, cancellation).ConfigureAwait(false);
-        return addresses.Select(address => new EndpointAddress(uri, new IPEndPoint(address, parsed.Port), parsed.Host));
+    private EndpointAddress Parse(string endpoint, int priority)
+    {
+        var parsed = ClientEndpoint.Parse(endpoint.Trim());
+        bool isProxied = !parsed.IsUnix && options.Proxies?.For(parsed.Host, parsed.Port) is not null;
+        return new EndpointAddress(parsed.ToUri(options.Tls is not null),
+            isProxied ? new DnsEndPoint(parsed.Host, parsed.Port) : parsed.Place, parsed.ServerName, priority);
     }
 }

@@ -1,8 +1,11 @@
+using System.Net;
 using System.Net.Security;
 using Grpc.Core.Interceptors;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Quorate.Client.Connections;
+using Quorate.Transport;
+using Quorate.Transport.NameResolution;
 using Quorate.Transport.Proxies;
 
 namespace Quorate.Client;
@@ -39,7 +42,7 @@ public sealed record EtcdClientOptions
     /// <summary>The name of the cluster if the domain has several. It is appended to the names of the SRV services.</summary>
     public string DiscoveryService { get; init; } = "";
 
-    /// <summary>The interval at which host names and SRV records are resolved again.</summary>
+    /// <summary>The interval at which host names and SRV records are resolved again, in addition to each dial.</summary>
     public TimeSpan AddressRefresh { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
@@ -54,7 +57,10 @@ public sealed record EtcdClientOptions
     /// <summary>The time limit for a call, including its retries; null for no limit.</summary>
     public TimeSpan? CallTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>The time limit for a connection to one member.</summary>
+    /// <summary>
+    /// The time limit for a TCP connection to one member, and for its response to a health check. A new connection has twice this
+    /// time to become ready.
+    /// </summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
@@ -126,6 +132,15 @@ public sealed record EtcdClientOptions
 
     /// <summary>Replaces the network; null for gRPC over sockets.</summary>
     internal ICallTransport? Transport { get; init; }
+
+    /// <summary>Finds the addresses of a host name.</summary>
+    internal Func<string, CancellationToken, Task<IPAddress[]>> Lookup { get; init; } = HostLookup.FindAsync;
+
+    /// <summary>How long a call waits for an endpoint to connect before it also tries the next one.</summary>
+    internal TimeSpan AttemptDelay { get; init; } = Dialer.AttemptDelay;
+
+    /// <summary>The clock of connections. A real network does not follow the <see cref="TimeProvider"/> of a test.</summary>
+    internal TimeProvider NetworkTime => Transport is null ? TimeProvider.System : TimeProvider;
 
     /// <summary>The time for deadlines of calls. gRPC uses the clock of the system, not <see cref="TimeProvider"/>.</summary>
     internal DateTime UtcNow => Transport?.UtcNow ?? DateTime.UtcNow;

@@ -166,9 +166,9 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
 
             if (failure is not null && !_closing.IsCancellationRequested)
             {
-                if (!connection.TryReauthenticate(failure) && endpoint is not null)
+                if (!connection.TryReauthenticate(failure))
                 {
-                    connection.Endpoints.Avoid(endpoint, failure);
+                    endpoint?.Degrade(failure);
                 }
 
                 Array.ForEach(All(), lease => lease.Interrupt());

@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Server.Logging;
+using Quorate.Transport.NameResolution;
 
 namespace Quorate.Server.Hosting;
 
@@ -20,7 +21,7 @@ public sealed class HostNames(EtcdLog log, TimeProvider time, Func<string, Cance
 
     /// <summary>Uses the system's resolver.</summary>
     public HostNames(EtcdLog log)
-        : this(log, TimeProvider.System, Dns.GetHostAddressesAsync)
+        : this(log, TimeProvider.System, HostLookup.FindAsync)
     {
     }
 

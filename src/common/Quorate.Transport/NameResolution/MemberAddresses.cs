@@ -12,24 +12,8 @@ internal static class MemberAddresses
     /// </summary>
     public static async Task<IPAddress[]> FindAsync(string host, CancellationToken cancellation)
     {
-        if (IPAddress.TryParse(host, out IPAddress? literal))
-        {
-            return [literal];
-        }
-
-        IPAddress[] all;
-        try
-        {
-            all = await Dns.GetHostAddressesAsync(host, cancellation).ConfigureAwait(false);
-        }
-        catch (ArgumentException)
-        {
-            // The text is too long for a name.
-            all = [];
-        }
-
+        IPAddress[] all = await HostLookup.FindAsync(host, cancellation).ConfigureAwait(false);
         IPAddress[] version4 = Array.FindAll(all, address => address.AddressFamily == AddressFamily.InterNetwork);
-        return all.Length == 0 ? throw new SocketException((int)SocketError.HostNotFound)
-            : [.. (version4.Length > 0 ? version4 : all).Distinct().OrderBy(each => each.ToString(), StringComparer.Ordinal)];
+        return [.. (version4.Length > 0 ? version4 : all).OrderBy(each => each.ToString(), StringComparer.Ordinal)];
     }
 }

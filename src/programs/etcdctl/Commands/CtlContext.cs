@@ -67,7 +67,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         _ = Printer;
         EtcdClient client = CreateClient(Connection, endpoints ?? await TargetsAsync().ConfigureAwait(false));
 
-        // The client needs longer than the default of --dial-timeout to pass by a member that hangs.
+        // A member that hangs during the login costs more time than the default of --dial-timeout allows.
         if (client.Options.Endpoints.Count > 1 && !flags.IsSet("dial-timeout"))
         {
             wait = Max(wait, CommandTimeout);

@@ -65,7 +65,7 @@ internal sealed class WaitingEndpoints(CtlContext context)
         try
         {
             // A member with an address of each IP version may listen on only one, as at "localhost".
-            IReadOnlyList<EndpointAddress> all = await resolver.ResolveAsync([target], default).ConfigureAwait(false);
+            IReadOnlyList<EndpointAddress> all = await resolver.ResolveAsync(target, default).ConfigureAwait(false);
             EndpointAddress[] version4 = [.. all.Where(each => each.Address.AddressFamily == AddressFamily.InterNetwork)];
             return await Task.WhenAll((version4.Length > 0 ? version4 : all).Select(address => AskAsync(address, connector)))
                 .ConfigureAwait(false);

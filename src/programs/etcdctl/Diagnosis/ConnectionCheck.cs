@@ -5,6 +5,7 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Transport;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdctl.Diagnosis;
@@ -83,30 +84,13 @@ internal static class ConnectionCheck
         }
     }
 
-    private static async Task<NetworkStream> ConnectAsync(EndPoint place, CancellationToken limit)
-    {
-        Socket socket = place is UnixDomainSocketEndPoint
-            ? new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified)
-            : new Socket(SocketType.Stream, ProtocolType.Tcp);
-        try
-        {
-            await socket.ConnectAsync(place, limit).ConfigureAwait(false);
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
-    }
-
     /// <summary>
     /// Greets the server without TLS, and returns its answer up to the type of the first frame. Returns null if the server
     /// requires TLS: it then answers with an alert or closes the connection.
     /// </summary>
     private static async Task<byte[]?> AskPlainAsync(EndPoint place, CancellationToken limit)
     {
-        using NetworkStream stream = await ConnectAsync(place, limit).ConfigureAwait(false);
+        using Stream stream = await Dialer.Default.OpenAsync(place, limit).ConfigureAwait(false);
         var answer = new byte[4];
         try
         {
@@ -136,7 +120,7 @@ internal static class ConnectionCheck
             refused = isAccepted ? null : Describe(certificate as X509Certificate2, host, refused ?? "");
             return isAccepted;
         };
-        using var secure = new SslStream(await ConnectAsync(place, limit).ConfigureAwait(false));
+        using var secure = new SslStream(await Dialer.Default.OpenAsync(place, limit).ConfigureAwait(false));
         string text = "it ended the connection behind the handshake";
         try
         {

@@ -82,7 +82,7 @@ internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Rev
         var connector = new HttpConnector((options.Tls as FileTlsOptions)?.Client ?? TlsClient.Default, options.Proxies);
         try
         {
-            foreach (EndpointAddress address in await new EndpointResolver(options).ResolveAsync([endpoint], cancellation)
+            foreach (EndpointAddress address in await new EndpointResolver(options).ResolveAsync(endpoint, cancellation)
                 .ConfigureAwait(false))
             {
                 if (await AskAsync(client, connector, address, cancellation).ConfigureAwait(false) is { } marks)

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Server.Membership;
+using Quorate.Transport;
 
 namespace Quorate.Backup.Recovery;
 
@@ -28,12 +29,11 @@ internal static class PeerCheck
         {
             EndPoint place = url.Split("://", 2) is ["unix" or "unixs", var path] ? new UnixDomainSocketEndPoint(path)
                 : new DnsEndPoint(new Uri(url).DnsSafeHost, new Uri(url).Port);
-            using Socket socket = place is DnsEndPoint ? new Socket(SocketType.Stream, ProtocolType.Tcp)
-                : new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-            await socket.ConnectAsync(place).WaitAsync(s_limit).ConfigureAwait(false);
+            using var limit = new CancellationTokenSource(s_limit);
+            using Socket socket = await Dialer.Default.ConnectAsync(place, limit.Token).ConfigureAwait(false);
             return true;
         }
-        catch (Exception error) when (error is SocketException or TimeoutException or FormatException or ArgumentException)
+        catch (Exception error) when (error is SocketException or OperationCanceledException or FormatException or ArgumentException)
         {
             return false;
         }

@@ -7,6 +7,7 @@ using Amazon.Runtime.Credentials;
 using Amazon.S3;
 using Amazon.SecurityToken;
 using Quorate.Client.Connections;
+using Quorate.Transport;
 
 namespace Quorate.Backup.Stores;
 
@@ -94,6 +95,7 @@ internal static class S3Clients
         public override HttpClient CreateHttpClient(IClientConfig clientConfig) => new(options.WrapHandler(new SocketsHttpHandler
         {
             AllowAutoRedirect = false,
+            ConnectCallback = (context, cancellation) => new(Dialer.Default.OpenAsync(context.DnsEndPoint, cancellation)),
             ConnectTimeout = TimeSpan.FromSeconds(5),
             PooledConnectionLifetime = TimeSpan.FromMinutes(5),
             SslOptions = tls ?? new SslClientAuthenticationOptions(),

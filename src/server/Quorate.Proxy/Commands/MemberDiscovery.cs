@@ -1,8 +1,10 @@
+using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Transport;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Proxy.Commands;
@@ -55,9 +57,9 @@ internal static class MemberDiscovery
             using var patience = new CancellationTokenSource(s_timeout);
             try
             {
-                using var connection = new TcpClient();
-                await connection.ConnectAsync(target.Host, target.Port, patience.Token).ConfigureAwait(false);
-                await using SslStream tls = await client.ConnectAsync(connection.GetStream(), target.Host, patience.Token)
+                Stream connection = await Dialer.Default.OpenAsync(new DnsEndPoint(target.Host, target.Port), patience.Token)
+                    .ConfigureAwait(false);
+                await using SslStream tls = await client.ConnectAsync(connection, target.Host, patience.Token)
                     .ConfigureAwait(false);
                 secure.Add(target);
             }

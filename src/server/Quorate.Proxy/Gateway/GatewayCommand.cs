@@ -6,6 +6,7 @@ using Quorate.Diagnostics.Systemd;
 using Quorate.Http.Listening;
 using Quorate.Proxy.Commands;
 using Quorate.Server.Logging;
+using Quorate.Transport.NameResolution;
 
 namespace Quorate.Proxy.Gateway;
 
@@ -129,8 +130,7 @@ internal static class GatewayCommand
     {
         try
         {
-            return IPAddress.TryParse(host, out IPAddress? address) ? [address]
-                : await Dns.GetHostAddressesAsync(host).ConfigureAwait(false);
+            return await HostLookup.FindAsync(host, CancellationToken.None).ConfigureAwait(false);
         }
         catch (SocketException)
         {

@@ -1,7 +1,9 @@
+using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Connections;
 using Quorate.Http.Listening;
 using Quorate.Server.Logging;
+using Quorate.Transport;
 
 namespace Quorate.Proxy.Gateway;
 
@@ -154,23 +156,16 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<ServiceTarget> s
 
     private static async Task<Socket> ConnectAsync(GatewayTarget target, CancellationToken cancellation)
     {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(s_connectTimeout);
         try
         {
-            await socket.ConnectAsync(target.Service.Host, target.Service.Port, limit.Token).ConfigureAwait(false);
-            return socket;
+            return await Dialer.Default.ConnectAsync(new DnsEndPoint(target.Service.Host, target.Service.Port), limit.Token)
+                .ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            socket.Dispose();
             throw new TimeoutException($"dial tcp {target.Address}: i/o timeout");
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
         }
     }
 

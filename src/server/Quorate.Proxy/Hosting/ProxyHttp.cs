@@ -55,7 +55,8 @@ internal sealed class ProxyHttp : IDisposable
         {
             try
             {
-                Endpoint endpoint = await _members.Connection.Endpoints.NextAsync(context.RequestAborted).ConfigureAwait(false);
+                Endpoint endpoint = await _members.Connection.Endpoints
+                    .NextAsync(new Deadline(_members.Options, s_timeout), context.RequestAborted).ConfigureAwait(false);
                 var url = new Uri(endpoint.Address.Uri, "/metrics");
                 using HttpResponseMessage answer = await _http.GetAsync(url, context.RequestAborted).ConfigureAwait(false);
                 context.Response.StatusCode = (int)answer.StatusCode;

@@ -176,7 +176,7 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Action<Renew
         stream?.Dispose();
         if (isMembersFault && error.StatusCode == StatusCode.Unavailable && _endpoint is { } endpoint)
         {
-            client.Connection.Endpoints.Avoid(endpoint, error.Status.Detail);
+            endpoint.Degrade(error.Status.Detail);
         }
 
         foreach (TaskCompletionSource<LeaseKeepAliveResponse> each in waiting)

@@ -6,6 +6,7 @@ using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
 using Quorate.Server.Peers;
 using Quorate.Server.Security;
+using Quorate.Transport;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting;
@@ -28,10 +29,12 @@ internal static class PeerTransportFactory
         };
         TimeSpan writeTimeout = options.Member.RaftWriteTimeout.Value.AtLeast(MemberFlags.MinRaftTimeout);
         IPAddress? local = options.LocalAddress;
+        var dialer = new Dialer { Prepare = socket => Prepare(socket, local, writeTimeout) };
         TlsClient client = tls.CreateClient(refusals.LogRejected, refusals.LogRefused);
         handler.ConnectCallback = async (context, cancellation) =>
         {
-            Stream connection = await ConnectAsync(local, context, writeTimeout, cancellation).ConfigureAwait(false);
+            Stream connection = await BlockingSocketStream
+                .ConnectAsync(dialer, context.DnsEndPoint, context.InitialRequestMessage, cancellation).ConfigureAwait(false);
             return context.InitialRequestMessage.RequestUri!.Scheme == Uri.UriSchemeHttps
                 ? await client.ConnectAsync(connection, context.DnsEndPoint.Host, cancellation).ConfigureAwait(false)
                 : connection;
@@ -45,28 +48,36 @@ internal static class PeerTransportFactory
 
     /// <param name="local">The source address; null lets the system choose.</param>
     /// <param name="writeTimeout">How long sent data may stay unacknowledged before the connection is closed.</param>
-    private static async ValueTask<Stream> ConnectAsync(
-        IPAddress? local, SocketsHttpConnectionContext context, TimeSpan writeTimeout, CancellationToken cancellation)
+    private static void Prepare(Socket socket, IPAddress? local, TimeSpan writeTimeout)
     {
-        Socket socket = local is null
-            ? new(SocketType.Stream, ProtocolType.Tcp)
-            : new(local.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        socket.NoDelay = true;
+        BoundSockets.LimitSilence(socket, writeTimeout);
+        if (OperatingSystem.IsWindows())
+        {
+            ReportRefusalAtOnce(socket);
+        }
+
+        if (local is not null)
+        {
+            socket.Bind(local.AddressFamily == socket.AddressFamily ? new IPEndPoint(local, 0)
+                : throw new SocketException((int)SocketError.AddressFamilyNotSupported));
+        }
+    }
+
+    /// <summary>
+    /// Windows retransmits a SYN that was refused, and reports the refusal only after the last one. The failover waits for that
+    /// report. Peers redial by themselves, so they need no retransmissions (SIO_TCP_INITIAL_RTO).
+    /// </summary>
+    private static void ReportRefusalAtOnce(Socket socket)
+    {
+        const int InitialRto = unchecked((int)0x98000011);
+        const byte Unspecified = 0xff, NoRetransmissions = 0xfe;
         try
         {
-            BoundSockets.LimitSilence(socket, writeTimeout);
-            if (local is not null)
-            {
-                socket.Bind(new IPEndPoint(local, 0));
-            }
-
-            return await BlockingSocketStream
-                .ConnectAsync(socket, context.DnsEndPoint, context.InitialRequestMessage, cancellation).ConfigureAwait(false);
+            socket.IOControl(InitialRto, [Unspecified, Unspecified, NoRetransmissions, 0], null);
         }
-        catch
+        catch (SocketException)
         {
-            socket.Dispose();
-            throw;
+            // Without the option, a stopped leader is replaced after the election timeout.
         }
     }
 }

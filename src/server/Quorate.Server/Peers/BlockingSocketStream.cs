@@ -14,31 +14,12 @@ internal sealed class BlockingSocketStream(Socket socket) : NetworkStream(socket
     /// <summary>Marks a request whose connection is to be of this kind.</summary>
     public static readonly HttpRequestOptionsKey<bool> IsWanted = new(nameof(BlockingSocketStream));
 
-    /// <summary>Connects a socket, and returns the kind of stream that the request asks for.</summary>
-    public static async ValueTask<Stream> ConnectAsync(Socket socket, EndPoint target, HttpRequestMessage request,
-        CancellationToken cancellation)
-    {
-        if (!request.Options.TryGetValue(IsWanted, out _))
-        {
-            await socket.ConnectAsync(target, cancellation).ConfigureAwait(false);
-            return new NetworkStream(socket.WithKnownPeer(), ownsSocket: true);
-        }
-
-        // The caller closes the socket after a cancellation, which ends the thread.
-        return await PeerThread.RunAsync("peer-dialer", () =>
-        {
-            try
-            {
-                socket.Connect(target);
-                return new BlockingSocketStream(socket.WithKnownPeer());
-            }
-            catch (SocketException error)
-            {
-                // The blocking call adds the address to the message, in the form of IPv6. HttpClient adds it as it was given.
-                throw new SocketException((int)error.SocketErrorCode);
-            }
-        }).WaitAsync(cancellation).ConfigureAwait(false);
-    }
+    /// <summary>Connects, and returns the kind of stream that the request asks for.</summary>
+    public static async ValueTask<Stream> ConnectAsync(Dialer dialer, EndPoint target, HttpRequestMessage request,
+        CancellationToken cancellation) => request.Options.TryGetValue(IsWanted, out _)
+            ? new BlockingSocketStream(
+                await (dialer with { Attempt = AttemptAsync }).ConnectAsync(target, cancellation).ConfigureAwait(false))
+            : await dialer.OpenAsync(target, cancellation).ConfigureAwait(false);
 
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
         new(BlockAsync(() => Read(buffer.Span), cancellationToken));
@@ -49,6 +30,21 @@ internal sealed class BlockingSocketStream(Socket socket) : NetworkStream(socket
             Write(buffer.Span);
             return buffer.Length;
         }, cancellationToken));
+
+    /// <summary>The dialer closes the socket after a cancellation, which ends the thread.</summary>
+    private static Task AttemptAsync(Socket socket, EndPoint target, CancellationToken cancellation) =>
+        PeerThread.RunAsync("peer-dialer", () =>
+        {
+            try
+            {
+                socket.Connect(target);
+            }
+            catch (SocketException error)
+            {
+                // The blocking call adds the address to the message, and HttpClient would add it again.
+                throw new SocketException((int)error.SocketErrorCode);
+            }
+        }).WaitAsync(cancellation);
 
     private async Task<int> BlockAsync(Func<int> call, CancellationToken cancellation)
     {

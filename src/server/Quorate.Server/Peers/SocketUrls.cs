@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
-using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
+using Quorate.Transport;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Peers;
@@ -41,31 +41,17 @@ internal sealed class SocketUrls
         _paths.TryGetValue(context.DnsEndPoint.Host, out string? path)
             ? ConnectAsync(path, context.InitialRequestMessage, cancellation)
             : toHosts?.Invoke(context, cancellation)
-                ?? ConnectAsync(new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }, context.DnsEndPoint,
-                    context.InitialRequestMessage, cancellation);
+                ?? BlockingSocketStream.ConnectAsync(Dialer.Default, context.DnsEndPoint, context.InitialRequestMessage,
+                    cancellation);
 
     private async ValueTask<Stream> ConnectAsync(string path, HttpRequestMessage request, CancellationToken cancellation)
     {
-        Stream connection = await ConnectAsync(new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified),
-            new UnixDomainSocketEndPoint(path), request, cancellation).ConfigureAwait(false);
+        Stream connection = await BlockingSocketStream
+            .ConnectAsync(Dialer.Default, new UnixDomainSocketEndPoint(path), request, cancellation).ConfigureAwait(false);
 
         // The certificate must be for the last part of the path, without a port: "localhost" for unixs://localhost:2380.
         return request.RequestUri!.Scheme == Uri.UriSchemeHttps && Tls is not null
             ? await Tls.ConnectAsync(connection, Path.GetFileName(path).Split(':')[0], cancellation).ConfigureAwait(false)
             : connection;
-    }
-
-    private static async ValueTask<Stream> ConnectAsync(Socket socket, EndPoint target, HttpRequestMessage request,
-        CancellationToken cancellation)
-    {
-        try
-        {
-            return await BlockingSocketStream.ConnectAsync(socket, target, request, cancellation).ConfigureAwait(false);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
     }
 }

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Quorate.Protocol;
+using Quorate.Protocol.Health;
 using Quorate.Protocol.Verdicts;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -15,6 +16,8 @@ internal static class MemberServices
     {
         switch (request)
         {
+            case HealthCheckRequest:
+                return new HealthCheckResponse { Status = HealthCheckResponse.Types.ServingStatus.Serving };
             case StatusRequest:
                 return StatusOf(member, header);
             case ContactListRequest:

@@ -104,7 +104,7 @@ internal sealed class DnsDiscovery(string name, ClusteringFlags clustering, Etcd
     {
         try
         {
-            return await Dns.GetHostAddressesAsync(host, cancellation).ConfigureAwait(false);
+            return await HostLookup.FindAsync(host, cancellation).ConfigureAwait(false);
         }
         catch (SocketException)
         {

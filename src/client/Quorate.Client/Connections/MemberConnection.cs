@@ -1,0 +1,252 @@
+using System.Net.Sockets;
+using Grpc.Core;
+using Grpc.Core.Interceptors;
+using Grpc.Net.Client;
+using Quorate.Client.Telemetry;
+using Quorate.Protocol.Health;
+using Quorate.Transport;
+
+namespace Quorate.Client.Connections;
+
+/// <summary>
+/// One connection to a member, from its dial to its end. It opens further sockets if the member limits the streams on each.
+/// </summary>
+/// <remarks>
+/// A retired connection gets no new calls, and closes when no call holds it. So a member that only seemed dead can still complete
+/// a write or a snapshot. Watches and lease renewals do not hold it, because they resume on another connection.
+/// </remarks>
+internal sealed class MemberConnection
+{
+    private static readonly TimeSpan s_quiet = TimeSpan.FromMilliseconds(500);
+
+    private readonly EndpointAddress _address;
+    private readonly EtcdClientOptions _options;
+    private readonly Action<MemberConnection> _lost;
+    private readonly EndpointSecurity _security;
+    private readonly CallInvoker _calls;
+    private readonly CallInvoker _observedCalls;
+    private readonly CancellationTokenSource _closed = new();
+    private readonly CancellationTokenRegistration _disposal;
+    private int _holders = 1;
+    private int _isRetired;
+    private int _sockets;
+    private long _heardAt;
+    private volatile bool _isSilent;
+    private bool _hasResponded;
+
+    /// <param name="lost">Called when the last socket has closed.</param>
+    /// <param name="disposed">Cancels all calls, when the client is disposed.</param>
+    public MemberConnection(EndpointAddress address, EtcdClientOptions options, Action<MemberConnection> lost,
+        CancellationToken disposed)
+    {
+        (_address, _options, _lost) = (address, options, lost);
+        _security = new EndpointSecurity(options.Tls);
+        GrpcChannel? channel = options.Transport is null ? CreateChannel() : null;
+        _calls = channel?.CreateCallInvoker() ?? options.Transport!.Connect(address);
+        _calls = options.Interceptor is { } interceptor ? _calls.Intercept(interceptor) : _calls;
+        _observedCalls = _calls.Intercept(new TelemetryInterceptor(address.Uri));
+        _disposal = disposed.Register(() =>
+        {
+            channel?.Dispose();
+            _closed.Cancel();
+        });
+    }
+
+    public CallInvoker Calls => ClientTelemetry.IsObserved ? _observedCalls : _calls;
+
+    /// <summary>Opens streams. Those that cannot resume, like snapshots, hold the connection until their disposal.</summary>
+    public CallInvoker Streams => Calls.Intercept(new HoldingInterceptor(this));
+
+    /// <summary>The timestamp at which the member last sent something.</summary>
+    public long HeardAt => Volatile.Read(ref _heardAt);
+
+    /// <summary>Nothing has arrived for a moment, so nothing shows that the member is still there.</summary>
+    public bool IsQuiet => _options.NetworkTime.GetElapsedTime(HeardAt) >= s_quiet;
+
+    /// <summary>A health check has got no response.</summary>
+    public bool IsSilent => _isSilent;
+
+    public bool IsRetired => Volatile.Read(ref _isRetired) != 0;
+
+    public void Heard() => Volatile.Write(ref _heardAt, _options.NetworkTime.GetTimestamp());
+
+    /// <summary>Keeps the connection open until <see cref="Release"/>. Returns false if it is retired.</summary>
+    public bool TryHold()
+    {
+        Interlocked.Increment(ref _holders);
+        if (IsRetired)
+        {
+            Release();
+            return false;
+        }
+
+        return true;
+    }
+
+    public void Release()
+    {
+        if (Interlocked.Decrement(ref _holders) == 0)
+        {
+            // Closing the sockets ends streams as a lost connection does. Disposing the channel would report them as cancelled.
+            _disposal.Unregister();
+            _ = _closed.CancelAsync();
+        }
+    }
+
+    public void Retire()
+    {
+        if (Interlocked.Exchange(ref _isRetired, 1) == 0)
+        {
+            Release();
+        }
+    }
+
+    /// <summary>
+    /// Calls gRPC's health service, which needs no token. An accepted connection proves nothing: the operating system accepts it
+    /// for a hung process, and a load balancer for a dead one. Any response does, also one that the service is unknown.
+    /// </summary>
+    /// <returns>Why the member does not serve; null if it does.</returns>
+    /// <exception cref="NoConnectionException">There was no response.</exception>
+    public async Task<string?> CheckHealthAsync(TimeSpan limit)
+    {
+        long heardBefore = HeardAt;
+        string? trouble;
+        try
+        {
+            using var timeout = new CancellationTokenSource(limit, _options.NetworkTime);
+            HealthCheckResponse response = await new Health.HealthClient(_calls)
+                .CheckAsync(new HealthCheckRequest(), [ClusterConnection.HasLeader], null, timeout.Token).ConfigureAwait(false);
+            trouble = response.Status == HealthCheckResponse.Types.ServingStatus.NotServing ? "the member is not serving" : null;
+        }
+        catch (RpcException error) when (error.StatusCode == StatusCode.Cancelled)
+        {
+            // On a slow link, the response may wait behind others.
+            _isSilent = !_hasResponded || HeardAt == heardBefore;
+            return _isSilent ? throw Silence() : null;
+        }
+        catch (RpcException error) when (CallFailure.FoundNoConnection(error) || CallFailure.LostConnection(error))
+        {
+            throw new NoConnectionException(error.Status.Detail, error.Status.DebugException) { Refusal = _security.Refusal };
+        }
+        catch (RpcException error)
+        {
+            trouble = error.StatusCode == StatusCode.Unavailable || CallFailure.WasTurnedAway(error) ? error.Status.Detail : null;
+        }
+
+        _hasResponded = true;
+        Heard();
+        return trouble;
+    }
+
+    public NoConnectionException Silence() => new($"{_address.Uri.Authority} does not respond") { IsSilence = true };
+
+    private GrpcChannel CreateChannel()
+    {
+        var handler = new SocketsHttpHandler
+        {
+            ConnectCallback = (_, cancellation) => DialAsync(cancellation),
+            EnableMultipleHttp2Connections = true,
+
+            // Members close a connection if the client pings it while no call is open (spec 03 §9).
+            KeepAlivePingPolicy = _options.KeepsIdleConnectionsAlive ? HttpKeepAlivePingPolicy.Always
+                : HttpKeepAlivePingPolicy.WithActiveRequests,
+            KeepAlivePingDelay = _options.KeepAliveTime,
+            KeepAlivePingTimeout = _options.KeepAliveTimeout,
+            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
+            UseProxy = false,
+            AllowAutoRedirect = false,
+        };
+        return GrpcChannel.ForAddress(_address.Uri, new GrpcChannelOptions
+        {
+            HttpHandler = new DuplexRetryGuard(_options.WrapHandler?.Invoke(handler) ?? handler),
+            DisposeHttpClient = true,
+            MaxReceiveMessageSize = _options.MaxReceiveBytes,
+            MaxSendMessageSize = _options.MaxSendBytes,
+
+            // No LoggerFactory: gRPC would log several lines for each failed attempt, and this client retries many of them.
+        });
+    }
+
+    private async ValueTask<Stream> DialAsync(CancellationToken cancellation)
+    {
+        if (IsRetired)
+        {
+            throw new IOException("the connection was closed");
+        }
+
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation, _closed.Token);
+        timeout.CancelAfter(_options.ConnectTimeout);
+        try
+        {
+            Stream stream = await HttpConnector
+                .OpenAsync(_address.Address, _options.Proxies, socket => new SocketStream(socket, this), timeout.Token)
+                .ConfigureAwait(false);
+
+            // The health check limits the first handshake.
+            timeout.CancelAfter(_hasResponded ? 2 * _options.ConnectTimeout : Timeout.InfiniteTimeSpan);
+            return _address.Uri.Scheme != Uri.UriSchemeHttps ? stream
+                : await _security.SecureAsync(stream, _address.ServerName, timeout.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            throw new TimeoutException($"no connection to {_address.Address} within {_options.ConnectTimeout.TotalSeconds} s");
+        }
+    }
+
+    /// <summary>A socket that reports its traffic and its end to its connection, and closes with it.</summary>
+    private sealed class SocketStream : NetworkStream
+    {
+        private readonly CancellationTokenRegistration _closing;
+        private MemberConnection? _connection;
+
+        public SocketStream(Socket socket, MemberConnection connection)
+            : base(socket, ownsSocket: true)
+        {
+            _connection = connection;
+            Interlocked.Increment(ref connection._sockets);
+            _closing = connection._closed.Token.Register(Dispose);
+        }
+
+        /// <summary>HTTP/2 always has a read pending, so a new one means that the last one has received something.</summary>
+        public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+        {
+            _connection?.Heard();
+            return base.ReadAsync(buffer, cancellationToken);
+        }
+
+        protected override void Dispose(bool disposing)
+        {
+            _closing.Unregister();
+            base.Dispose(disposing);
+            if (disposing && Interlocked.Exchange(ref _connection, null) is { } connection
+                && Interlocked.Decrement(ref connection._sockets) == 0)
+            {
+                connection._lost(connection);
+            }
+        }
+    }
+
+    /// <summary>Lets one server stream hold the connection.</summary>
+    private sealed class HoldingInterceptor(MemberConnection connection) : Interceptor
+    {
+        private int _isReleased;
+
+        public override AsyncServerStreamingCall<TResponse> AsyncServerStreamingCall<TRequest, TResponse>(TRequest request,
+            ClientInterceptorContext<TRequest, TResponse> context,
+            AsyncServerStreamingCallContinuation<TRequest, TResponse> continuation)
+        {
+            AsyncServerStreamingCall<TResponse> call = continuation(request, context);
+            return !connection.TryHold() ? call : new(call.ResponseStream, _ => call.ResponseHeadersAsync, _ => call.GetStatus(),
+                _ => call.GetTrailers(), _ => End(call), call);
+        }
+
+        private void End(IDisposable call)
+        {
+            call.Dispose();
+            if (Interlocked.Exchange(ref _isReleased, 1) == 0)
+            {
+                connection.Release();
+            }
+        }
+    }
+}

@@ -1,0 +1,33 @@
+using Grpc.Core;
+using Grpc.Core.Interceptors;
+
+namespace Quorate.Client.Telemetry;
+
+/// <summary>Shows a unary call that has found no connection in the traces and metrics, under the name of its method.</summary>
+internal sealed class UnsentCall(RpcException error) : CallInvoker
+{
+    /// <param name="start">Starts the call. It reaches no member.</param>
+    public static async Task RecordAsync<TRequest, TResponse>(Uri endpoint, RpcException error, TRequest request,
+        Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TResponse>> start)
+    {
+        using AsyncUnaryCall<TResponse> call =
+            start(new UnsentCall(error).Intercept(new TelemetryInterceptor(endpoint)), default, request);
+        await ((Task)call.ResponseAsync).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(Method<TRequest, TResponse> method,
+        string? host, CallOptions options, TRequest request) =>
+        new(Task.FromException<TResponse>(error), Task.FromResult(Metadata.Empty), () => error.Status, () => [], () => { });
+
+    public override TResponse BlockingUnaryCall<TRequest, TResponse>(Method<TRequest, TResponse> method, string? host,
+        CallOptions options, TRequest request) => throw error;
+
+    public override AsyncServerStreamingCall<TResponse> AsyncServerStreamingCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) => throw error;
+
+    public override AsyncClientStreamingCall<TRequest, TResponse> AsyncClientStreamingCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options) => throw error;
+
+    public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options) => throw error;
+}
