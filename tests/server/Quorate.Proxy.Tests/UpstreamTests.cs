@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Tests;
 using Quorate.Fairness;
 using Quorate.Proxy.Api;
 
@@ -10,8 +11,8 @@ public sealed class UpstreamTests
     [Fact]
     public async Task The_proxy_forwards_the_gRPC_status_and_the_troubleshooting_trailer_of_a_members_error_response()
     {
-        // The test's callback throws before anything is sent, so the client never connects to this endpoint.
-        await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = ["unix:unused.socket"] });
+        await using FakeServer member = await FakeServer.StartAsync();
+        await using var client = new EtcdClient(member.Endpoint);
         var refusal = new RpcException(new Status(StatusCode.Unavailable, "etcdserver: unhealthy cluster"),
             new Metadata { { EtcdException.AdviceTrailer, "start m3"u8.ToArray() } });
         RpcException error = await Assert.ThrowsAsync<RpcException>(() =>
