@@ -183,7 +183,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
 
     private Joiner CreateJoiner(Prepared prepared, MemberOptions settings, PeerCalls calls) =>
         new(ComponentOptions.ForJoin(prepared.Options), settings,
-            new JoinNetwork(prepared.Options, prepared.ClientTls, calls))
+            new JoinNetwork(prepared.Options.Join, prepared.Options.UrlsToJoin, prepared.ClientTls, calls))
         {
             SpentId = _spentId,
         };

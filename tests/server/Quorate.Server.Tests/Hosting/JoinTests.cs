@@ -59,7 +59,7 @@ public sealed class JoinTests : IDisposable
         Task<EtcdServer> waiting = EtcdServer.StartAsync(options, _limit.Token);
         await WaitUntilEmptyAsync(url);
         var none = new TlsFiles { CertFile = "", KeyFile = "" };
-        var network = new JoinNetwork(Parse($"--join={url}"), none, new PeerCalls(TimeProvider.System));
+        var network = new JoinNetwork(Parse().Join, [], none, new PeerCalls(TimeProvider.System));
         var endpoint = new JoinEndpoint($"http://localhost:{place.ClientPort}", $"{place.Address}");
 
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() =>
@@ -133,7 +133,7 @@ public sealed class JoinTests : IDisposable
         await root.EnableAuthAsync(_limit.Token);
         EtcdOptions options = Parse($"--join={scheme}://127.0.0.1:1", "--join-user=root:pw");
         var none = new TlsFiles { CertFile = "", KeyFile = "" };
-        var network = new JoinNetwork(options, none, new PeerCalls(TimeProvider.System));
+        var network = new JoinNetwork(options.Join, options.UrlsToJoin, none, new PeerCalls(TimeProvider.System));
 
         Exception? error = await Record.ExceptionAsync(() =>
             network.AddLearnerAsync(new JoinEndpoint(server.ClientUrls[0]), ["http://127.0.0.1:1"], _limit.Token));

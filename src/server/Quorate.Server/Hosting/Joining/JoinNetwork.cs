@@ -34,12 +34,12 @@ internal sealed class JoinNetwork : IJoinNetwork
     private readonly bool _allowsPlainLogin;
     private readonly ConcurrentDictionary<JoinEndpoint, string?> _tokens = new();
 
+    /// <param name="urls">The endpoints of --join, with their schemes.</param>
     /// <param name="own">The member's TLS settings for clients, which are the defaults.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
-    public JoinNetwork(EtcdOptions options, TlsFiles own, PeerCalls calls)
+    public JoinNetwork(JoinFlags flags, IReadOnlyList<EtcdUrl> urls, TlsFiles own, PeerCalls calls)
     {
-        JoinFlags flags = options.Join;
-        (_flags, _calls, _allowsPlainLogin) = (flags, calls, options.UrlsToJoin.Any(url => !url.IsTls));
+        (_flags, _calls, _allowsPlainLogin) = (flags, calls, urls.Any(url => !url.IsTls));
         (string Cert, string Key) files =
             own.ClientCertFile.Length > 0 ? (own.ClientCertFile, own.ClientKeyFile) : (own.CertFile, own.KeyFile);
         files = flags.Cert.Value.Length > 0 ? (flags.Cert.Value, flags.Key.Value) : files;
