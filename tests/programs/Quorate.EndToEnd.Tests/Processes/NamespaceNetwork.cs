@@ -6,7 +6,7 @@ namespace Quorate.EndToEnd.Tests.Processes;
 /// </summary>
 public sealed class NamespaceNetwork : IAsyncDisposable
 {
-    private const string SwitchAddress = "192.168.10.1";
+    public const string SwitchAddress = "192.168.10.1";
 
     private static int s_count;
 
@@ -47,41 +47,13 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     public Task SetLinkAsync(Host host, bool up) =>
         IpAsync("-n", Switch, "link", "set", $"p{_namespaces.IndexOf(host.NetworkNamespace!)}", up ? "up" : "down");
 
-    /// <summary>
-    /// Starts a DNS server in the network namespace that connects all hosts. Programs that start afterwards use this server.
-    /// </summary>
-    /// <param name="dnsmasq">The path of the dnsmasq executable.</param>
-    /// <param name="records">The dnsmasq(8) flags that define the DNS records.</param>
-    public async Task<RunningProgram> ServeNamesAsync(string dnsmasq, IEnumerable<string> records)
-    {
-        foreach (string name in _namespaces)
-        {
-            // "ip netns exec" mounts each file in this directory over the file of the same name in /etc.
-            Directory.CreateDirectory(FilesOf(name));
-            await File.WriteAllTextAsync(Path.Combine(FilesOf(name), "resolv.conf"), $"nameserver {SwitchAddress}\n");
-        }
-
-        var server = RunningProgram.Start(dnsmasq, ["--keep-in-foreground", "--log-facility=-", "--conf-file=/dev/null",
-            "--pid-file=", "--user=root",
-            "--no-hosts", "--no-resolv", "--bind-interfaces", $"--listen-address={SwitchAddress}", .. records], Switch);
-        await Eventually.HoldsAsync(() => Task.FromResult(server.Output.Contains("started, version", StringComparison.Ordinal)),
-            () => server.Output);
-        return server;
-    }
-
     public async ValueTask DisposeAsync()
     {
         foreach (string name in Enumerable.Reverse(_namespaces))
         {
             await Command.RunAsync("ip", ["netns", "delete", name]);
-            if (Directory.Exists(FilesOf(name)))
-            {
-                Directory.Delete(FilesOf(name), recursive: true);
-            }
         }
     }
-
-    private static string FilesOf(string name) => $"/etc/netns/{name}";
 
     private async Task AddNamespaceAsync(string name)
     {

@@ -1,0 +1,60 @@
+namespace Quorate.EndToEnd.Tests.Hosts;
+
+/// <summary>
+/// Limits processes to 512 MiB, with a new cgroup below that of the test. If the machine does not delegate the memory
+/// controller, only the garbage collectors of .NET and Go get the limit, and the test reports a warning.
+/// </summary>
+internal sealed class MemoryLimit
+{
+    private const long Bytes = 512 << 20;
+
+    private readonly string _group;
+
+    public MemoryLimit(string name)
+    {
+        string[][] own = [.. File.ReadLines("/proc/self/cgroup").Select(line => line.Split(':', 3))];
+        string[]? version1 = own.FirstOrDefault(fields => fields[1] == "memory");
+        string parent = version1 is null ? $"/sys/fs/cgroup{own[^1][2]}" : $"/sys/fs/cgroup/memory{version1[2]}";
+        _group = $"{parent}/quorate-{name}";
+        if (File.Exists($"{parent}/cgroup.procs") && TryCreate(version1 is null ? "memory.max" : "memory.limit_in_bytes"))
+        {
+            EnterCommand = $"echo 0 > '{_group}/cgroup.procs'";
+        }
+        else
+        {
+            TestContext.Current.AddWarning($"no memory cgroup can be created in {parent}, so only the heaps are limited");
+            EnterCommand = $"export DOTNET_GCTotalPhysicalMemory={Bytes:x} GOMEMLIMIT={Bytes}";
+        }
+    }
+
+    /// <summary>A shell command that applies the limit to its shell and to the programs that the shell starts.</summary>
+    public string EnterCommand { get; }
+
+    /// <summary>Deletes the cgroup. Returns false while it still has processes.</summary>
+    public bool TryDelete()
+    {
+        try
+        {
+            Directory.Delete(_group);
+            return true;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return !Directory.Exists(_group);
+        }
+    }
+
+    private bool TryCreate(string limitFile)
+    {
+        try
+        {
+            Directory.CreateDirectory(_group);
+            File.WriteAllText($"{_group}/{limitFile}", $"{Bytes}");
+            return true;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+}

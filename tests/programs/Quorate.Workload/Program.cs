@@ -1,0 +1,52 @@
+// Writes, watches and holds a lock with the client library, for the test bed of Quorate.EndToEnd.Tests (Hosts/BedClient.cs).
+// It is a process of its own so that it has the network and the resolver of its host.
+// Arguments: NAME LOCK_SECONDS CONNECTION_STRING
+using Quorate;
+using Quorate.Client;
+
+string name = args[0];
+await using var client = new EtcdClient(args[2]);
+
+// The first call can time out on a busy machine, and only the writer retries.
+var connected = new TaskCompletionSource();
+Task writer = WriteAsync();
+await await Task.WhenAny(writer, connected.Task);
+await await Task.WhenAny(writer, WatchAsync(), HoldAsync());
+
+async Task WriteAsync()
+{
+    for (int number = 0; number < 5000; number++)
+    {
+        string key = $"/keys/{name}/{number}";
+        try
+        {
+            await client.PutAsync(key, "value");
+            Console.WriteLine($"acknowledged {key}");
+            connected.TrySetResult();
+        }
+        catch (EtcdException error) when (error.IsTransient || error.MayHaveHappened)
+        {
+            Console.WriteLine($"put failed: {error.Message}");
+        }
+
+        await Task.Delay(200);
+    }
+}
+
+async Task WatchAsync()
+{
+    await foreach (WatchBatch batch in client.WatchAsync(KeyRange.Prefix("/keys/"), new WatchOptions { StartRevision = 1 }))
+    {
+        foreach (WatchEvent change in batch.Events)
+        {
+            Console.WriteLine(change.Pair.KeyText);
+        }
+    }
+}
+
+async Task HoldAsync()
+{
+    EtcdLock held = await client.LockAsync($"/locks/{name}", TimeSpan.FromSeconds(int.Parse(args[1])));
+    await Task.Delay(Timeout.Infinite, held.Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    Console.WriteLine("the lock is lost");
+}
