@@ -54,6 +54,11 @@ public sealed class TlsTests : IDisposable
             Tls = EtcdTls.FromFiles(File("untrusted.crt"), File("ann.crt"), File("ann.key")),
         });
         await Assert.ThrowsAsync<EtcdException>(() => distrustful.GetAsync("k"));
+
+        // The CA file is read again too.
+        System.IO.File.Copy(File("ca.crt"), File("untrusted.crt"), overwrite: true);
+        await using var trusting = new EtcdClient(distrustful.Options);
+        Assert.Null(await trusting.GetAsync("k"));
         Assert.Throws<CryptographicException>(() => EtcdTls.FromFiles(null, File("ann.crt"), File("server.key")));
     }
 

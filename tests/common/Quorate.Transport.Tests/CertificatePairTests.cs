@@ -88,6 +88,37 @@ public sealed class CertificatePairTests : IDisposable
         Assert.Equal("CN=a", new CertificatePair(form == "in one file" ? Key : Cert, Key).Read().TargetCertificate.Subject);
     }
 
+    [Fact]
+    public void A_private_key_is_read_whatever_format_its_label_claims()
+    {
+        using ECDsa curve = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using RSA rsa = RSA.Create(2048);
+        foreach ((string certificate, byte[] key) in ((string, byte[])[])
+        [
+            (Write(curve), curve.ExportPkcs8PrivateKey()), (Write(curve), curve.ExportECPrivateKey()),
+            (SelfSign(rsa, "CN=a"), rsa.ExportPkcs8PrivateKey()), (SelfSign(rsa, "CN=a"), rsa.ExportRSAPrivateKey()),
+        ])
+        {
+            foreach (string label in (string[])["PRIVATE KEY", "EC PRIVATE KEY", "RSA PRIVATE KEY", "ECDSA PRIVATE KEY"])
+            {
+                File.WriteAllText(Cert, certificate);
+                File.WriteAllText(Key, PemEncoding.WriteString(label, key));
+                Assert.True(new CertificatePair(Cert, Key).Read().TargetCertificate.HasPrivateKey);
+            }
+        }
+    }
+
+    [Fact]
+    public void A_root_that_is_too_weak_for_OpenSSL_to_send_is_left_out_of_the_chain()
+    {
+        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using RSA weak = RSA.Create(512), strong = RSA.Create(2048);
+        File.WriteAllLines(Cert, [Write(key), SelfSign(weak, "CN=weak"), SelfSign(strong, "CN=strong")]);
+        File.WriteAllText(Key, key.ExportPkcs8PrivateKeyPem());
+
+        Assert.Equal("CN=strong", Assert.Single(new CertificatePair(Cert, Key).Read().IntermediateCertificates).Subject);
+    }
+
     /// <summary>A wildcard matches exactly one label of the host name.</summary>
     [Theory]
     [InlineData("etcd.example", "etcd.example", true)]
@@ -96,11 +127,20 @@ public sealed class CertificatePairTests : IDisposable
     [InlineData("*.example", "a.example", true)]
     [InlineData("*.example", "a.b.example", false)]
     [InlineData("*.example", "example", false)]
+    [InlineData("etcd.example.", "etcd.example", false)]
+    [InlineData("etcd.example.", "etcd.example.", true)]
     [InlineData("etcd_1", "etcd_1", true)]
     [InlineData("127.0.0.1", "127.0.0.1", false)]
     public void A_DNS_name_in_a_certificate_must_match_the_whole_host_name(
         string name, string host, bool isMatched) =>
         Assert.Equal(isMatched, new CertificateNames([IPAddress.Parse("10.0.0.1")], [name]).Match(host));
+
+    private static string SelfSign(RSA key, string subject)
+    {
+        var request = new CertificateRequest(subject, key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
+        using X509Certificate2 certificate = request.CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        return certificate.ExportCertificatePem();
+    }
 
     private string Write(ECDsa key)
     {

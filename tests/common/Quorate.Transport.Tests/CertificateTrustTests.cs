@@ -56,13 +56,61 @@ public sealed class CertificateTrustTests : IDisposable
         Assert.Null(Verify(issued, trusted));
     }
 
-    private static string? Verify(X509Certificate2 certificate, X509Certificate2 trusted)
+    [Theory]
+    [InlineData(-2)]
+    [InlineData(2)]
+    public void An_accepted_chain_is_refused_outside_the_validity_of_its_CA(int hours)
     {
-        var trust = new CertificateTrust([trusted]);
-        using var chain = new X509Chain { ChainPolicy = trust.CreatePolicy() };
-        chain.Build(certificate);
-        return trust.GetClientError(chain);
+        using X509Certificate2 ca = CreateCa(), issued = Issue();
+        var anchors = new TrustAnchors([ca]);
+
+        Assert.Null(anchors.GetError([issued], CertificateTrust.ClientUsage, DateTime.UtcNow));
+        Assert.Contains("has expired or is not yet valid",
+            anchors.GetError([issued], CertificateTrust.ClientUsage, DateTime.UtcNow.AddHours(hours)));
     }
+
+    [Fact]
+    public void A_client_follows_its_CA_file_and_keeps_the_last_CAs_while_the_file_is_empty_or_missing()
+    {
+        using X509Certificate2 ca = CreateCa(), issued = Issue(), other = Issue();
+        string path = Path.GetTempFileName();
+        File.WriteAllText(path, ca.ExportCertificatePem());
+        var trust = CertificateTrust.FromChangingFile(path);
+        Assert.Null(trust.GetClientError([issued], chain: null));
+
+        File.WriteAllText(path, other.ExportCertificatePem());
+        Assert.Equal(CertificateTrust.ErrorPrefix + PathBuilder.UnknownAuthority, trust.GetClientError([issued], chain: null));
+        File.WriteAllText(path, ca.ExportCertificatePem());
+        Assert.Null(trust.GetClientError([issued], chain: null));
+        File.WriteAllText(path, "");
+        Assert.Null(trust.GetClientError([issued], chain: null));
+        File.Delete(path);
+        Assert.Null(trust.GetClientError([issued], chain: null));
+    }
+
+    /// <summary>Only Windows and macOS take this route. A custom root stands in for their stores.</summary>
+    [Theory]
+    [InlineData(true, 0, null)]
+    [InlineData(true, 2, ParsedCertificate.Expired)]
+    [InlineData(false, 0, PathBuilder.UnknownAuthority)]
+    public void The_verdict_of_the_operating_system_is_reported_in_the_words_of_Go(bool isTrusted, int hours, string? error)
+    {
+        using X509Certificate2 ca = CreateCa(), issued = Issue();
+        using var chain = new X509Chain { ChainPolicy = CertificateTrust.Of([]).CreatePolicy() };
+        chain.ChainPolicy.VerificationTime = DateTime.Now.AddHours(hours);
+        (isTrusted ? chain.ChainPolicy.CustomTrustStore : chain.ChainPolicy.ExtraStore).Add(ca);
+        chain.Build(issued);
+
+        Assert.Equal(error, SystemTrust.GetError(chain));
+    }
+
+    private static string? Verify(X509Certificate2 certificate, X509Certificate2 trusted) =>
+        CertificateTrust.Of([trusted]).GetClientError([certificate], chain: null);
+
+    private X509Certificate2 CreateCa() => new CertificateRequest(s_trusted, _key, HashAlgorithmName.SHA256)
+    {
+        CertificateExtensions = { X509BasicConstraintsExtension.CreateForCertificateAuthority() },
+    }.CreateSelfSigned(DateTimeOffset.UtcNow.AddHours(-1), DateTimeOffset.UtcNow.AddHours(1));
 
     private X509Certificate2 Issue()
     {

@@ -31,6 +31,14 @@ public sealed class JwtKeysTests
     }
 
     [Fact]
+    public void A_PKCS8_key_is_read_under_an_EC_label()
+    {
+        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        byte[] file = Encoding.ASCII.GetBytes(PemEncoding.WriteString("EC PRIVATE KEY", key.ExportPkcs8PrivateKey()));
+        Assert.True(key.VerifyData(s_data, JwtKeys.Load("ES256", null, file).Sign!(s_data), HashAlgorithmName.SHA256));
+    }
+
+    [Fact]
     public void A_certificate_whose_key_type_does_not_match_the_JWT_signing_method_is_rejected() => Assert.Equal(
         "auth: invalid key for RS256: the certificate has a key of another kind",
         Assert.Throws<AuthException>(() => { JwtKeys.Load("RS256", Make("ES256").Certificate, null); }).Message);

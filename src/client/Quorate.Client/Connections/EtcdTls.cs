@@ -14,7 +14,7 @@ public static class EtcdTls
     /// Linux.
     /// </summary>
     /// <param name="authorityFile">
-    /// A file with the certificates of the trusted authorities; null to trust those of the system.
+    /// A file with the trusted CAs; null to trust those of the system. The client reads it again for each connection.
     /// </param>
     /// <param name="certificateFile">
     /// A file with the client's certificate, followed by any intermediate certificates; null for none. The client reads it again

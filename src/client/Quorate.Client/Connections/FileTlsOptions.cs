@@ -39,7 +39,7 @@ internal sealed class FileTlsOptions : SslClientAuthenticationOptions
         bool skipsVerification, string? alternativeName = null, SslProtocols versions = SslProtocols.Tls12 | SslProtocols.Tls13)
     {
         CertificatePair? own = certificateFile is null ? null : new CertificatePair(certificateFile, keyFile ?? certificateFile);
-        CertificateTrust trust = CertificateTrust.FromFile(authorityFile);
+        CertificateTrust trust = CertificateTrust.FromChangingFile(authorityFile);
         return new FileTlsOptions(new TlsClient(skipsVerification ? null : trust, own)
         {
             ServerName = serverName ?? "",

@@ -11,12 +11,12 @@ namespace Quorate.Transport.Tls;
 /// </summary>
 internal sealed record CertificateNames(IReadOnlyList<IPAddress> Addresses, IReadOnlyList<string> Names)
 {
-    private const string SubjectAlternativeName = "2.5.29.17";
+    public const string ExtensionId = "2.5.29.17";
 
     /// <summary>Reads the names of a certificate. Returns no hosts if it has no alternative names, or malformed ones.</summary>
     public static CertificateNames Of(X509Certificate2 certificate)
     {
-        X509Extension? extension = certificate.Extensions.FirstOrDefault(each => each.Oid?.Value == SubjectAlternativeName);
+        X509Extension? extension = certificate.Extensions.FirstOrDefault(each => each.Oid?.Value == ExtensionId);
         if (extension is null)
         {
             return new CertificateNames([], []);
@@ -24,8 +24,10 @@ internal sealed record CertificateNames(IReadOnlyList<IPAddress> Addresses, IRea
 
         try
         {
-            var names = new X509SubjectAlternativeNameExtension(extension.RawData);
-            return new CertificateNames([.. names.EnumerateIPAddresses()], [.. names.EnumerateDnsNames()]);
+            List<GeneralName> names = GeneralName.ReadAll(extension.RawData);
+            return new CertificateNames(
+                [.. names.Where(name => name.Kind == GeneralName.Address).Select(name => Unmapped(new IPAddress(name.Value)))],
+                [.. names.Where(name => name.Kind == GeneralName.Dns).Select(name => name.Text)]);
         }
         catch (Exception error) when (error is AsnContentException or CryptographicException)
         {
@@ -33,10 +35,13 @@ internal sealed record CertificateNames(IReadOnlyList<IPAddress> Addresses, IRea
         }
     }
 
+    /// <summary>Converts ::ffff:10.0.0.1 to 10.0.0.1, which is the same address for Go.</summary>
+    public static IPAddress Unmapped(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
+
     /// <param name="host">A host name or an IP address, which may be in brackets.</param>
     public bool Match(string host) => IPAddress.TryParse(host, out IPAddress? address)
-        ? Addresses.Contains(address)
-        : Names.Any(name => Match(name, host.TrimEnd('.')));
+        ? Addresses.Contains(Unmapped(address))
+        : Names.Any(name => Match(name, host));
 
     /// <summary>Returns Go's error message if the certificate is not valid for a host; otherwise null.</summary>
     public string? GetMismatchError(string host)
@@ -56,14 +61,21 @@ internal sealed record CertificateNames(IReadOnlyList<IPAddress> Addresses, IRea
             : $"certificate is valid for {string.Join(", ", Names)}, not {host}";
     }
 
-    private static bool Match(string pattern, string host)
+    /// <summary>Whether a name in a certificate covers a host. A final dot is ignored in the host only.</summary>
+    public static bool Match(string pattern, string host)
     {
-        pattern = pattern.TrimEnd('.');
-        if (!pattern.StartsWith("*.", StringComparison.Ordinal))
+        if (host is "" or ".")
         {
-            return host.Length > 0 && string.Equals(pattern, host, StringComparison.OrdinalIgnoreCase);
+            return false;
         }
 
+        if (pattern is not ['*', '.', ..])
+        {
+            return host.Equals(pattern, StringComparison.OrdinalIgnoreCase)
+                || host.Equals(pattern + '.', StringComparison.OrdinalIgnoreCase);
+        }
+
+        host = host.TrimEnd('.');
         int dot = host.IndexOf('.', StringComparison.Ordinal);
         return dot > 0 && host.AsSpan(dot).Equals(pattern.AsSpan(1), StringComparison.OrdinalIgnoreCase);
     }

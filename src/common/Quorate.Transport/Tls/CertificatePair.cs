@@ -10,7 +10,8 @@ namespace Quorate.Transport.Tls;
 /// next connection (spec 06 §10.1). Comparing modification times would not be enough: Kubernetes, for example, replaces the whole
 /// directory through a link. The content is parsed only if it has changed.
 /// </summary>
-internal sealed class CertificatePair(string certFile, string keyFile)
+/// <param name="clientTrust">For a server, the CAs that it names to its clients; null for none.</param>
+internal sealed class CertificatePair(string certFile, string keyFile, CertificateTrust? clientTrust = null)
 {
     private readonly Lock _lock = new();
     private byte[] _certBytes = [];
@@ -49,45 +50,28 @@ internal sealed class CertificatePair(string certFile, string keyFile)
 
     private SslStreamCertificateContext Parse(byte[] certBytes, byte[] keyBytes)
     {
-        HomeDirectory.Ensure();
         X509Certificate2Collection chain = PemFile.Certificates(certFile, certBytes);
         string key = PemFile.Key(keyFile, keyBytes);
         string files = $"(cert: {certFile}, key: {keyFile})";
         try
         {
-            if (chain[0].PublicKey.Oid.Value == Ed25519Certificate.KeyAlgorithm)
+            SslCertificateTrust? announced = clientTrust?.CreateAnnouncement();
+            SslStreamCertificateContext context = CertificateContexts.Create(chain, key, announced);
+            if (WeakKeys.GetValidationError(context) is not { } weak)
             {
-                return Ed25519Certificate.CreateContext(chain, key)
-                    ?? throw new PemException($"tls: private key does not match public key {files}");
+                return context;
             }
 
-            X509Certificate2 certificate = X509Certificate2.CreateFromPem(chain[0].ExportCertificatePem(), key);
-            var context = SslStreamCertificateContext.Create(ForThisSystem(certificate), chain, offline: true);
-            return WeakKeys.GetValidationError(context) is { } weak ? throw new PemException($"{weak} {files}") : context;
+            // Bundles often end with an old root or cross certificate, which OpenSSL refuses to send and few clients need.
+            context = CertificateContexts.Create(WeakKeys.WithoutWeakExtras(chain), key, announced);
+            return WeakKeys.GetValidationError(context) is null ? context : throw new PemException($"{weak} {files}");
         }
-        catch (Exception error) when (error is CryptographicException or ArgumentException or AsnContentException)
+        catch (Exception error) when (error is CryptographicException or ArgumentException or AsnContentException
+            or NotSupportedException)
         {
             // .NET reports a malformed key and a key of another certificate with the same exception.
             throw new PemException($"tls: private key does not match public key or cannot be used {files}: {error.Message}",
                 error);
-        }
-    }
-
-    /// <summary>On Windows, TLS works only with keys that were imported into a key store.</summary>
-    private static X509Certificate2 ForThisSystem(X509Certificate2 certificate)
-    {
-        if (!OperatingSystem.IsWindows())
-        {
-            return certificate;
-        }
-
-        using (certificate)
-        {
-#if NET9_0_OR_GREATER
-            return X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), password: null);
-#else
-            return new X509Certificate2(certificate.Export(X509ContentType.Pkcs12));
-#endif
         }
     }
 }

@@ -1,4 +1,3 @@
-using System.Collections.ObjectModel;
 using System.Net.Security;
 using System.Reflection;
 using System.Runtime.CompilerServices;
@@ -24,12 +23,11 @@ internal static partial class Ed25519Certificate
 
     private const string Native = "libSystem.Security.Cryptography.Native.OpenSsl";
 
-    /// <param name="chain">The certificate, followed by the intermediate certificates to send with it.</param>
     /// <param name="key">The private key as PEM text.</param>
-    /// <returns>Null if the key does not belong to the certificate.</returns>
+    /// <param name="announced">The CAs to name to clients; null for none.</param>
     /// <exception cref="PemException">The platform does not support such keys.</exception>
-    /// <exception cref="CryptographicException">The key is malformed.</exception>
-    public static SslStreamCertificateContext? CreateContext(X509Certificate2Collection chain, string key)
+    /// <exception cref="CryptographicException">The key is malformed, or belongs to another certificate.</exception>
+    public static SslStreamCertificateContext CreateContext(X509Certificate2 leaf, string key, SslCertificateTrust? announced)
     {
         if (!OperatingSystem.IsLinux())
         {
@@ -39,7 +37,7 @@ internal static partial class Ed25519Certificate
         byte[] encoded = PemFile.Block(key, "PRIVATE KEY") ?? throw new CryptographicException("the key is not in PKCS #8");
         try
         {
-            return Create(chain, encoded);
+            return Create(leaf, encoded, announced);
         }
         catch (Exception error) when (error is MissingFieldException or MissingMethodException or EntryPointNotFoundException
             or DllNotFoundException)
@@ -53,7 +51,7 @@ internal static partial class Ed25519Certificate
     }
 
     [SupportedOSPlatform("linux")]
-    private static SslStreamCertificateContext? Create(X509Certificate2Collection chain, byte[] key)
+    private static SslStreamCertificateContext Create(X509Certificate2 leaf, byte[] key, SslCertificateTrust? announced)
     {
         nint decoded = DecodeKey(key, key.Length, AlgorithmNumber);
         if (decoded == 0)
@@ -62,28 +60,27 @@ internal static partial class Ed25519Certificate
         }
 
         var handle = new SafeEvpPKeyHandle(decoded, ownsHandle: true);
-        if (!PublicKeyOf(decoded).AsSpan().SequenceEqual(chain[0].PublicKey.ExportSubjectPublicKeyInfo()))
+        if (!PublicKeyOf(decoded).AsSpan().SequenceEqual(leaf.PublicKey.ExportSubjectPublicKeyInfo()))
         {
             handle.Dispose();
-            return null;
+            throw new CryptographicException("the key belongs to another certificate");
         }
 
         using var known = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using X509Certificate2 other = new CertificateRequest("CN=other", known, HashAlgorithmName.SHA256)
             .CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
         SslStreamCertificateContext context = SslStreamCertificateContext.Create(other, additionalCertificates: null,
-            offline: true);
+            offline: true, announced);
         FieldInfo field = typeof(SslStreamCertificateContext)
             .GetField("CertificateHandle", BindingFlags.Instance | BindingFlags.NonPublic)
             ?? throw new MissingFieldException(nameof(SslStreamCertificateContext), "CertificateHandle");
         var certificate = (SafeHandle)field.GetValue(context)!;
         nint replaced = certificate.DangerousGetHandle();
-        SetHandle(certificate, AddReference(chain[0].Handle));
+        SetHandle(certificate, AddReference(leaf.Handle));
         Release(replaced);
         KeyOf(context).Dispose();
         KeyOf(context) = handle;
-        TargetOf(context) = chain[0];
-        IntermediatesOf(context) = chain.Skip(1).ToArray().AsReadOnly();
+        TargetOf(context) = leaf;
         return context;
     }
 
@@ -99,9 +96,6 @@ internal static partial class Ed25519Certificate
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "<TargetCertificate>k__BackingField")]
     private static extern ref X509Certificate2 TargetOf(SslStreamCertificateContext context);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "<IntermediateCertificates>k__BackingField")]
-    private static extern ref ReadOnlyCollection<X509Certificate2> IntermediatesOf(SslStreamCertificateContext context);
 
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "SetHandle")]
     private static extern void SetHandle(SafeHandle handle, nint value);

@@ -1,3 +1,4 @@
+using System.Formats.Asn1;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
@@ -15,11 +16,18 @@ internal static class PemFile
     private const string CertificateLabel = "CERTIFICATE";
     private const string KeyEnding = "PRIVATE KEY";
 
-    public static byte[] Read(string path)
+    public static byte[] Read(string path) => Read(path, out _);
+
+    /// <param name="isPipe">Whether the file can be read only once.</param>
+    public static byte[] Read(string path, out bool isPipe)
     {
         try
         {
-            return File.ReadAllBytes(path);
+            using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, 0);
+            using var content = new MemoryStream();
+            isPipe = !file.CanSeek;
+            file.CopyTo(content);
+            return content.ToArray();
         }
         catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException)
         {
@@ -48,7 +56,7 @@ internal static class PemFile
         return found.Count > 0 ? found : throw new PemException($"{WithoutCertificate(Labels(text))} ({path})");
     }
 
-    /// <summary>Returns the text of a file that contains a usable private key.</summary>
+    /// <summary>Returns the private keys of a file as PEM text.</summary>
     public static string Key(string path, byte[] content)
     {
         string text = Decode(content);
@@ -66,7 +74,7 @@ internal static class PemFile
                 + $"\"openssl pkey -in {path} -out NEW\" writes it without its passphrase");
         }
 
-        return key != $"OPENSSH {KeyEnding}" ? text
+        return key != $"OPENSSH {KeyEnding}" ? Relabel(text)
             : throw new PemException($"tls: failed to parse private key: it is a key for SSH, not for TLS ({path})");
     }
 
@@ -82,6 +90,43 @@ internal static class PemFile
         }
 
         return null;
+    }
+
+    /// <summary>Labels each key by its content. Go ignores the label, so tools get away with a wrong one.</summary>
+    private static string Relabel(string text)
+    {
+        var keys = new StringBuilder();
+        for (ReadOnlySpan<char> rest = text; PemEncoding.TryFind(rest, out PemFields found); rest = rest[found.Location.End..])
+        {
+            if (rest[found.Label].EndsWith(KeyEnding, StringComparison.Ordinal))
+            {
+                byte[] key = Convert.FromBase64String(rest[found.Base64Data].ToString());
+                keys.AppendLine(PemEncoding.WriteString(LabelOf(key), key));
+            }
+        }
+
+        return keys.ToString();
+    }
+
+    /// <summary>PKCS #1, SEC 1 and PKCS #8 differ in the field after the version.</summary>
+    private static string LabelOf(byte[] key)
+    {
+        try
+        {
+            AsnReader fields = new AsnReader(key, AsnEncodingRules.BER).ReadSequence();
+            fields.ReadEncodedValue();
+            return (UniversalTagNumber)fields.PeekTag().TagValue switch
+            {
+                UniversalTagNumber.Integer => $"RSA {KeyEnding}",
+                UniversalTagNumber.OctetString => $"EC {KeyEnding}",
+                _ => KeyEnding,
+            };
+        }
+        catch (AsnContentException)
+        {
+            // Importing the key reports the error.
+            return KeyEnding;
+        }
     }
 
     /// <summary>Decodes a text. Windows editors and shells may write UTF-16 with a byte order mark.</summary>

@@ -7,9 +7,9 @@ internal sealed class RefusalNoteStream(Stream connection) : Stream
 
     /// <summary>
     /// What a member sends before it closes the connection of a peer whose certificate it refuses: alert, zero, fatal,
-    /// bad_certificate. With OpenSSL, .NET checks certificates after the handshake and cannot send a real alert. The note is
-    /// shorter than a record header, so other TLS libraries see only a closed connection. It is not authenticated: use it only
-    /// to explain a connection that has already failed.
+    /// bad_certificate. It serves where no real alert arrives: the address is checked after the handshake, and a peer that has
+    /// refused this member too decrypts nothing more. The note is shorter than a record header, so other TLS libraries see only a
+    /// closed connection. It is not authenticated: use it only to explain a connection that has already failed.
     /// </summary>
     public static ReadOnlyMemory<byte> Note { get; } = new byte[] { 21, 0, 2, 42 };
 

@@ -14,7 +14,13 @@ internal static class TlsAlert
             if (start >= 0)
             {
                 string name = error.Message[(start + Alert.Length)..].TrimEnd('.');
-                return $"remote error: tls: {(name == "unknown ca" ? "unknown certificate authority" : name)}";
+                return "remote error: tls: " + name switch
+                {
+                    "unknown ca" => "unknown certificate authority",
+                    "certificate expired" => "expired certificate",
+                    "certificate revoked" => "revoked certificate",
+                    _ => name,
+                };
             }
         }
 

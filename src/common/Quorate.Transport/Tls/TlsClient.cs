@@ -13,7 +13,7 @@ namespace Quorate.Transport.Tls;
 internal sealed class TlsClient(CertificateTrust? trust, CertificatePair? own)
 {
     /// <summary>A client without a certificate that trusts the authorities of the operating system.</summary>
-    public static TlsClient Default { get; } = new(new CertificateTrust(null), own: null);
+    public static TlsClient Default { get; } = new(CertificateTrust.System, own: null);
 
     /// <summary>
     /// The name for which server certificates must be valid, instead of the host that is connected to; empty for none.
@@ -65,7 +65,7 @@ internal sealed class TlsClient(CertificateTrust? trust, CertificatePair? own)
 
             await stream.DisposeAsync().ConfigureAwait(false);
 
-            // In TLS 1.2, Go's members refuse a certificate during the handshake.
+            // In TLS 1.2, members refuse a certificate during the handshake.
             if (TlsAlert.Of(error) is { } alert && alert.Contains("certificate", StringComparison.Ordinal))
             {
                 Refused?.Invoke(host, alert);
@@ -86,7 +86,7 @@ internal sealed class TlsClient(CertificateTrust? trust, CertificatePair? own)
         // client certificate.
         AllowTlsResume = false,
         ClientCertificateContext = own?.Read(),
-        CertificateChainPolicy = (trust ?? new CertificateTrust([])).CreatePolicy(),
+        CertificateChainPolicy = (trust ?? CertificateTrust.Of([])).CreatePolicy(),
         RemoteCertificateValidationCallback = (sender, certificate, chain, _) =>
         {
             string called = host ?? (sender as SslStream)?.TargetHostName ?? "";

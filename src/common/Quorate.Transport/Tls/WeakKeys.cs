@@ -5,19 +5,34 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Quorate.Transport.Tls;
 
-/// <summary>Detects own certificates whose RSA keys are so short that every handshake would fail.</summary>
+/// <summary>Detects own certificates whose RSA keys or signatures are so weak that every handshake would fail.</summary>
 internal static class WeakKeys
 {
     private const int SafeBits = 2048;
-    private const int HandshakeRecord = 22;
 
     /// <summary>Returns why the certificate cannot be used; null if it can.</summary>
     public static string? GetValidationError(SslStreamCertificateContext context)
     {
-        int bits = context.IntermediateCertificates.Append(context.TargetCertificate).Min(BitsOf);
-        return bits >= SafeBits || CanAnswerHello(context) ? null
-            : $"tls: this system's TLS library refuses an RSA key of {bits} bits: use a certificate with at least {SafeBits}";
+        X509Certificate2? weak = context.IntermediateCertificates.Prepend(context.TargetCertificate).FirstOrDefault(IsWeak);
+        if (weak is null || CanAnswerHello(context))
+        {
+            return null;
+        }
+
+        return BitsOf(weak) is < SafeBits and var bits
+            ? $"tls: this system's TLS library refuses an RSA key of {bits} bits: use a certificate with at least {SafeBits}"
+            : $"tls: this system's TLS library refuses a signature with {CertificateSignature.GetInsecureAlgorithm(weak)}";
     }
+
+    /// <summary>Leaves out weak certificates, except the leaf and the intermediate CA that has issued it.</summary>
+    public static X509Certificate2Collection WithoutWeakExtras(X509Certificate2Collection chain) =>
+    [
+        chain[0],
+        .. chain.Skip(1).Where(each => !IsWeak(each) || (each.Subject == chain[0].Issuer && each.Subject != each.Issuer)),
+    ];
+
+    private static bool IsWeak(X509Certificate2 certificate) =>
+        BitsOf(certificate) < SafeBits || CertificateSignature.GetInsecureAlgorithm(certificate) is not null;
 
     private static int BitsOf(X509Certificate2 certificate)
     {
@@ -30,24 +45,23 @@ internal static class WeakKeys
     {
         using var wire = new MemoryStream();
         Begin(wire, client => client.AuthenticateAsClient("localhost"));
-        long hello = wire.Length;
         wire.Position = 0;
         var options = new SslServerAuthenticationOptions { ServerCertificateContext = context };
-        Begin(wire, server => server.AuthenticateAsServer(options));
-        wire.Position = hello;
-        return wire.ReadByte() == HandshakeRecord;
+        return Begin(wire, server => server.AuthenticateAsServer(options));
     }
 
-    private static void Begin(MemoryStream wire, Action<SslStream> handshake)
+    /// <summary>Returns whether a handshake got as far as waiting for the other side, which never responds.</summary>
+    private static bool Begin(MemoryStream wire, Action<SslStream> handshake)
     {
         using var stream = new SslStream(wire, leaveInnerStreamOpen: true);
         try
         {
             handshake(stream);
+            return true;
         }
         catch (Exception error) when (error is IOException or AuthenticationException or CryptographicException)
         {
-            // Nobody answers, so it always fails. What counts is what was written.
+            return error is IOException;
         }
     }
 }

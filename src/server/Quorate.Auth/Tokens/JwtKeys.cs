@@ -90,7 +90,17 @@ internal sealed record JwtKeys(Func<byte[], byte[]>? Sign, Func<byte[], byte[], 
         }
 
         T key = create();
-        key.ImportFromPem(Encoding.ASCII.GetString(privateKey));
+        string text = Encoding.ASCII.GetString(privateKey);
+        try
+        {
+            key.ImportFromPem(text);
+        }
+        catch (CryptographicException) when (PemEncoding.TryFind(text, out PemFields fields))
+        {
+            // Some tools write PKCS #8 under an EC or RSA label.
+            key.ImportPkcs8PrivateKey(Convert.FromBase64String(text[fields.Base64Data]), out _);
+        }
+
         using (known)
         {
             return known is null || exportPublic(key).AsSpan().SequenceEqual(exportPublic(known))

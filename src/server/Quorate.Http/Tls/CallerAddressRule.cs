@@ -1,16 +1,29 @@
 using System.Net;
 using System.Net.Sockets;
+using Quorate.Transport.NameResolution;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 
 /// <summary>The rule that a peer's certificate must be valid for the address from which it connects (spec 06 §10.3).</summary>
-internal static class CallerAddressRule
+internal sealed class CallerAddressRule
 {
+    /// <summary>Returns the names of an address in the hosts file. If there are any, DNS is not asked for more.</summary>
+    public Func<IPAddress, IReadOnlyList<string>> ReadHostsFile { get; init; } = ReverseLookup.InHostsFile;
+
+    /// <summary>Returns the PTR records of an address.</summary>
+    public Func<IPAddress, CancellationToken, Task<IReadOnlyList<string>>> QueryNames { get; init; } = ReverseLookup.QueryAsync;
+
+    /// <summary>Asks the system's resolver for a name. It has further sources, such as mDNS.</summary>
+    public Func<string, CancellationToken, Task<IPHostEntry>> ResolveAddress { get; init; } = Dns.GetHostEntryAsync;
+
+    public Func<string, CancellationToken, Task<IPAddress[]>> ResolveName { get; init; } = Dns.GetHostAddressesAsync;
+
     /// <summary>Returns the reason why a caller is refused; null if it is accepted.</summary>
-    public static async Task<string?> GetValidationErrorAsync(
+    public async Task<string?> GetValidationErrorAsync(
         CallerCertificate certificate, IPAddress caller, CancellationToken cancellation)
     {
-        caller = caller.IsIPv4MappedToIPv6 ? caller.MapToIPv4() : caller;
+        caller = CertificateNames.Unmapped(caller);
         (_, IReadOnlyList<IPAddress> addresses, IReadOnlyList<string> names) = certificate;
         if (addresses.Contains(caller) || (addresses.Count == 0 && names.Count == 0))
         {
@@ -22,18 +35,58 @@ internal static class CallerAddressRule
             return $"x509: certificate is valid for {string.Join(", ", addresses)}, not {caller}";
         }
 
-        if (await IsCalledAsync(caller, names, cancellation).ConfigureAwait(false))
+        if (ReadHostsFile(caller) is { Count: > 0 } listed)
         {
-            return null;
+            return Match(names, listed) ? null : await GetForwardErrorAsync(names, caller, cancellation).ConfigureAwait(false);
         }
 
+        // Neither waits for the other: where no name server runs, the query takes its whole timeout.
+        using var decided = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        Task<IReadOnlyList<string>> records = QueryNames(caller, decided.Token);
+        Task<string?> resolver = GetResolverErrorAsync(names, caller, decided.Token);
+        bool isResolved = await Task.WhenAny(records, resolver).ConfigureAwait(false) == resolver
+            && await resolver.ConfigureAwait(false) is null;
+        string? error = isResolved || Match(names, await records.ConfigureAwait(false)) ? null
+            : await resolver.ConfigureAwait(false);
+        await decided.CancelAsync().ConfigureAwait(false);
+        return error;
+    }
+
+    /// <summary>Unlike in a server's certificate, a wildcard stands for any number of labels here.</summary>
+    private static bool Match(IReadOnlyList<string> names, IReadOnlyList<string> reverseNames) =>
+        reverseNames.Select(found => found.TrimEnd('.')).Any(found => names.Any(name => name is ['*', '.', ..]
+            ? found.EndsWith(name[1..], StringComparison.OrdinalIgnoreCase)
+            : found.Equals(name, StringComparison.OrdinalIgnoreCase)));
+
+    private async Task<string?> GetResolverErrorAsync(
+        IReadOnlyList<string> names, IPAddress caller, CancellationToken cancellation)
+    {
+        try
+        {
+            if (Match(names, [(await ResolveAddress(caller.ToString(), cancellation).ConfigureAwait(false)).HostName]))
+            {
+                return null;
+            }
+        }
+        catch (SocketException)
+        {
+            // The address has no name.
+        }
+
+        return await GetForwardErrorAsync(names, caller, cancellation).ConfigureAwait(false);
+    }
+
+    private async Task<string?> GetForwardErrorAsync(
+        IReadOnlyList<string> names, IPAddress caller, CancellationToken cancellation)
+    {
+        // .NET would resolve an empty name to the addresses of this host.
         string trouble = "";
-        foreach (string name in names.Where(name => !name.StartsWith("*.", StringComparison.Ordinal)))
+        foreach (string name in names.Where(name => name is not ("" or ['*', '.', ..])))
         {
             try
             {
-                IPAddress[] found = await Dns.GetHostAddressesAsync(name, cancellation).ConfigureAwait(false);
-                if (found.Contains(caller))
+                IPAddress[] found = await ResolveName(name, cancellation).ConfigureAwait(false);
+                if (found.Select(CertificateNames.Unmapped).Contains(caller))
                 {
                     return null;
                 }
@@ -43,26 +96,13 @@ internal static class CallerAddressRule
                 string reason = error.SocketErrorCode == SocketError.HostNotFound ? "no such host" : error.Message;
                 trouble = $" (lookup {name}: {reason})";
             }
+            catch (ArgumentException)
+            {
+                // The name is "0.0.0.0" or "::", or too long. Another one may still match.
+            }
         }
 
         string quoted = string.Join(' ', names.Select(name => $"\"{name}\""));
         return $"tls: \"{caller}\" does not match any of DNSNames [{quoted}]{trouble}";
-    }
-
-    /// <summary>Whether the DNS name of the address matches one of the names, which may have wildcards.</summary>
-    private static async Task<bool> IsCalledAsync(IPAddress caller, IReadOnlyList<string> names, CancellationToken cancellation)
-    {
-        try
-        {
-            IPHostEntry entry = await Dns.GetHostEntryAsync(caller.ToString(), cancellation).ConfigureAwait(false);
-            string found = entry.HostName.TrimEnd('.');
-            return names.Any(name => name.StartsWith("*.", StringComparison.Ordinal)
-                ? found.EndsWith(name[1..], StringComparison.OrdinalIgnoreCase)
-                : string.Equals(found, name, StringComparison.OrdinalIgnoreCase));
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
     }
 }

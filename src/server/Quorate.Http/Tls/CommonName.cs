@@ -1,5 +1,6 @@
 using System.Formats.Asn1;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 
 namespace Quorate.Http.Tls;
 
@@ -18,13 +19,16 @@ internal static class CommonName
         AsnReader names = new AsnReader(certificate.SubjectName.RawData, AsnEncodingRules.DER).ReadSequence();
         while (names.HasData)
         {
-            AsnReader parts = names.ReadSetOf();
+            AsnReader parts = names.ReadSetOf(skipSortOrderValidation: true);
             while (parts.HasData)
             {
                 AsnReader part = parts.ReadSequence();
                 if (part.ReadObjectIdentifier() == Id)
                 {
-                    found = part.ReadCharacterString((UniversalTagNumber)part.PeekTag().TagValue);
+                    // CAs put "*" and "&" into printable strings, which Go accepts and .NET does not.
+                    var type = (UniversalTagNumber)part.PeekTag().TagValue;
+                    found = type == UniversalTagNumber.PrintableString ? Encoding.Latin1.GetString(part.PeekContentBytes().Span)
+                        : part.ReadCharacterString(type);
                 }
             }
         }

@@ -35,7 +35,9 @@ internal static class SelfSignedCertificate
 
         CreatePrivateDirectory(Path.GetFullPath(directory));
         DateTimeOffset begin = DateTimeOffset.UtcNow, end = begin.AddDays(years * DaysOfYear);
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP521);
+
+        // etcd uses P-521, which Windows disables by default. That concerns clients on Windows too, wherever the member runs.
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using X509Certificate2 certificate = Make(key, hosts, begin, end);
         log.Warn("automatically generate certificates", ("certificate-validity-bound-not-after", end));
 
@@ -76,7 +78,7 @@ internal static class SelfSignedCertificate
 
     private static X509Certificate2 Make(ECDsa key, IEnumerable<string> hosts, DateTimeOffset begin, DateTimeOffset end)
     {
-        var request = new CertificateRequest("O=etcd", key, HashAlgorithmName.SHA512);
+        var request = new CertificateRequest("O=etcd", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509KeyUsageExtension(
             X509KeyUsageFlags.DigitalSignature | X509KeyUsageFlags.KeyEncipherment | X509KeyUsageFlags.CrlSign, critical: true));
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid(CertificateTrust.ServerUsage)],

@@ -1,4 +1,6 @@
 using System.Net;
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Http.Tls;
@@ -6,6 +8,8 @@ namespace Quorate.Http.Tls;
 /// <summary>The data of a connection during its TLS handshake, for the log message if the connection is refused.</summary>
 internal sealed class TlsAttempt
 {
+    public const string NoCertificate = "tls: client didn't provide a certificate";
+
     /// <summary>
     /// The attempt to which the running code belongs. <see cref="HandshakeLog"/> needs it, because Kestrel reports the reason of
     /// a failed handshake only in its log.
@@ -13,6 +17,12 @@ internal sealed class TlsAttempt
     public static readonly AsyncLocal<TlsAttempt?> Current = new();
 
     public EndPoint? Caller { get; init; }
+
+    /// <summary>The TLS stream; null until the client's hello has arrived.</summary>
+    public SslStream? Stream { get; set; }
+
+    /// <summary>Returns whether the client's certificates are accepted, and sets <see cref="Refusal"/> if not.</summary>
+    public Func<IReadOnlyList<X509Certificate2>, bool>? Verify { get; set; }
 
     public string ServerName { get; set; } = "";
 
@@ -27,6 +37,9 @@ internal sealed class TlsAttempt
 
     /// <summary>Whether the handshake got as far as the check of the client's certificate.</summary>
     public bool IsChecked { get; set; }
+
+    /// <summary>The encoded certificate that has been verified and accepted; null if there is none.</summary>
+    public byte[]? Accepted { get; set; }
 
     public bool IsAdmitted { get; set; }
 
@@ -72,6 +85,11 @@ internal sealed class TlsAttempt
         if (message.Contains("unsupported protocol", StringComparison.Ordinal))
         {
             return "tls: client offered only unsupported versions";
+        }
+
+        if (message.Contains("did not return a certificate", StringComparison.Ordinal))
+        {
+            return NoCertificate;
         }
 
         if (message.Contains("no shared cipher", StringComparison.Ordinal))

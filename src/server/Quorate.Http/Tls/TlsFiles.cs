@@ -57,7 +57,7 @@ public sealed class TlsFiles
     /// <summary>Whether clients must present a certificate.</summary>
     public bool DemandsCertificate => ClientCertAuth || TrustedCaFile.Length > 0;
 
-    internal CertificatePair Own => field ??= new CertificatePair(CertFile, KeyFile);
+    internal CertificatePair Own => field ??= new CertificatePair(CertFile, KeyFile, Trust);
 
     internal CertificatePair OwnAsClient =>
         field ??= ClientCertFile.Length > 0 || ClientKeyFile.Length > 0
@@ -86,7 +86,6 @@ public sealed class TlsFiles
 
         Own.Read();
         OwnAsClient.Read();
-        _ = Trust;
         CipherSuiteNames.ToPolicy(CipherSuiteNames.Parse(CipherSuites));
     }
 
@@ -112,9 +111,10 @@ public sealed class TlsFiles
     /// <summary>
     /// Returns the reason why a client certificate is refused, in the wording of Go's libraries; null if it is accepted.
     /// </summary>
-    /// <param name="chain">The certificate chain, built with the policy of <see cref="Trust"/>.</param>
-    internal string? GetClientValidationError(X509Certificate2 certificate, X509Chain chain) =>
-        Trust.GetClientError(chain) ?? GetNameValidationError(certificate);
+    /// <inheritdoc cref="CertificateTrust.GetClientError" path="/param"/>
+    internal string? GetClientValidationError(IReadOnlyList<X509Certificate2> sent, X509Chain? chain) =>
+        Trust.GetClientError(sent, chain) ?? GetNameValidationError(sent[0])
+        ?? (CrlFile.Length > 0 ? CertificateRevocationFile.GetValidationError(CrlFile, sent) : null);
 
     /// <summary>Checks the required names. They apply to both incoming and outgoing connections (spec 06 §10.4).</summary>
     private string? GetNameValidationError(X509Certificate2 certificate)

@@ -1,3 +1,4 @@
+using System.IO.Pipelines;
 using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
@@ -19,6 +20,11 @@ namespace Quorate.Http.Tls;
 internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, EtcdLog log)
 {
     private static readonly TimeSpan s_handshakeTime = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_lingerTime = TimeSpan.FromSeconds(1);
+    private static readonly CallerAddressRule s_addressRule = new();
+
+    /// <summary>A record with the fatal alert internal_error, which is not encrypted before the server's hello.</summary>
+    private static readonly byte[] s_internalError = [21, 3, 3, 0, 2, 2, 80];
 
     private readonly IReadOnlyList<TlsCipherSuite> _suites = CipherSuiteNames.Parse(tls.CipherSuites);
 
@@ -39,14 +45,37 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         var attempt = new TlsAttempt { Caller = connection.RemoteEndPoint };
         TlsAttempt.Current.Value = attempt;
         connection.Items[typeof(TlsAttempt)] = attempt;
+        IDuplexPipe transport = connection.Transport;
+        if (tls.DemandsCertificate)
+        {
+            attempt.Verify = sent => IsAccepted(attempt, sent, chain: null);
+            connection.Transport = new HandshakePipe(transport, attempt);
+        }
+
         await next(connection).ConfigureAwait(false);
         if (!attempt.IsAdmitted)
         {
             LogRejection(attempt);
-            if (side == "peer" && attempt is { IsChecked: true, Refusal: not null })
-            {
-                await connection.Transport.Output.WriteAsync(RefusalNoteStream.Note).ConfigureAwait(false);
-            }
+            await CloseRefusedAsync(transport, attempt).ConfigureAwait(false);
+        }
+    }
+
+    private async Task CloseRefusedAsync(IDuplexPipe transport, TlsAttempt attempt)
+    {
+        if (attempt is { Stream: null, Refusal: not null })
+        {
+            await transport.Output.WriteAsync(s_internalError).ConfigureAwait(false);
+        }
+        else if (side == "peer" && attempt is { IsChecked: true, Refusal: not null })
+        {
+            await transport.Output.WriteAsync(RefusalNoteStream.Note).ConfigureAwait(false);
+        }
+
+        // A TLS 1.3 client is already sending its request. If that met a closed socket, it would report a reset, not the alert.
+        if (attempt is { Failure: not null } and ({ IsChecked: true } or { Reason: TlsAttempt.NoCertificate }))
+        {
+            using var limit = new CancellationTokenSource(s_lingerTime);
+            await transport.Input.CopyToAsync(Stream.Null, limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -54,9 +83,11 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
     {
         var attempt = (TlsAttempt)context.Connection.Items[typeof(TlsAttempt)]!;
         attempt.ServerName = context.ClientHelloInfo.ServerName;
+        SslStreamCertificateContext own = OwnCertificate(attempt);
+        attempt.Stream = context.SslStream;
         return new SslServerAuthenticationOptions
         {
-            ServerCertificateContext = OwnCertificate(attempt),
+            ServerCertificateContext = own,
             EnabledSslProtocols = TlsVersions.Available(tls.Protocols),
             CipherSuitesPolicy = CipherSuiteNames.ToPolicy(_suites),
             ClientCertificateRequired = tls.DemandsCertificate,
@@ -67,7 +98,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
             // needed to verify the client again.
             AllowTlsResume = !tls.DemandsCertificate,
             RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
-                IsAccepted(attempt, certificate as X509Certificate2, chain),
+                IsAccepted(attempt, certificate is X509Certificate2 leaf ? CertificateTrust.Sent(leaf, chain!) : [], chain),
         };
     }
 
@@ -87,22 +118,23 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         }
     }
 
-    private bool IsAccepted(TlsAttempt attempt, X509Certificate2? certificate, X509Chain? chain)
+    private bool IsAccepted(TlsAttempt attempt, IReadOnlyList<X509Certificate2> sent, X509Chain? chain)
     {
         attempt.IsChecked = true;
-        if (certificate is null)
+        if (sent is not [var certificate, ..])
         {
-            attempt.Refusal = tls.DemandsCertificate ? "tls: client didn't provide a certificate" : null;
+            attempt.Refusal = tls.DemandsCertificate ? TlsAttempt.NoCertificate : null;
             return attempt.Refusal is null;
         }
 
-        attempt.Refusal = tls.GetClientValidationError(certificate, chain!);
-        if (attempt.Refusal is null && tls.CrlFile.Length > 0)
+        // .NET asks again about the certificate that OpenSSL has just asked about.
+        if (attempt.Accepted is { } accepted && certificate.RawDataMemory.Span.SequenceEqual(accepted))
         {
-            attempt.Refusal =
-                CertificateRevocationFile.GetValidationError(tls.CrlFile, [certificate, .. chain!.ChainPolicy.ExtraStore]);
+            return true;
         }
 
+        attempt.Refusal = tls.GetClientValidationError(sent, chain);
+        attempt.Accepted = attempt.Refusal is null ? certificate.RawData : null;
         if (attempt.Refusal is not null || checksAddress)
         {
             attempt.Certificate = CallerCertificate.Of(certificate);
@@ -119,7 +151,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         if (checksAddress && !tls.SkipsAddressCheck && attempt.Certificate is { } certificate
             && connection.RemoteEndPoint is IPEndPoint caller)
         {
-            attempt.Refusal = await CallerAddressRule
+            attempt.Refusal = await s_addressRule
                 .GetValidationErrorAsync(certificate, caller.Address, connection.ConnectionClosed).ConfigureAwait(false);
         }
 

@@ -10,12 +10,14 @@ using Quorate.Transport.Tls;
 namespace Quorate.EndToEnd.Tests.Certificates;
 
 /// <summary>
-/// Presents valid and invalid TLS certificates to the server, etcdctl, the gRPC proxy and the client library. The tests also run
+/// Presents valid and invalid TLS certificates to the server, the tools, the gRPC proxy and the client library. The tests run
 /// against Go etcd if it is installed, to confirm that it accepts and rejects the same certificates.
 /// </summary>
 [Long]
 public sealed class CertificateTableTests : IDisposable
 {
+    private const string NoAlert = "closed without an alert";
+
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-certificates-").FullName;
     private readonly Host _host = Host.Loopback();
     private readonly TcpListener _issuer;
@@ -27,7 +29,7 @@ public sealed class CertificateTableTests : IDisposable
         _issuer.Start();
         _kinds = new CertificateKinds(Address, $"http://{_issuer.LocalEndpoint}/between.crt");
         File.WriteAllText(AuthorityFile, _kinds.Authorities);
-        foreach (CertificateKind kind in _kinds.All)
+        foreach (CertificateKind kind in (CertificateKind[])[_kinds.All[0], Kind("of a stranger")])
         {
             File.WriteAllText(CertFile(kind), kind.Chain);
             File.WriteAllText(KeyFile(kind), kind.Key);
@@ -61,6 +63,18 @@ public sealed class CertificateTableTests : IDisposable
             }
         });
     }
+
+    [Fact]
+    public Task Etcdutl_accepts_only_valid_server_certificates() => CompareAsync(async probes =>
+    {
+        foreach (TlsProbe probe in probes)
+        {
+            await using RunningProgram running = RunningProgram.Start(Programs.Etcdutl,
+                ["backup", "run", "--to", Path.Combine(_directory, $"backup{probe.Address.Port}"), $"--endpoints={probe.Url}",
+                    $"--cacert={AuthorityFile}"]);
+            await probe.IsAcceptedAsync();
+        }
+    });
 
     [Fact]
     public Task The_client_library_accepts_only_valid_server_certificates() => CompareAsync(async probes =>
@@ -129,15 +143,60 @@ public sealed class CertificateTableTests : IDisposable
         {
             foreach (int port in (int[])[2379, 2380])
             {
-                if (await IsAnsweredAsync(port, kind) != kind.AsClient)
+                string? refusal = await GetRefusalAsync(port, kind);
+                if (refusal is null != (port == 2379 ? kind.AsClient : kind.AsPeer) || (refusal == NoAlert && !kind.AsClient))
                 {
-                    wrong.Add($"{kind.Name} at port {port}");
+                    wrong.Add($"{kind.Name} at port {port}: {refusal ?? "accepted"}");
                 }
             }
         }
 
-        Assert.True(wrong.Count == 0, $"{string.Join('\n', wrong)}\n{member.Output}");
+        Assert.True(wrong.Count == 0, string.Join('\n', wrong));
+        foreach (SslProtocols protocol in (SslProtocols[])[SslProtocols.Tls12, SslProtocols.Tls13])
+        {
+            Assert.Null(await GetRefusalAsync(2379, Kind("intermediate"), protocol));
+            foreach ((string name, string alert) in ((string, string)[])[("of a stranger", "unknown certificate authority"),
+                ("expired", "expired certificate"), ("for servers", "bad certificate")])
+            {
+                Assert.Equal($"remote error: tls: {alert}", await GetRefusalAsync(2379, Kind(name), protocol));
+            }
+        }
+
         Assert.False(_issuer.Pending(), "somebody asked for the certificate of an authority");
+    }
+
+    /// <summary>The CA names of all seeds must fit into one handshake message, which limits a run to about 2,000.</summary>
+    [Fact]
+    [Interop]
+    public async Task A_member_accepts_the_same_random_chains_as_Go_etcd()
+    {
+        int first = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_FIRST_SEED"), out int seed) ? seed : 0;
+        int count = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_CHAINS"), out int wanted) ? wanted : 240;
+        RandomChain[] chains = [.. Enumerable.Range(first, count).Select(each => new RandomChain(each))];
+        CertificateKind[] kinds = [.. chains.Select(chain => new CertificateKind("random", false, false, chain.Sent))];
+        await File.AppendAllLinesAsync(AuthorityFile, ["", .. chains.SelectMany(chain => chain.Trusted).Select(ca => ca.Pem)]);
+
+        string go = await AskAsync("next"), ours = await AskAsync("");
+
+        Assert.Equal("", string.Join(' ', Enumerable.Range(first, count).Where((_, index) => go[index] != ours[index])));
+        Assert.InRange(go.Count(verdict => verdict == '+'), count / 4, count * 3 / 4);
+
+        async Task<string> AskAsync(string version)
+        {
+            await using RunningProgram member = StartMember(version, $"one=https://{_host.Address}:2380");
+            await member.PrintedAsync("ready to serve client requests");
+            var verdicts = new StringBuilder();
+            foreach (CertificateKind kind in kinds)
+            {
+                string? refusal = await GetRefusalAsync(2379, kind);
+
+                // Go ends a verified handshake if it has found more paths than fit into its session ticket, as for seed 751.
+                bool isOverflow = version == "next" && refusal is NoAlert or "remote error: tls: internal error";
+                verdicts.Append(refusal is null || isOverflow ? '+' : '-');
+            }
+
+            return verdicts.ToString();
+        }
     }
 
     /// <summary>
@@ -151,7 +210,7 @@ public sealed class CertificateTableTests : IDisposable
         string cluster = $"one=https://{_host.Address}:2380", second = $"https://{_host.Address}:3380",
             client = $"https://{_host.Address}:3379";
         await using RunningProgram strict = StartMember("next", cluster);
-        CertificateKind foreign = _kinds.All.Single(kind => kind.Name == "of a stranger");
+        CertificateKind foreign = Kind("of a stranger");
         await using RunningProgram member = RunningProgram.Start(Programs.Etcd,
         [
             "--name=two", $"--data-dir={Path.Combine(_directory, "two")}", $"--listen-client-urls={client}",
@@ -172,17 +231,20 @@ public sealed class CertificateTableTests : IDisposable
     /// </summary>
     private async Task CompareAsync(Func<IReadOnlyList<TlsProbe>, Task> ask, int refusals = 1)
     {
-        TlsProbe[] probes = [.. _kinds.All.Select(kind => new TlsProbe(Address, CertFile(kind), KeyFile(kind), refusals))];
+        TlsProbe[] probes = [.. _kinds.All.Select(kind => new TlsProbe(Address, kind, refusals))];
         try
         {
             await ask(probes);
-            var found = new List<string>();
+            List<string> wrong = [];
             foreach ((CertificateKind kind, TlsProbe probe) in _kinds.All.Zip(probes))
             {
-                found.Add($"{kind.Name}: {await probe.IsAcceptedAsync()}");
+                if (await probe.IsAcceptedAsync() != kind.AsServer)
+                {
+                    wrong.Add(kind.Name);
+                }
             }
 
-            Assert.Equal(_kinds.All.Select(kind => $"{kind.Name}: {kind.AsServer}"), found);
+            Assert.True(wrong.Count == 0, string.Join('\n', wrong));
             Assert.False(_issuer.Pending(), "somebody asked for the certificate of an authority");
         }
         finally
@@ -200,7 +262,7 @@ public sealed class CertificateTableTests : IDisposable
         string client = $"https://{_host.Address}:2379", peer = $"https://{_host.Address}:2380";
         return RunningProgram.Start(version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd"),
         [
-            "--name=one", $"--data-dir={Path.Combine(_directory, "data")}", $"--listen-client-urls={client}",
+            "--name=one", $"--data-dir={Path.Combine(_directory, "data" + version)}", $"--listen-client-urls={client}",
             $"--advertise-client-urls={client}", $"--listen-peer-urls={peer}", $"--initial-advertise-peer-urls={peer}",
             $"--initial-cluster={cluster}", $"--cert-file={CertFile(own)}", $"--key-file={KeyFile(own)}",
             $"--trusted-ca-file={AuthorityFile}", "--client-cert-auth", $"--peer-cert-file={CertFile(own)}",
@@ -208,9 +270,12 @@ public sealed class CertificateTableTests : IDisposable
         ]);
     }
 
-    private async Task<bool> IsAnsweredAsync(int port, CertificateKind kind)
+    private CertificateKind Kind(string name) => _kinds.All.Single(kind => kind.Name == name);
+
+    /// <summary>Returns the alert with which the member refuses a certificate; null if it responds to a request.</summary>
+    private async Task<string?> GetRefusalAsync(int port, CertificateKind kind, SslProtocols protocol = SslProtocols.Tls13)
     {
-        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         socket.Bind(new IPEndPoint(Address, 0));
         await socket.ConnectAsync(Address, port);
         try
@@ -219,15 +284,20 @@ public sealed class CertificateTableTests : IDisposable
             await stream.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
             {
                 TargetHost = _host.Address,
-                ClientCertificateContext = new CertificatePair(CertFile(kind), KeyFile(kind)).Read(),
+                ClientCertificateContext = kind.Context,
+                EncryptionPolicy = CertificateKind.AnyStrength,
+                EnabledSslProtocols = protocol,
                 RemoteCertificateValidationCallback = (_, _, _, _) => true,
             });
-            await stream.WriteAsync(Encoding.ASCII.GetBytes($"GET /version HTTP/1.1\r\nHost: {_host.Address}\r\n\r\n"));
-            return await stream.ReadAsync(new byte[1]) == 1;
+
+            // The write fails if the member has already closed the connection. Its alert can still be read.
+            await stream.WriteAsync(Encoding.ASCII.GetBytes($"GET /version HTTP/1.1\r\nHost: {_host.Address}\r\n\r\n")).AsTask()
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return await stream.ReadAsync(new byte[1]) == 1 ? null : NoAlert;
         }
         catch (Exception error) when (error is IOException or AuthenticationException)
         {
-            return false;
+            return TlsAlert.Of(error) ?? NoAlert;
         }
     }
 

@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
-using Quorate.Transport.Tls;
 
 namespace Quorate.EndToEnd.Tests.Certificates;
 
@@ -13,7 +12,7 @@ namespace Quorate.EndToEnd.Tests.Certificates;
 public sealed class TlsProbe : IAsyncDisposable
 {
     private readonly TcpListener _listener;
-    private readonly CertificatePair _pair;
+    private readonly SslStreamCertificateContext _certificate;
     private readonly CancellationTokenSource _ending = new();
     private readonly Task _serving;
     private readonly TaskCompletionSource<bool> _outcome = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -23,11 +22,10 @@ public sealed class TlsProbe : IAsyncDisposable
     /// How many clients must disconnect without sending data before the certificate counts as rejected. A single disconnect may
     /// just be a timeout.
     /// </param>
-    public TlsProbe(IPAddress address, string certFile, string keyFile, int refusals = 1)
+    public TlsProbe(IPAddress address, CertificateKind kind, int refusals = 1)
     {
         _refusals = refusals;
-        _pair = new CertificatePair(certFile, keyFile);
-        _pair.Read();
+        _certificate = kind.Context;
         _listener = new TcpListener(address, 0);
         _listener.Start();
         _serving = ServeAsync();
@@ -71,7 +69,8 @@ public sealed class TlsProbe : IAsyncDisposable
             await using var stream = new SslStream(new NetworkStream(caller, ownsSocket: true));
             await stream.AuthenticateAsServerAsync(new SslServerAuthenticationOptions
             {
-                ServerCertificateContext = _pair.Read(),
+                ServerCertificateContext = _certificate,
+                EncryptionPolicy = CertificateKind.AnyStrength,
                 ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
             }, _ending.Token);
             Note(await stream.ReadAsync(new byte[1], _ending.Token) == 1);

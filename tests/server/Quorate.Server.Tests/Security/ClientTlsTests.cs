@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Tests.Security;
 
@@ -46,7 +47,8 @@ public sealed class ClientTlsTests : IDisposable
     {
         await using RunningServer server = await StartAsync(flag);
         Assert.Equal(allowed, (await server.ConnectAsync(_place.ClientPort, protocol: allowed)).Protocol);
-        await Assert.ThrowsAnyAsync<Exception>(() => server.ConnectAsync(_place.ClientPort, protocol: refused));
+        Assert.Equal("remote error: tls: protocol version", TlsAlert.Of(
+            await Assert.ThrowsAsync<AuthenticationException>(() => server.ConnectAsync(_place.ClientPort, protocol: refused))));
         await server.Log.LineAsync("rejected connection on client endpoint", "tls: client offered only unsupported versions");
     }
 
@@ -71,19 +73,50 @@ public sealed class ClientTlsTests : IDisposable
             await StartAsync($"--trusted-ca-file={_authority.CaFile}", $"--client-crl-file={_authority.CrlFile}");
         await server.ConnectAsync(_place.ClientPort, known);
         await server.ConnectAsync(_place.ClientPort, behind, SslProtocols.None, _intermediate.Certificate);
-        await server.AssertRejectsAsync(_place.ClientPort, "tls: client didn't provide a certificate");
-        await server.AssertRejectsAsync(_place.ClientPort, "x509: certificate signed by unknown authority", foreign);
-        await server.AssertRejectsAsync(_place.ClientPort,
+        await server.AssertRejectsAsync(_place.ClientPort, "certificate required", "tls: client didn't provide a certificate");
+        await server.AssertRejectsAsync(_place.ClientPort, "unknown certificate authority",
+            "x509: certificate signed by unknown authority", foreign);
+        await server.AssertRejectsAsync(_place.ClientPort, "expired certificate",
             "x509: certificate has expired or is not yet valid: current time", expired);
-        await server.AssertRejectsAsync(_place.ClientPort, "x509: certificate specifies an incompatible key usage", wrong);
-        await server.AssertRejectsAsync(_place.ClientPort,
+        await server.AssertRejectsAsync(_place.ClientPort, "bad certificate",
+            "x509: certificate specifies an incompatible key usage", wrong);
+        await server.AssertRejectsAsync(_place.ClientPort, "revoked certificate",
             $"transport: certificate serial {revoked.SerialNumber.ToLowerInvariant()} revoked", revoked);
 
         // The revocation list is read for each connection, and applies to every certificate in the client's chain.
         _authority.Revoke(_intermediate.Certificate);
-        await server.AssertRejectsAsync(_place.ClientPort,
+        await server.AssertRejectsAsync(_place.ClientPort, "revoked certificate",
             $"serial {_intermediate.Certificate.SerialNumber.ToLowerInvariant()} revoked", behind, _intermediate.Certificate);
         await server.ConnectAsync(_place.ClientPort, known);
+    }
+
+    [Theory]
+    [InlineData(SslProtocols.Tls12)]
+    [InlineData(SslProtocols.Tls13)]
+    public async Task The_handshake_names_the_trusted_CAs_and_carries_the_certificate_file_as_it_is(SslProtocols protocol)
+    {
+        using X509Certificate2 known = _authority.Sign("known");
+        X509Certificate2[] following = [_untrusted.Certificate, _authority.Certificate];
+        await File.AppendAllLinesAsync(PathOf("server.crt"), ["", .. following.Select(each => each.ExportCertificatePem())]);
+        await using RunningServer server = await StartAsync($"--trusted-ca-file={_authority.CaFile}");
+        using var socket = new TcpClient();
+        await socket.ConnectAsync(_place.Address, _place.ClientPort);
+        await using var stream = new SslStream(socket.GetStream());
+        string[] named = [], sent = [];
+
+        await stream.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
+        {
+            EnabledSslProtocols = protocol,
+            LocalCertificateSelectionCallback = (_, _, _, _, issuers) => (named = issuers).Length > 0 ? known : null!,
+            RemoteCertificateValidationCallback = (_, _, chain, _) =>
+            {
+                sent = [.. chain!.ChainPolicy.ExtraStore.Skip(1).Select(each => each.Subject)];
+                return true;
+            },
+        });
+
+        Assert.Equal([_authority.Certificate.Subject], named);
+        Assert.Equal(following.Select(each => each.Subject), sent);
     }
 
     [Fact]
@@ -92,7 +125,8 @@ public sealed class ClientTlsTests : IDisposable
         using X509Certificate2 behind = _intermediate.Sign("behind"), known = _authority.Sign("known");
         await using RunningServer server = await StartAsync($"--trusted-ca-file={_intermediate.CaFile}");
         await server.ConnectAsync(_place.ClientPort, behind);
-        await server.AssertRejectsAsync(_place.ClientPort, "x509: certificate signed by unknown authority", known);
+        await server.AssertRejectsAsync(_place.ClientPort, "unknown certificate authority",
+            "x509: certificate signed by unknown authority", known);
     }
 
     [Fact]
@@ -103,7 +137,7 @@ public sealed class ClientTlsTests : IDisposable
         await using RunningServer server =
             await StartAsync($"--trusted-ca-file={_authority.CaFile}", "--client-cert-allowed-hostname=a.example");
         await server.ConnectAsync(_place.ClientPort, named);
-        await server.AssertRejectsAsync(_place.ClientPort, "client certificate authentication failed", other);
+        await server.AssertRejectsAsync(_place.ClientPort, "bad certificate", "client certificate authentication failed", other);
     }
 
     [Fact]
@@ -129,7 +163,8 @@ public sealed class ClientTlsTests : IDisposable
         Assert.NotEqual(before, renewed.SerialNumber);
 
         File.Delete(key);
-        await Assert.ThrowsAnyAsync<Exception>(() => server.ConnectAsync(_place.ClientPort));
+        Assert.Equal("remote error: tls: internal error",
+            TlsAlert.Of(await Assert.ThrowsAsync<AuthenticationException>(() => server.ConnectAsync(_place.ClientPort))));
         await server.Log.LineAsync("failed to find peer cert files", $"open {key}: no such file or directory");
         File.CreateSymbolicLink(key, Path.Combine(current, "server.key"));
         await server.ConnectAsync(_place.ClientPort);

@@ -22,4 +22,14 @@ public sealed class CommonNameTests
         using X509Certificate2 certificate = request.CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
         Assert.Equal(name, CommonName.Of(certificate));
     }
+
+    [Fact]
+    public void A_printable_common_name_may_contain_an_asterisk()
+    {
+        using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var subject = new X500DistinguishedName([.. Convert.FromHexString("300e310c300a06035504031303"), .. "*.a"u8]);
+        using X509Certificate2 certificate = new CertificateRequest(subject, key, HashAlgorithmName.SHA256)
+            .CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        Assert.Equal("*.a", CommonName.Of(certificate));
+    }
 }

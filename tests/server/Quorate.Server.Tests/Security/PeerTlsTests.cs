@@ -46,12 +46,14 @@ public sealed class PeerTlsTests : IDisposable
             await RunningServer.StartAsync(_directory, _place, [.. Files, $"--peer-crl-file={_authority.CrlFile}"]);
         await server.ConnectAsync(_place.PeerPort, right);
         await server.ConnectAsync(_place.PeerPort, silent);
-        await server.AssertRejectsAsync(_place.PeerPort, "tls: client didn't provide a certificate");
-        await server.AssertRejectsAsync(_place.PeerPort, $"x509: certificate is valid for 9.9.9.9, not {_place.Address}", wrong);
-        await server.AssertRejectsAsync(_place.PeerPort,
+        await server.AssertRejectsAsync(_place.PeerPort, "certificate required", "tls: client didn't provide a certificate");
+        await server.AssertRejectsAsync(_place.PeerPort, alert: null,
+            $"x509: certificate is valid for 9.9.9.9, not {_place.Address}", wrong);
+        await server.AssertRejectsAsync(_place.PeerPort, alert: null,
             $"tls: \\\"{_place.Address}\\\" does not match any of DNSNames [\\\"nowhere.invalid\\\"]", named);
-        await server.AssertRejectsAsync(_place.PeerPort, "x509: certificate signed by unknown authority", foreign);
-        await server.AssertRejectsAsync(_place.PeerPort, "revoked", revoked);
+        await server.AssertRejectsAsync(_place.PeerPort, "unknown certificate authority",
+            "x509: certificate signed by unknown authority", foreign);
+        await server.AssertRejectsAsync(_place.PeerPort, "revoked certificate", "revoked", revoked);
     }
 
     [Fact]
@@ -73,7 +75,7 @@ public sealed class PeerTlsTests : IDisposable
             other = _authority.Sign(refused, _place.Address, refused + ".example");
         await using RunningServer server = await RunningServer.StartAsync(_directory, _place, [.. Files, flag]);
         await server.ConnectAsync(_place.PeerPort, one);
-        await server.AssertRejectsAsync(_place.PeerPort, "client certificate authentication failed", other);
+        await server.AssertRejectsAsync(_place.PeerPort, "bad certificate", "client certificate authentication failed", other);
     }
 
     [Fact]
@@ -90,7 +92,7 @@ public sealed class PeerTlsTests : IDisposable
             Assert.Equal(made.SerialNumber, serial);
             Assert.Equal("O=etcd", made.Subject);
             Assert.Equal(3 * 365, (made.NotAfter - made.NotBefore).TotalDays);
-            Assert.Equal(521, made.GetECDsaPublicKey()!.KeySize);
+            Assert.Equal(256, made.GetECDsaPublicKey()!.KeySize);
             Assert.Equal([_place.Address],
                 made.Extensions.OfType<X509SubjectAlternativeNameExtension>().Single().EnumerateIPAddresses());
             Assert.True(made.Extensions.OfType<X509BasicConstraintsExtension>().Single().CertificateAuthority);

@@ -5,6 +5,7 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Quorate.Server.Hosting;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Tests.Security;
 
@@ -73,11 +74,14 @@ internal sealed class RunningServer : IAsyncDisposable
         return (stream.SslProtocol, stream.NegotiatedCipherSuite, (X509Certificate2)stream.RemoteCertificate!);
     }
 
-    /// <summary>Asserts that the server rejects the connection and logs the reason.</summary>
-    public async Task AssertRejectsAsync(int port, string reason, X509Certificate2? certificate = null,
+    /// <summary>Asserts that the server rejects the connection, tells the client, and logs the reason.</summary>
+    /// <param name="alert">The alert that the client receives; null if the server closes after the handshake without one.</param>
+    public async Task AssertRejectsAsync(int port, string? alert, string reason, X509Certificate2? certificate = null,
         params X509Certificate2[] following)
     {
-        await Assert.ThrowsAnyAsync<Exception>(() => ConnectAsync(port, certificate, SslProtocols.None, following));
+        IOException error = await Assert.ThrowsAsync<IOException>(
+            () => ConnectAsync(port, certificate, SslProtocols.Tls13, following));
+        Assert.Equal(alert is null ? null : $"remote error: tls: {alert}", TlsAlert.Of(error));
         await Log.LineAsync($"rejected connection on {(port == At.PeerPort ? "peer" : "client")} endpoint", reason);
     }
 }

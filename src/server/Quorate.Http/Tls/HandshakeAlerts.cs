@@ -1,0 +1,104 @@
+using System.Net.Security;
+using System.Reflection;
+using System.Runtime.InteropServices;
+using System.Security.Cryptography.X509Certificates;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Http.Tls;
+
+/// <summary>
+/// Makes OpenSSL tell a refused client why. On Linux, .NET 10 verifies a certificate only after the handshake, when no alert can
+/// be sent any more. So this has OpenSSL ask for the verdict during the handshake. Where it cannot be installed, .NET's callback
+/// reaches the same verdict afterwards.
+/// </summary>
+internal static unsafe class HandshakeAlerts
+{
+    /// <summary>SSL_VERIFY_PEER and SSL_VERIFY_FAIL_IF_NO_PEER_CERT.</summary>
+    private const int RequireCertificate = 3;
+
+    // The results of a verification (X509_V_ERR_…) for which OpenSSL sends the alerts of these names.
+    private const int CertificateExpired = 10;
+    private const int UnknownCa = 20;
+    private const int CertificateRevoked = 23;
+    private const int BadCertificate = 28;
+
+    // Another version of .NET may use OpenSSL's callback itself, or keep something else in the field.
+    private static readonly FieldInfo? s_connection = OpenSsl.IsAvailable && Environment.Version.Major == 10
+        ? typeof(SslStream).GetField("_securityContext", BindingFlags.Instance | BindingFlags.NonPublic) : null;
+
+    /// <summary>
+    /// Installs <see cref="TlsAttempt.Verify"/>. The stream must not allow resumption, so that it has its own OpenSSL context.
+    /// </summary>
+    /// <returns>False if it is too early: OpenSSL's connection exists only once the client's hello has been read.</returns>
+    public static bool TryInstall(SslStream? stream)
+    {
+        if (s_connection is null)
+        {
+            return true;
+        }
+
+        if (stream is null || s_connection.GetValue(stream) is not SafeHandle { IsClosed: false, IsInvalid: false } handle)
+        {
+            return false;
+        }
+
+        nint connection = handle.DangerousGetHandle();
+        delegate* unmanaged<nint, nint, int> callback = &Verify;
+        ((delegate* unmanaged<nint, nint, nint, void>)OpenSsl.Function("SSL_CTX_set_cert_verify_callback"))(
+            Get("SSL_get_SSL_CTX", connection), (nint)callback, 0);
+        ((delegate* unmanaged<nint, int, nint, void>)OpenSsl.Function("SSL_set_verify"))(connection, RequireCertificate, 0);
+        GC.KeepAlive(handle);
+        return true;
+    }
+
+    [UnmanagedCallersOnly]
+    private static int Verify(nint store, nint argument)
+    {
+        // There is no attempt if a client renegotiates, which Go refuses too.
+        TlsAttempt? attempt = TlsAttempt.Current.Value;
+        List<X509Certificate2> sent = [];
+        try
+        {
+            nint list = Get("X509_STORE_CTX_get0_untrusted", store);
+            int count = ((delegate* unmanaged<nint, int>)OpenSsl.Function("OPENSSL_sk_num"))(list);
+            var element = (delegate* unmanaged<nint, int, nint>)OpenSsl.Function("OPENSSL_sk_value");
+            for (int index = 0; index < count; index++)
+            {
+                sent.Add(new X509Certificate2(element(list, index)));
+            }
+
+            if (attempt?.Verify?.Invoke(sent) == true)
+            {
+                return 1;
+            }
+        }
+        catch (Exception error)
+        {
+            // An exception that reached OpenSSL would end the process.
+            attempt?.Refusal = $"tls: failed to parse client certificate: {error.Message}";
+        }
+        finally
+        {
+            sent.ForEach(certificate => certificate.Dispose());
+        }
+
+        int result = ResultFor(attempt?.Refusal ?? "");
+        ((delegate* unmanaged<nint, int, void>)OpenSsl.Function("X509_STORE_CTX_set_error"))(store, result);
+        return 0;
+    }
+
+    private static int ResultFor(string refusal)
+    {
+        bool Is(string reason) => refusal.StartsWith(CertificateTrust.ErrorPrefix + reason, StringComparison.Ordinal);
+
+        return refusal switch
+        {
+            _ when Is(PathBuilder.UnknownAuthority) => UnknownCa,
+            _ when Is(ParsedCertificate.Expired) => CertificateExpired,
+            _ when refusal.EndsWith(" revoked", StringComparison.Ordinal) => CertificateRevoked,
+            _ => BadCertificate,
+        };
+    }
+
+    private static nint Get(string function, nint owner) => ((delegate* unmanaged<nint, nint>)OpenSsl.Function(function))(owner);
+}

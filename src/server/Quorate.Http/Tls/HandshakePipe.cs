@@ -1,0 +1,33 @@
+using System.IO.Pipelines;
+
+namespace Quorate.Http.Tls;
+
+/// <summary>
+/// The connection below TLS. Its reads are the only moments between the client's hello and the client's certificate at which
+/// <see cref="HandshakeAlerts"/> can be installed.
+/// </summary>
+internal sealed class HandshakePipe(IDuplexPipe connection, TlsAttempt attempt) : PipeReader, IDuplexPipe
+{
+    private readonly PipeReader _input = connection.Input;
+    private bool _isInstalled;
+
+    public PipeReader Input => this;
+
+    public PipeWriter Output => connection.Output;
+
+    public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        _isInstalled = _isInstalled || HandshakeAlerts.TryInstall(attempt.Stream);
+        return _input.ReadAsync(cancellationToken);
+    }
+
+    public override bool TryRead(out ReadResult result) => _input.TryRead(out result);
+
+    public override void AdvanceTo(SequencePosition consumed) => _input.AdvanceTo(consumed);
+
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) => _input.AdvanceTo(consumed, examined);
+
+    public override void CancelPendingRead() => _input.CancelPendingRead();
+
+    public override void Complete(Exception? exception = null) => _input.Complete(exception);
+}
