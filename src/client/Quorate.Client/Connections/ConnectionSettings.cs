@@ -31,9 +31,6 @@ internal sealed record ConnectionSettings
 
     public bool SkipsVerification { get; init; }
 
-    /// <summary>The name that the members' certificates must contain, instead of the host of the endpoint.</summary>
-    public string ServerName { get; init; } = "";
-
     /// <summary>A second name that the members' certificates may contain.</summary>
     public string AlternativeName { get; init; } = "";
 
@@ -105,7 +102,7 @@ internal sealed record ConnectionSettings
         bool usesTls = RequiresTls || SkipsVerification || CaFile.Length > 0 || CertFile.Length > 0
             || Endpoints.Any(ClientEndpoint.IsHttps);
         return usesTls
-            ? FileTlsOptions.Read(CaFile, CertFile.Length > 0 ? CertFile : null, KeyFile, ServerName, SkipsVerification,
+            ? FileTlsOptions.Read(CaFile, CertFile.Length > 0 ? CertFile : null, KeyFile, serverName: null, SkipsVerification,
                 AlternativeName, TlsVersions)
             : null;
     }

@@ -105,9 +105,9 @@ internal sealed class JoinNetwork : IJoinNetwork
     {
         var url = ClientEndpoint.Parse(endpoint.Url);
         Uri uri = url.ToUri(hasTlsOptions: false);
-        ConnectionSettings settings = SettingsFor(endpoint);
-        SocketsHttpHandler handler = new HttpConnector(settings.ReadTls()?.Client ?? TlsClient.Default, proxies: null)
-            .CreateHandler(ClientEndpoint.Parse(settings.Endpoints[0]).Place, url.ServerName);
+        EndPoint place = endpoint.Address is { } address ? new IPEndPoint(IPAddress.Parse(address), url.Port) : url.Place;
+        TlsClient tls = SettingsFor(endpoint).ReadTls()?.Client ?? TlsClient.Default;
+        SocketsHttpHandler handler = new HttpConnector(tls, proxies: null).CreateHandler(place, url.ServerName);
         using var http = new HttpClient(handler) { MaxResponseContentBufferSize = MaxDescriptionBytes };
         using HttpResponseMessage response = await http.GetAsync(new Uri(uri, WaitingMember.Path), limit).ConfigureAwait(false);
         return WaitingMember.FromJson(await response.Content.ReadAsStringAsync(limit).ConfigureAwait(false))
@@ -155,8 +155,7 @@ internal sealed class JoinNetwork : IJoinNetwork
         || error.Message.StartsWith("auth: ", StringComparison.Ordinal);
 
     /// <summary>Members may also announce URLs without TLS. The password goes there only if --join has such a URL, too.</summary>
-    private bool MayLogIn(JoinEndpoint endpoint) =>
-        _flags.User.Value.Length > 0 && (_allowsPlainLogin || ClientEndpoint.Parse(endpoint.Url).UsesTls(hasTlsOptions: false));
+    private bool MayLogIn(JoinEndpoint endpoint) => _flags.User.Value.Length > 0 && (_allowsPlainLogin || UsesTls(endpoint));
 
     /// <summary>Logs in only if a member asks for it. So the same flags work before and after users are turned on.</summary>
     private Task<T> CallAsync<T>(JoinEndpoint endpoint, Func<Cluster.ClusterClient, CallOptions, AsyncUnaryCall<T>> call,
@@ -174,10 +173,11 @@ internal sealed class JoinNetwork : IJoinNetwork
 
         async Task<T> SendAsync(ConnectionSettings settings)
         {
-            await using var client = new EtcdClient(settings.ToOptions() with
-            {
-                WrapHandler = handler => new HostHeader(ClientEndpoint.Parse(endpoint.Url).ToUri(hasTlsOptions: false), handler),
-            });
+            // Each address of a name may be another member.
+            EtcdClientOptions any = settings.ToOptions();
+            await using var client = new EtcdClient(endpoint.Address is { } address
+                ? any with { Lookup = (_, _) => Task.FromResult<IPAddress[]>([IPAddress.Parse(address)]) }
+                : any);
             try
             {
                 return await client.CallAsync((calls, options) => call(new Cluster.ClusterClient(calls), options), isRead: false,
@@ -190,17 +190,10 @@ internal sealed class JoinNetwork : IJoinNetwork
         }
     }, timeout, cancellation);
 
-    /// <summary>Each address of a name may be another member, so the settings lead to just the one of this endpoint.</summary>
-    private ConnectionSettings SettingsFor(JoinEndpoint endpoint)
-    {
-        var url = ClientEndpoint.Parse(endpoint.Url);
-        string target = endpoint.Address is { } address
-            ? $"{url.ToUri(hasTlsOptions: false).Scheme}://{new IPEndPoint(IPAddress.Parse(address), url.Port)}"
-            : endpoint.Url;
-        return url.UsesTls(hasTlsOptions: false)
-            ? _tls with { Endpoints = [target], ServerName = url.ServerName }
-            : new ConnectionSettings { Endpoints = [target] };
-    }
+    private static bool UsesTls(JoinEndpoint endpoint) => ClientEndpoint.Parse(endpoint.Url).UsesTls(hasTlsOptions: false);
+
+    private ConnectionSettings SettingsFor(JoinEndpoint endpoint) =>
+        (UsesTls(endpoint) ? _tls : new ConnectionSettings()) with { Endpoints = [endpoint.Url] };
 
     /// <summary>Reads the file for each login, so that a member which waits gets a corrected password.</summary>
     private string ReadPassword()
@@ -217,16 +210,6 @@ internal sealed class JoinNetwork : IJoinNetwork
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             throw new IOException($"cannot read --join-password-file: {error.Message}", error);
-        }
-    }
-
-    /// <summary>Keeps the host name in requests to one of its addresses, because a load balancer may route by it.</summary>
-    private sealed class HostHeader(Uri url, HttpMessageHandler inner) : DelegatingHandler(inner)
-    {
-        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
-        {
-            request.Headers.Host = url.Authority;
-            return base.SendAsync(request, cancellationToken);
         }
     }
 }
