@@ -140,7 +140,8 @@ public sealed class UnusableMemberTests
 
         private static ResponseHeader Header => new() { Revision = 1 };
 
-        public Task<FakeServer> StartAsync() => FakeServer.StartAsync(this, new Watches(this), new Statuses(this), new Checks(this));
+        public Task<FakeServer> StartAsync() =>
+            FakeServer.StartAsync(this, new Watches(this), new Statuses(this), new Checks(this));
 
         public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
         {

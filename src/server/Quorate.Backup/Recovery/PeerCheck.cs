@@ -33,7 +33,8 @@ internal static class PeerCheck
             using Socket socket = await Dialer.Default.ConnectAsync(place, limit.Token).ConfigureAwait(false);
             return true;
         }
-        catch (Exception error) when (error is SocketException or OperationCanceledException or FormatException or ArgumentException)
+        catch (Exception error) when (error is SocketException or OperationCanceledException
+            or FormatException or ArgumentException)
         {
             return false;
         }

@@ -115,7 +115,8 @@ internal static class GatewayCommand
             }
         }
 
-        return new IPEndPoint(own[0], port);
+        // Like Go, listen on the IPv4 address of a name that has both kinds, such as localhost.
+        return new IPEndPoint(Array.Find(own, address => address.AddressFamily == AddressFamily.InterNetwork) ?? own[0], port);
     }
 
     private static void Check(int port, string address)

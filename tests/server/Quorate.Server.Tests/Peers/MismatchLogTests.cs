@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Peers;
 using Quorate.Server.Tests.Security;
+using Quorate.Transport;
 
 namespace Quorate.Server.Tests.Peers;
 
@@ -64,6 +65,5 @@ public sealed class MismatchLogTests : IAsyncDisposable
     }
 
     private static ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation) =>
-        BlockingSocketStream.ConnectAsync(new Socket(SocketType.Stream, ProtocolType.Tcp), context.DnsEndPoint,
-            context.InitialRequestMessage, cancellation);
+        BlockingSocketStream.ConnectAsync(Dialer.Default, context.DnsEndPoint, context.InitialRequestMessage, cancellation);
 }
