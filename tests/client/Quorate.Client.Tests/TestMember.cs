@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Hosting;
@@ -51,8 +52,15 @@ public sealed class TestMember : IAsyncDisposable
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         ListenOptions? listener = null;
-        builder.WebHost.ConfigureKestrel(kestrel =>
-            kestrel.Listen(LocalSocket.In(directory), endpoint => (listener = endpoint).Protocols = HttpProtocols.Http2));
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(LocalSocket.In(directory), endpoint =>
+        {
+            listener = endpoint;
+            endpoint.Protocols = HttpProtocols.Http2;
+            api.TakeHttp2(endpoint);
+
+            // Closes a connection that would reach Kestrel's own HTTP/2, so that no test can pass against that.
+            endpoint.Use((ConnectionDelegate _) => _ => Task.CompletedTask);
+        }));
         api.AddTo(builder.Services);
         WebApplication application = builder.Build();
         api.Map(application);
