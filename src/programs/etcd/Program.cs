@@ -1,7 +1,9 @@
 using Quorate.CommandLine;
 using Quorate.Proxy;
+using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting;
 
+QuorateBuild.Current = QuorateBuild.Of(typeof(Program).Assembly);
 return ProgramHost.Run(() => RunAsync().GetAwaiter().GetResult(), mayBeService: true);
 
 Task<int> RunAsync() => ProxyProgram.Takes(args) ? ProxyProgram.RunAsync(args) : EtcdProgram.RunAsync(args);

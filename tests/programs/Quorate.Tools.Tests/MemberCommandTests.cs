@@ -4,6 +4,7 @@ using Quorate.Client.Tests;
 using Quorate.Etcdctl;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Tools.Tests;
 
@@ -18,11 +19,12 @@ public sealed class MemberCommandTests : IAsyncLifetime
 
     private readonly List<Member> _members = [];
     private readonly StatusResponse _status = new() { Header = s_header, Leader = 0xa1, Version = "3.5.30", DbSize = 20_000 };
+    private readonly ContactLists _contacts = new();
     private FakeServer _server = null!;
 
     public async ValueTask InitializeAsync()
     {
-        _server = await FakeServer.StartAsync(new Members(_members), new Statuses(_status));
+        _server = await FakeServer.StartAsync(new Members(_members), new Statuses(_status), _contacts);
         Add(0xa1, "m1");
     }
 
@@ -59,8 +61,8 @@ public sealed class MemberCommandTests : IAsyncLifetime
 
     [Theory]
     [InlineData("simple", """
-        NAME  ID  ROLE    STATE    LAST CONTACT  LAG  DB SIZE  VERSION
-        m1    a1  leader  running  now           0    20 kB    3.5.30
+        NAME  ID  ROLE    STATE    LAST CONTACT  LAG  DB SIZE  VERSION  QUORATE
+        m1    a1  leader  running  now           0    20 kB    3.5.30   -
 
         The cluster cannot lose a member.
 
@@ -85,6 +87,19 @@ public sealed class MemberCommandTests : IAsyncLifetime
         """)]
     public async Task Member_status_exits_with_code_0_for_a_healthy_cluster(string format, string output) =>
         Assert.Equal((0, output, ""), await RunAsync($"member status -w {format}"));
+
+    [Theory]
+    [InlineData("1.2.0", "1a2b3c4d", "simple", "3.5.30   1.2.0+1a2b3c4d\n")]
+    [InlineData("1.2.0", "", "simple", "3.5.30   1.2.0\n")]
+    [InlineData("", "", "simple", "3.5.30   0.3.0\n")]
+    [InlineData("1.2.0", "1a2b3c4d", "json", "\"3.5.30\",\"quorateVersion\":\"1.2.0\",\"quorateCommit\":\"1a2b3c4d\"}")]
+    [InlineData("1.2.0", "1a2b3c4d", "fields", "\"QuorateVersion\" : \"1.2.0\"\n\"QuorateCommit\" : \"1a2b3c4d\"\n")]
+    public async Task Member_status_shows_the_build_of_Quorate(string version, string commit, string format, string shown)
+    {
+        _contacts.Response = new() { Header = s_header, QuorateVersion = version, QuorateCommit = commit };
+
+        Assert.Contains(shown, (await RunAsync($"member status -w {format}")).Output, StringComparison.Ordinal);
+    }
 
     [Fact]
     public async Task Etcdctl_member_status_has_different_exit_codes_for_a_member_with_an_alarm_and_for_a_lost_quorum()
@@ -194,6 +209,15 @@ public sealed class MemberCommandTests : IAsyncLifetime
 
         public override Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context) =>
             Task.FromResult(new MemberPromoteResponse { Header = s_header });
+    }
+
+    public sealed class ContactLists : Contacts.ContactsBase
+    {
+        /// <summary>Null for a member of Go etcd, which lacks the service.</summary>
+        public ContactListResponse? Response { get; set; }
+
+        public override Task<ContactListResponse> ContactList(ContactListRequest request, ServerCallContext context) =>
+            Response is null ? base.ContactList(request, context) : Task.FromResult(Response);
     }
 
     public sealed class Statuses(StatusResponse status) : Maintenance.MaintenanceBase

@@ -92,6 +92,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             DatabaseSize = status?.DbSize,
             Quota = status is { DbSizeQuota: not 0 } ? status.DbSizeQuota : null,
             Version = status?.Version,
+            QuorateVersion = own?.QuorateVersion,
+            QuorateCommit = own?.QuorateCommit,
         };
     }
 
@@ -201,7 +203,17 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             ContactListResponse told = await Calls.CallAsync(url, (calls, options) =>
                 new Contacts.ContactsClient(calls).ContactListAsync(new ContactListRequest(), options), cancellation)
                 .ConfigureAwait(false);
-            return new Answer(url, status, told.Header?.MemberId == status.Header.MemberId ? told.Contacts : []);
+            if (told.Header?.MemberId != status.Header.MemberId)
+            {
+                return new Answer(url, status, []);
+            }
+
+            return new Answer(url, status, told.Contacts)
+            {
+                // Only one release has this service and does not report its version.
+                QuorateVersion = told.QuorateVersion.Length > 0 ? told.QuorateVersion : "0.3.0",
+                QuorateCommit = told.QuorateCommit.Length > 0 ? told.QuorateCommit : null,
+            };
         }
         catch (EtcdException error)
         {
@@ -217,5 +229,9 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         public bool IsBehind { get; init; }
 
         public bool HasDiverged { get; init; }
+
+        public string? QuorateVersion { get; init; }
+
+        public string? QuorateCommit { get; init; }
     }
 }

@@ -28,6 +28,12 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>The version of etcd that it is compatible with.</summary>
     public string? Version { get; init; }
 
+    /// <summary>The version of Quorate that it runs; null for Go etcd and for Quorate before 0.3.0.</summary>
+    public string? QuorateVersion { get; init; }
+
+    /// <summary>The abbreviated commit of its build. The program etcd reports it from Quorate 0.4.0 on.</summary>
+    public string? QuorateCommit { get; init; }
+
     /// <summary>Whether it is known to take part in the cluster.</summary>
     public bool IsUp => Condition is MemberCondition.Running or MemberCondition.Connected;
 

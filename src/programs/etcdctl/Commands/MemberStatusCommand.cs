@@ -13,7 +13,8 @@ internal static class MemberStatusCommand
     private const int HasNoLeader = 8;
     private const string Unknown = "-";
 
-    private static readonly string[] s_columns = ["Name", "ID", "Role", "State", "Last Contact", "Lag", "DB Size", "Version"];
+    private static readonly string[] s_columns =
+        ["Name", "ID", "Role", "State", "Last Contact", "Lag", "DB Size", "Version", "Quorate"];
 
     public static readonly CtlCommand Command = new("member status", "",
         "Shows the state of each member, how many more member failures the cluster can tolerate, and any problems. The exit "
@@ -65,6 +66,7 @@ internal static class MemberStatusCommand
         },
         member.Lag?.ToString(CultureInfo.InvariantCulture) ?? Unknown,
         member.DatabaseSize is { } size ? GoText.Size(size) : Unknown, member.Version ?? Unknown,
+        member.QuorateCommit is { } commit ? $"{member.QuorateVersion}+{commit}" : member.QuorateVersion ?? Unknown,
     ];
 
     private static void PrintColumns(Printer printer, ClusterVerdict verdict)
@@ -113,6 +115,8 @@ internal static class MemberStatusCommand
             }
 
             json.OptionalText("version", member.Version ?? "");
+            json.OptionalText("quorateVersion", member.QuorateVersion ?? "");
+            json.OptionalText("quorateCommit", member.QuorateCommit ?? "");
         }));
         json.Name("concerns").Array(verdict.Concerns, concern => json.Object(() =>
         {
@@ -141,6 +145,11 @@ internal static class MemberStatusCommand
             }
 
             printer.QuotedField("Version", member.Version ?? "");
+            if (member.QuorateVersion is { } version)
+            {
+                printer.QuotedField("QuorateVersion", version);
+                printer.QuotedField("QuorateCommit", member.QuorateCommit ?? "");
+            }
         }
 
         foreach (Concern concern in verdict.Concerns)

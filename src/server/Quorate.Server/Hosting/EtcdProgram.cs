@@ -6,6 +6,7 @@ using Quorate.Auth;
 using Quorate.Diagnostics.Processes;
 using Quorate.Diagnostics.Systemd;
 using Quorate.Raft;
+using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
@@ -98,7 +99,7 @@ public static partial class EtcdProgram
             return Failed;
         }
 
-        log.Info("Running: ", ("args", (string[])["etcd", .. Secrets.Hide(arguments)]));
+        LogRunning(log, arguments);
         SettingNotes.WriteFlagWarnings(options, log);
         try
         {
@@ -211,9 +212,13 @@ public static partial class EtcdProgram
         return remedy is null ? [("error", reason)] : [("error", reason), ("remedy", remedy)];
     }
 
+    private static void LogRunning(EtcdLog log, string[] arguments) =>
+        log.Info("Running: ", ("args", (string[])["etcd", .. Secrets.Hide(arguments)]),
+            ("quorate-version", QuorateBuild.Current.Version), ("git-sha", QuorateBuild.Current.CommitOrUnknown));
+
     private static void LogInvalidFlags(EtcdLog log, string[] arguments, OptionsException error)
     {
-        log.Info("Running: ", ("args", (string[])["etcd", .. Secrets.Hide(arguments)]));
+        LogRunning(log, arguments);
         log.Warn("failed to verify flags", ("error", error.Message));
         if (error.ExtraWarning is { } warning)
         {

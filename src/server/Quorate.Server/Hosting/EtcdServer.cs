@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Quorate.Http.Callers;
 using Quorate.Server.Api;
+using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
@@ -41,6 +42,9 @@ public sealed partial class EtcdServer : IAsyncDisposable
         _services = new ServiceContext(member, ComponentOptions.ForApi(options));
         _api = new EtcdApi(_services, member.Options.Metrics);
         BudgetMetrics.Register(member.Options.Metrics.Registry, _services.Accounts.Budget);
+        member.Options.Metrics.Registry
+            .Gauges("quorate_build_info", "Quorate's version and commit, as labels, with the value 1.", "commit", "version")
+            .With(QuorateBuild.Current.CommitOrUnknown, QuorateBuild.Current.Version).Set(1);
         _tracing = options.Tracing.Enable.Value ? new Tracing(options.Tracing, log) : null;
     }
 

@@ -1,5 +1,5 @@
-using System.Reflection;
 using System.Runtime.InteropServices;
+using Quorate.Server.Api.Services;
 using Quorate.Server.Membership;
 
 namespace Quorate.Server.Hosting;
@@ -7,10 +7,6 @@ namespace Quorate.Server.Hosting;
 /// <summary>The output of --version (spec 06 §1.3), and its parts.</summary>
 internal static class ProgramVersion
 {
-    /// <summary>The version of Quorate, as its packages have it, for example 1.2.0 or 1.2.0-rc.1.</summary>
-    public static string Own { get; } =
-        typeof(ProgramVersion).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;
-
     /// <summary>Go's name for the operating system.</summary>
     public static string System
     {
@@ -36,10 +32,10 @@ internal static class ProgramVersion
     public static string Text(Version compatVersion) =>
         $"""
         etcd Version: {EtcdVersion.FullFor(compatVersion)}
-        Git SHA: quorate
+        Git SHA: {QuorateBuild.Current.CommitOrUnknown}
         Go Version: none ({RuntimeInformation.FrameworkDescription})
         Go OS/Arch: {System}/{Architecture}
-        Quorate Version: {Own}
+        Quorate Version: {QuorateBuild.Current.Version}
 
         """;
 }

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
 using Quorate.Server.Membership;
@@ -21,11 +22,11 @@ internal static class StartLine
         List<(string, object?)> fields =
         [
             ("etcd-version", EtcdVersion.FullFor(options.CompatVersion)),
-            ("git-sha", "quorate"),
+            ("git-sha", QuorateBuild.Current.CommitOrUnknown),
             ("go-version", RuntimeInformation.FrameworkDescription),
             ("go-os", ProgramVersion.System),
             ("go-arch", ProgramVersion.Architecture),
-            ("quorate-version", ProgramVersion.Own),
+            ("quorate-version", QuorateBuild.Current.Version),
             ("max-cpu-set", Environment.ProcessorCount),
             ("max-cpu-available", Environment.ProcessorCount),
             ("member-initialized", isInitialized),

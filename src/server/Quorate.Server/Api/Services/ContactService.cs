@@ -10,7 +10,12 @@ internal sealed class ContactService(ServiceContext services) : Contacts.Contact
     {
         services.CheckCall(context, learnerMay: true);
         await services.CheckCallerAsync(context).ConfigureAwait(false);
-        var response = new ContactListResponse { Header = services.Header(0) };
+        var response = new ContactListResponse
+        {
+            Header = services.Header(0),
+            QuorateVersion = QuorateBuild.Current.Version,
+            QuorateCommit = QuorateBuild.Current.Commit ?? "",
+        };
         foreach (MemberObservation peer in services.Member.Verdict.Members.Where(each => each.Id != services.Member.Id))
         {
             response.Contacts.Add(new Contact
