@@ -23,13 +23,16 @@ for tool in git dotnet apt-get dpkg-deb objdump; do command -v "$tool" >/dev/nul
 # A version that Debian sorts as NuGet does: what follows "~" comes before the version without it.
 debian() { sed -e 's/-/~/' -e 's/-/./g' <<< "$1"; }
 head=$(git rev-parse HEAD)
-for tag in $(git tag --merged HEAD --list 'v[0-9]*'); do
-  if [ "$tag" = "v$version" ]; then
-    [ "$(git rev-parse "$tag^{commit}")" = "$head" ] || fail "$version is released already, from another commit"
-  elif dpkg --compare-versions "$(debian "$version")" le "$(debian "${tag#v}")"; then
-    fail "$version is not above ${tag#v}, which is released"
+while read -r released commit; do
+  if [ "$released" = "$version" ]; then
+    [[ $head = "$commit"* ]] || fail "$version is released already, from another commit"
+  elif dpkg --compare-versions "$(debian "$version")" le "$(debian "$released")"; then
+    fail "$version is not above $released, which is released"
   fi
-done
+done < <(
+  .ci/versions
+  for tag in $(git tag --merged HEAD --list 'v[0-9]*'); do echo "${tag#v} $(git rev-parse "$tag^{commit}")"; done
+)
 [ -z "$(git status --porcelain)" ] || echo "release.sh: this has changes that are not in commit ${head:0:10}" >&2
 
 own=linux-$(uname -m | sed -e s/x86_64/x64/ -e s/aarch64/arm64/)
@@ -76,7 +79,7 @@ for system in "${systems[@]}"; do
   [[ $system != win-* ]] || suffix=.exe
   mkdir "$folder"
   cp -p "$from"/{etcd,etcdctl,etcdutl}"$suffix" "$from/THIRD-PARTY-LICENSES.txt" "$folder"
-  git archive HEAD LICENSE README.md CHANGELOG.md SECURITY.md docs deploy ':!deploy/'{debian,image,licenses,'*.cs'} |
+  git archive HEAD LICENSE NOTICE README.md CHANGELOG.md SECURITY.md docs deploy ':!deploy/'{debian,image,licenses,'*.cs'} |
     tar -x -C "$folder"
 
   if [[ $system = win-* ]]; then
