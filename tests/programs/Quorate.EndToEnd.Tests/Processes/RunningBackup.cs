@@ -10,6 +10,9 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
 
     public string Folder => folder;
 
+    /// <summary>The path of etcdutl. A test may change it before a start.</summary>
+    public string Executable { get; set; } = Programs.Etcdutl;
+
     public RunningProgram? Program { get; private set; }
 
     /// <summary>The output of all "etcdutl backup run" processes that this object has started.</summary>
@@ -18,12 +21,12 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
     public void Start(params string[] options)
     {
         _outputs.Add(Program?.Output ?? "");
-        Program = RunningProgram.Start(Programs.Etcdutl,
+        Program = RunningProgram.Start(Executable,
             ["backup", "run", "--to", folder, "--save-interval=200ms", .. source, .. options]);
     }
 
     public Task<Command> RunAsync(string command, params string[] options) =>
-        Command.RunAsync(Programs.Etcdutl, ["backup", command, folder, .. options]);
+        Command.RunAsync(Executable, ["backup", command, folder, .. options]);
 
     /// <summary>Returns each contiguous range of revisions that can be restored from the backup.</summary>
     public async Task<IReadOnlyList<(long From, long To)>> ListAsync()
