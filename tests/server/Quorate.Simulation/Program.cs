@@ -17,13 +17,16 @@ const string Usage = """
                                        Make each file system call of a member fail once, in each possible way.
                                        With --minutes, fail randomly chosen calls for M minutes.
       --call NUMBER,FAILURE [--trace]  Make the file system call with this number fail in the given way, such as NoSpace.
-      --bugs all|NAME,NAME [--seeds N] Enable each deliberate bug in turn, and print how many seeds it took to detect it.
+      --bugs all|frequent|rare|NAME,NAME [--seeds N] [--first-seed S] [--turn T]
+                                       Enable each deliberate bug in turn, and print the seed that detects it. Try its seed from
+                                       planted-bugs.md (unless S is given), then N others. T selects four of the bugs.
       --bug NAME                       Enable one deliberate bug. Use with --seeds, --minutes, --seed, --calls or --call.
     """;
 
 var words = new Queue<string>(args);
 var options = new RunOptions(0);
 int seeds = 0, first = Random.Shared.Next(1, 1_000_000_000);
+int? turn = null;
 double minutes = 0;
 bool isTwice = false, isEveryCall = false;
 string? picture = null, bugs = null, bug = null, hunted = null;
@@ -72,6 +75,9 @@ while (words.TryDequeue(out string? word))
         case "--bugs" when words.Count > 0:
             bugs = words.Dequeue();
             break;
+        case "--turn" when words.Count > 0:
+            turn = Number();
+            break;
         case "--hunt" when words.Count > 0:
             hunted = words.Dequeue();
             break;
@@ -84,15 +90,15 @@ while (words.TryDequeue(out string? word))
     }
 }
 
+int? givenFirst = args.Contains("--first-seed") ? first : null;
 if (bugs is not null)
 {
-    var hunt = new BugHunt(seeds == 0 ? 1000 : seeds, args.Contains("--first-seed") ? first : 1);
-    return await hunt.RunAsync(bugs == "all" ? [] : bugs.Split(',')) ? 0 : 1;
+    return await new BugHunt(seeds == 0 ? 5000 : seeds, givenFirst).RunAsync(KnownSeed.Select(bugs, turn)) ? 0 : 1;
 }
 
 if (hunted is not null)
 {
-    return BugTrap.Run(hunted.Split(',').Select(Enum.Parse<Bug>), seeds, first);
+    return BugTrap.Run(hunted.Split(',').Select(Enum.Parse<Bug>), seeds, givenFirst);
 }
 
 Plant(bug is null ? Bug.None : Enum.Parse<Bug>(bug, ignoreCase: true));

@@ -4,31 +4,30 @@ using System.Globalization;
 namespace Quorate.Simulation.Bugs;
 
 /// <summary>
-/// Tests that the simulation finds bugs. Enables one deliberately planted bug at a time, and counts the seeds that it takes to
-/// get a failure. The simulation runs in a child process, because a bug can cause a crash or a hang. Both count as finding the
-/// bug.
+/// Tests that the simulation finds bugs. Enables one deliberately planted bug at a time, and searches for a seed that
+/// fails. The simulation runs in a child process, because a bug can cause a crash or a hang. Both count as finding the bug.
 /// </summary>
-internal sealed class BugHunt(int seeds, int first)
+/// <param name="first">The first seed; null to try the known seed of each bug, and then those from 1 on.</param>
+internal sealed class BugHunt(int seeds, int? first)
 {
     private static readonly TimeSpan s_standstill = TimeSpan.FromSeconds(120);
 
-    private readonly Dictionary<Bug, (int After, string By)> _found = [];
+    private readonly Dictionary<Bug, bool> _found = [];
 
     /// <summary>
-    /// Runs the simulation for each of the named deliberate bugs, with that bug switched on. Prints the results as a table for
+    /// Runs the simulation for each of the given deliberate bugs, with that bug switched on. Prints the results as a table for
     /// planted-bugs.md. Returns false if the simulation missed a bug.
     /// </summary>
-    public async Task<bool> RunAsync(IReadOnlyList<string> names)
+    public async Task<bool> RunAsync(IReadOnlyList<Bug> selected)
     {
-        List<KnownBug> bugs = [.. KnownBug.All.Where(bug =>
-            names.Count == 0 || names.Contains(bug.Bug.ToString(), StringComparer.OrdinalIgnoreCase))];
+        List<KnownBug> bugs = [.. KnownBug.All.Where(bug => selected.Contains(bug.Bug))];
         Console.WriteLine("| bug | in etcd | found by |\n|---|---|---|");
         for (List<KnownBug> left = bugs; left.Count > 0; left = [.. left.Where(bug => !_found.ContainsKey(bug.Bug))])
         {
             await HuntAsync(left);
         }
 
-        int missed = _found.Values.Count(found => found.After == 0);
+        int missed = _found.Values.Count(found => !found);
         Console.WriteLine($"\n{bugs.Count - missed} of {bugs.Count} planted bugs were found within {seeds} seeds each.");
         return missed == 0;
     }
@@ -41,14 +40,14 @@ internal sealed class BugHunt(int seeds, int first)
     {
         using Process process = Start(bugs);
         KnownBug? bug = null;
-        int begun = 0;
+        string? seed = null;
         while (true)
         {
             Task<string?> next = process.StandardOutput.ReadLineAsync();
             if (await Task.WhenAny(next, Task.Delay(s_standstill)) != next)
             {
                 process.Kill();
-                Report(bug ?? bugs[0], begun, "a run that does not end");
+                Report(bug ?? bugs[0], seed, "a run that does not end");
                 return;
             }
 
@@ -56,23 +55,27 @@ internal sealed class BugHunt(int seeds, int first)
             switch (words[0])
             {
                 case "bug":
-                    (bug, begun) = (bugs.Single(each => each.Bug.ToString() == words[1]), 0);
+                    (bug, seed) = (bugs.Single(each => each.Bug.ToString() == words[1]), null);
                     break;
                 case "seed":
-                    begun++;
+                    seed = words[1];
                     break;
                 case "found":
-                    Report(bug!, begun, words[1]);
+                    Report(bug!, seed, words[1]);
                     bug = null;
                     break;
                 case "missed":
-                    Report(bug!, 0, "");
+                    Report(bug!, null, "");
                     bug = null;
                     break;
                 case "end":
                     if (bug is not null)
                     {
-                        Report(bug, begun, "the end of the process");
+                        Report(bug, seed, "the end of the process");
+                    }
+                    else if (!_found.ContainsKey(bugs[0].Bug))
+                    {
+                        throw new InvalidOperationException("The child process has ended before its first bug.");
                     }
 
                     return;
@@ -84,10 +87,11 @@ internal sealed class BugHunt(int seeds, int first)
     {
         string program = Environment.ProcessPath!;
         string[] host = Path.GetFileNameWithoutExtension(program) == "dotnet" ? [Environment.GetCommandLineArgs()[0]] : [];
+        string[] from = first is { } seed ? ["--first-seed", seed.ToString(CultureInfo.InvariantCulture)] : [];
         var start = new ProcessStartInfo(program,
         [
             .. host, "--hunt", string.Join(',', bugs.Select(bug => bug.Bug)),
-            "--seeds", seeds.ToString(CultureInfo.InvariantCulture), "--first-seed", first.ToString(CultureInfo.InvariantCulture),
+            "--seeds", seeds.ToString(CultureInfo.InvariantCulture), .. from,
         ])
         {
             RedirectStandardOutput = true,
@@ -98,11 +102,12 @@ internal sealed class BugHunt(int seeds, int first)
         return process;
     }
 
-    private void Report(KnownBug bug, int after, string by)
+    private void Report(KnownBug bug, string? seed, string by)
     {
-        _found[bug.Bug] = (after, by);
+        _found[bug.Bug] = seed is not null;
         string reason = (by.Length > 130 ? by[..130] + "…" : by).Replace("|", "/", StringComparison.Ordinal);
-        string seen = after == 0 ? "**not found**" : $"{after} {(after == 1 ? "seed" : "seeds")}: {reason}";
+        string mark = KnownSeed.Of(bug.Bug) is { IsFrequent: true } ? ", frequent" : "";
+        string seen = seed is null ? "**not found**" : $"seed {seed}{mark}: {reason}";
         IEnumerable<string> rows = bug.Rows.Split(", ", StringSplitOptions.RemoveEmptyEntries).Select(row => $"[{row}][spec]");
         Console.WriteLine($"| {bug.Text} (`{bug.Bug}`) | {string.Join(", ", rows)} | {seen} |");
     }

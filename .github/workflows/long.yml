@@ -1,0 +1,69 @@
+name: Long runs
+
+on:
+  schedule:
+    - cron: "17 2 * * 6"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+env:
+  DOTNET_CLI_TELEMETRY_OPTOUT: 1
+  DOTNET_NOLOGO: 1
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  long:
+    name: ${{ matrix.check }}
+    strategy:
+      fail-fast: false
+      matrix:
+        check:
+          - simulation
+          - failing-calls
+          - planted-bugs
+          - client
+          - joining
+          - client-bugs
+          - fuzzing
+          - threads
+          - cluster
+          - backups
+          - chaos
+          - differential
+          - mixed-apply
+          - system-calls
+          - kubernetes
+          - upgrade
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    # The scripts need root on Debian 12, and make namespaces and mounts.
+    container:
+      image: debian:12
+      options: --privileged --init
+      # An overlay mount needs a file system below it that is no overlay.
+      volumes: [/tmp]
+    steps:
+      - run: |
+          apt-get update
+          apt-get install -y --no-install-recommends bzip2 ca-certificates curl git libicu72 procps python3
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          # .ci/upgrade builds the previous release.
+          fetch-depth: 0
+      - uses: actions/setup-dotnet@v5
+        with:
+          global-json-file: global.json
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: .ci/long ${{ matrix.check }}
