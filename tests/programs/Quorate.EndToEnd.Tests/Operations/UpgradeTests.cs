@@ -41,7 +41,7 @@ public sealed class UpgradeTests : IDisposable
         {
             Executable = Path.Combine(Previous, "etcdutl"),
         };
-        backup.Start();
+        backup.Start("--dial-timeout=30s");
         await backup.HasAsync(revision: 1);
 
         using var stop = new CancellationTokenSource();
@@ -73,6 +73,9 @@ public sealed class UpgradeTests : IDisposable
     }
 
     private static void Report(string text) => TestContext.Current.TestOutputHelper!.WriteLine(text);
+
+    private static Ctl CtlFor(ClusterMember member) =>
+        Ctl.To(member) with { Options = [AsRoot, "--dial-timeout=30s", "--command-timeout=30s"] };
 
     private static EtcdClient Connect(ClusterMember member, string user) => new(new EtcdClientOptions
     {
@@ -114,13 +117,13 @@ public sealed class UpgradeTests : IDisposable
             member.Restart();
             await MoreWritesAsync(cluster.Members);
             await AssertStateAsync(member);
-            Report(await Ctl.To(member).UntilAsync(_ => true, AsRoot, "member", "status"));
+            Report(await CtlFor(member).UntilAsync(_ => true, "member", "status"));
         }
 
         await backup.HasAsync(_acknowledged.Values.Max());
         Assert.Equal(0, await backup.Program!.StopAsync());
         backup.Executable = Path.Combine(programs, "etcdutl");
-        backup.Start();
+        backup.Start("--dial-timeout=30s");
         await MoreWritesAsync(cluster.Members);
     }
 
@@ -181,7 +184,7 @@ public sealed class UpgradeTests : IDisposable
             "--initial-cluster", member.PeerEntry, "--initial-advertise-peer-urls", member.Host.PeerUrl,
         ]);
         member.Start(member.PeerEntry);
-        await Ctl.To(member).UntilAsync(_ => true, AsRoot, "endpoint", "health");
+        await CtlFor(member).UntilAsync(_ => true, "endpoint", "health");
         await AssertStateAsync(member);
     }
 }
