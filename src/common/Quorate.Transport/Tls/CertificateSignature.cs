@@ -22,8 +22,12 @@ internal static class CertificateSignature
     };
 
     /// <summary>Returns null if the issuer's key has signed the certificate; otherwise the reason.</summary>
-    public static string? GetError(X509Certificate2 certificate, X509Certificate2 issuer)
+    /// <param name="usesOpenSsl">
+    /// Whether to call OpenSSL directly. That supports Ed25519, and saves importing the key, which costs more than verifying.
+    /// </param>
+    public static string? GetError(X509Certificate2 certificate, ParsedCertificate signer, bool usesOpenSsl)
     {
+        X509Certificate2 issuer = signer.Certificate;
         try
         {
             AsnReader parts = new AsnReader(certificate.RawDataMemory, AsnEncodingRules.DER).ReadSequence();
@@ -44,19 +48,34 @@ internal static class CertificateSignature
                 "1.2.840.10045.4.3.2" => Ecdsa(HashAlgorithmName.SHA256),
                 "1.2.840.10045.4.3.3" => Ecdsa(HashAlgorithmName.SHA384),
                 "1.2.840.10045.4.3.4" => Ecdsa(HashAlgorithmName.SHA512),
-                Ed25519Certificate.KeyAlgorithm when OpenSsl.IsAvailable => VerifyWithOpenSsl(certificate, issuer),
+                Ed25519Certificate.KeyAlgorithm when usesOpenSsl => VerifyWithOpenSsl(certificate, issuer),
                 _ when GetInsecureAlgorithm(certificate) is { } name => $"cannot verify signature: insecure algorithm {name}",
                 _ => Unsupported,
             };
 
             string? Rsa(HashAlgorithmName hash, RSASignaturePadding padding)
             {
+                if (signer.RsaBits < MinRsaBits)
+                {
+                    return $"cannot verify signature: the issuer has no RSA key of at least {MinRsaBits} bits";
+                }
+
+                if (usesOpenSsl)
+                {
+                    return VerifyWithOpenSsl(certificate, issuer);
+                }
+
                 using RSA? key = issuer.GetRSAPublicKey();
-                return key?.KeySize >= MinRsaBits && key.VerifyData(signed.Span, signature, hash, padding) ? null : Mismatch;
+                return key?.VerifyData(signed.Span, signature, hash, padding) == true ? null : Mismatch;
             }
 
             string? Ecdsa(HashAlgorithmName hash)
             {
+                if (usesOpenSsl)
+                {
+                    return VerifyWithOpenSsl(certificate, issuer);
+                }
+
                 using ECDsa? key = issuer.GetECDsaPublicKey();
                 return key?.VerifyData(signed.Span, signature, hash, DSASignatureFormat.Rfc3279DerSequence) == true
                     ? null : Mismatch;
@@ -104,7 +123,6 @@ internal static class CertificateSignature
         };
     }
 
-    /// <summary>.NET has no type for Ed25519 keys.</summary>
     private static unsafe string? VerifyWithOpenSsl(X509Certificate2 certificate, X509Certificate2 issuer)
     {
         nint key = ((delegate* unmanaged<nint, nint>)OpenSsl.Function("X509_get0_pubkey"))(issuer.Handle);

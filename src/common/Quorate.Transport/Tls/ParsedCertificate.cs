@@ -79,7 +79,10 @@ internal sealed class ParsedCertificate
     public bool HasHandshakeKey => Certificate.GetKeyAlgorithm() is RsaKey or EllipticKey or Ed25519Certificate.KeyAlgorithm;
 
     /// <summary>Whether the key is so long that the other side could waste processor time with it.</summary>
-    public bool HasOversizedKey { get; private set; }
+    public bool HasOversizedKey => RsaBits > MaxRsaBits;
+
+    /// <summary>The length of the key; 0 if it is not an RSA key.</summary>
+    public int RsaBits { get; private set; }
 
     /// <summary>Go compares the encodings of names. OpenSSL would ignore case, spaces and string types.</summary>
     public static string KeyOf(X500DistinguishedName name) => Convert.ToBase64String(name.RawData);
@@ -148,9 +151,10 @@ internal sealed class ParsedCertificate
             throw new CryptographicException("unsupported elliptic curve or point format");
         }
 
-        HasOversizedKey = algorithm == RsaKey
-            && new AsnReader(_key, AsnEncodingRules.DER).ReadSequence().ReadIntegerBytes().Span.TrimStart(byte.MinValue).Length
-                > MaxRsaBits / 8;
+        if (algorithm == RsaKey)
+        {
+            RsaBits = (int)new AsnReader(_key, AsnEncodingRules.DER).ReadSequence().ReadInteger().GetBitLength();
+        }
     }
 
     /// <summary>Reads an extension. Returns whether it may be critical.</summary>

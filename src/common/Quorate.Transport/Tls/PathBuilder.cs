@@ -71,7 +71,7 @@ internal sealed class PathBuilder(Func<string, IEnumerable<ParsedCertificate>> a
             }
 
             string? error = issuer.GetIssuerError(areAnchors, _path.Count - 1) ?? issuer.GetError(now)
-                ?? CertificateSignature.GetError(child.Certificate, issuer.Certificate);
+                ?? CertificateSignature.GetError(child.Certificate, issuer, OpenSsl.IsAvailable);
             if (error is not null)
             {
                 _hint ??= $" (possibly because of \"x509: {error}\" while trying to verify candidate authority certificate "

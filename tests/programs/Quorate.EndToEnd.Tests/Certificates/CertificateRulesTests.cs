@@ -34,6 +34,26 @@ public sealed class CertificateRulesTests
         Assert.InRange(kinds.All.Count(kind => !kind.AsServer && !kind.AsClient), kinds.All.Count / 2, kinds.All.Count - 30);
     }
 
+    /// <summary>Windows and macOS verify signatures through .NET's key types.</summary>
+    [Fact]
+    public void Signatures_other_than_Ed25519_get_the_same_verdicts_without_direct_calls_to_OpenSSL()
+    {
+        var kinds = new CertificateKinds(IPAddress.Loopback, "http://127.0.0.1:0/");
+        X509Certificate2Collection cas = PemFile.Certificates("CAs", Encoding.ASCII.GetBytes(kinds.Authorities));
+
+        Assert.All(kinds.All.Where(kind => kind.Name != "Ed25519 under Ed25519"), kind =>
+        {
+            X509Certificate2 leaf = kind.Sent[0].Certificate;
+            foreach (ParsedCertificate issuer in cas.Concat(kind.Sent.Select(each => each.Certificate))
+                .Where(each => each.Subject == leaf.Issuer).Select(each => ParsedCertificate.TryParse(each, out _))
+                .OfType<ParsedCertificate>())
+            {
+                Assert.Equal(CertificateSignature.GetError(leaf, issuer, usesOpenSsl: true) is null,
+                    CertificateSignature.GetError(leaf, issuer, usesOpenSsl: false) is null);
+            }
+        });
+    }
+
     /// <summary>Go accepts this chain, and then matches it with the excluded address.</summary>
     [Fact]
     public void An_excluded_address_is_refused_in_its_IPv4_mapped_form_too()

@@ -127,7 +127,7 @@ public sealed class CertificateTableTests : IDisposable
                 .Prepend($"one=https://{_host.Address}:2380")),
             "--heartbeat-interval=5000", "--election-timeout=50000");
         await Task.WhenAll(probes.Select(probe => probe.IsAcceptedAsync()));
-    });
+    }, refusals: 3);
 
     [Theory]
     [InlineData("")]
@@ -234,7 +234,12 @@ public sealed class CertificateTableTests : IDisposable
         TlsProbe[] probes = [.. _kinds.All.Select(kind => new TlsProbe(Address, kind, refusals))];
         try
         {
-            await ask(probes);
+            // A member with all of them as peers would run into timeouts, which look like refusals.
+            foreach (TlsProbe[] batch in probes.Chunk(16))
+            {
+                await ask(batch);
+            }
+
             List<string> wrong = [];
             foreach ((CertificateKind kind, TlsProbe probe) in _kinds.All.Zip(probes))
             {
@@ -262,7 +267,7 @@ public sealed class CertificateTableTests : IDisposable
         string client = $"https://{_host.Address}:2379", peer = $"https://{_host.Address}:2380";
         return RunningProgram.Start(version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd"),
         [
-            "--name=one", $"--data-dir={Path.Combine(_directory, "data" + version)}", $"--listen-client-urls={client}",
+            "--name=one", $"--data-dir={Path.Combine(_directory, Path.GetRandomFileName())}", $"--listen-client-urls={client}",
             $"--advertise-client-urls={client}", $"--listen-peer-urls={peer}", $"--initial-advertise-peer-urls={peer}",
             $"--initial-cluster={cluster}", $"--cert-file={CertFile(own)}", $"--key-file={KeyFile(own)}",
             $"--trusted-ca-file={AuthorityFile}", "--client-cert-auth", $"--peer-cert-file={CertFile(own)}",
