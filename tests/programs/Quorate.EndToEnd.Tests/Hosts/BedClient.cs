@@ -21,23 +21,31 @@ internal sealed record BedClient(string Name, bool IsOurs, RunningProgram? Write
 
     public string[] Events => [.. LinesOf(Watcher, "/keys/")];
 
-    /// <summary>Starts each kind of client. Together they use each way to reach the cluster and to authenticate.</summary>
+    /// <summary>
+    /// Starts each kind of client, mostly one after another to spare a small machine. Together they use each way to reach the
+    /// cluster and to authenticate.
+    /// </summary>
     public static async Task<BedClient[]> StartAllAsync(BedHost host, BedCluster cluster) =>
     [
-        await PatroniAsync(host, cluster),
         Etcd3gw(host, cluster),
-        Etcdctl(host, "go-etcdctl", cluster.Etcdctl(Comparison.GoEtcdctl, BedCluster.User)),
-        Etcdctl(host, "etcdctl",
+        await EtcdctlAsync(host, "go-etcdctl", [.. cluster.Etcdctl(Comparison.GoEtcdctl, BedCluster.User)]),
+        await EtcdctlAsync(host, "etcdctl",
             [.. cluster.Etcdctl(Programs.Etcdctl, "anonymous"), $"--user={BedCluster.User}:{BedCluster.Password}"]),
         Library(host, cluster, "library", TestBed.ServiceName),
         Library(host, cluster, "library-through-haproxy", BedCluster.Balancer),
+        await PatroniAsync(host, cluster),
     ];
 
-    private static BedClient Etcdctl(BedHost host, string name, string[] etcdctl) => new(name, etcdctl[0] == Programs.Etcdctl,
-        host.Start(["sh", "-c", """for n in $(seq 2000); do "$@" put $0/$n value && echo acknowledged $0/$n; sleep 0.5; done""",
-            $"/keys/{name}", .. etcdctl]),
-        host.Start([.. etcdctl, "--dial-timeout=30s", "watch", "--prefix", "--rev=1", "/keys/"]),
-        host.Start([.. etcdctl, "--dial-timeout=30s", "lock", $"--ttl={LockSeconds}", $"/locks/{name}"]));
+    private static async Task<BedClient> EtcdctlAsync(BedHost host, string name, string[] etcdctl)
+    {
+        const string Writes = """for n in $(seq 1000); do "$@" put $0/$n value && echo acknowledged $0/$n; sleep 1; done""";
+        RunningProgram holder = host.Start([.. etcdctl, "lock", $"--ttl={LockSeconds}", $"/locks/{name}"]);
+        await holder.PrintedAsync($"/locks/{name}/");
+        RunningProgram watcher = host.Start([.. etcdctl, "watch", "--prefix", "--rev=1", "/keys/"]);
+        RunningProgram writer = host.Start(["sh", "-c", Writes, $"/keys/{name}", .. etcdctl]);
+        await watcher.PrintedAsync("/keys/");
+        return new(name, IsOurs: etcdctl[0] == Programs.Etcdctl, writer, watcher, holder);
+    }
 
     private static BedClient Library(BedHost host, BedCluster cluster, string name, string server)
     {

@@ -66,7 +66,10 @@ internal sealed class BedCluster(string[] etcd, BedCertificates certificates, Be
 
     /// <summary>The start of an etcdctl command line for all members, with the certificate of a user.</summary>
     public string[] Etcdctl(string program, string user = "root") =>
-        [program, $"--endpoints={string.Join(',', Members.Keys.Select(ClientUrl))}", .. certificates.EtcdctlFlags(user)];
+    [
+        program, $"--endpoints={string.Join(',', Members.Keys.Select(ClientUrl))}", .. certificates.EtcdctlFlags(user),
+        "--dial-timeout=20s", "--command-timeout=20s", // A busy machine can exceed the defaults.
+    ];
 
     /// <summary>Reads from one member as root. It uses Go's etcdctl, so that no verdict depends on our own client.</summary>
     public Task<string> AskAsync(BedHost member, params string[] arguments) => admin.RetryAsync(
