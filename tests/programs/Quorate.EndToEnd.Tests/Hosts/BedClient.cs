@@ -27,13 +27,13 @@ internal sealed record BedClient(string Name, bool IsOurs, RunningProgram? Write
     /// </summary>
     public static async Task<BedClient[]> StartAllAsync(BedHost host, BedCluster cluster) =>
     [
+        await PatroniAsync(host, cluster),
         Etcd3gw(host, cluster),
         await EtcdctlAsync(host, "go-etcdctl", [.. cluster.Etcdctl(Comparison.GoEtcdctl, BedCluster.User)]),
         await EtcdctlAsync(host, "etcdctl",
             [.. cluster.Etcdctl(Programs.Etcdctl, "anonymous"), $"--user={BedCluster.User}:{BedCluster.Password}"]),
         Library(host, cluster, "library", TestBed.ServiceName),
         Library(host, cluster, "library-through-haproxy", BedCluster.Balancer),
-        await PatroniAsync(host, cluster),
     ];
 
     private static async Task<BedClient> EtcdctlAsync(BedHost host, string name, string[] etcdctl)
@@ -73,7 +73,9 @@ internal sealed record BedClient(string Name, bool IsOurs, RunningProgram? Write
             $"hosts: '{BedCluster.Balancer}:2379', use_proxies: true, protocol: https, cacert: {ca}, cert: {certificate}, "
             + $"key: {key}, username: {BedCluster.User}, password: {BedCluster.Password}");
         RunningProgram program = host.Start(command);
-        await program.PrintedAsync("the leader with the lock");
+        await Eventually.HoldsAsync(
+            () => Task.FromResult(program.Output.Contains("the leader with the lock", StringComparison.Ordinal)),
+            () => $"no primary: {BedHost.Tail(program)}", seconds: 120);
         return new("patroni", IsOurs: false, null, null, program) { LockPrefix = Patroni.LeaderKey, LossMessage = "Demoting" };
     }
 
