@@ -42,9 +42,7 @@ public sealed class HostNames(EtcdLog log, TimeProvider time, Func<string, Cance
             try
             {
                 IPAddress[] addresses = await lookup(url.Host, cancellation).ConfigureAwait(false);
-                IPAddress address = addresses.FirstOrDefault(each => each.AddressFamily == AddressFamily.InterNetwork)
-                    ?? addresses[0];
-                var resolved = new IPEndPoint(address, url.Port);
+                var resolved = new IPEndPoint(HostLookup.PreferIPv4(addresses), url.Port);
                 log.Info("resolved URL Host", ("url", text), ("host", url.Address), ("resolved-addr", resolved));
                 return $"{url.Scheme}://{resolved}";
             }

@@ -34,6 +34,10 @@ internal static class HostLookup
         }
     }
 
+    /// <summary>Where only one address of a name can be used, as for a listener, Go takes the first IPv4 address.</summary>
+    public static IPAddress PreferIPv4(IPAddress[] addresses) =>
+        Array.Find(addresses, address => address.AddressFamily == AddressFamily.InterNetwork) ?? addresses[0];
+
     private static IPAddress[] Find(string host)
     {
         try

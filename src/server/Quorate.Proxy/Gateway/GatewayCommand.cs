@@ -115,8 +115,7 @@ internal static class GatewayCommand
             }
         }
 
-        // Like Go, listen on the IPv4 address of a name that has both kinds, such as localhost.
-        return new IPEndPoint(Array.Find(own, address => address.AddressFamily == AddressFamily.InterNetwork) ?? own[0], port);
+        return new IPEndPoint(HostLookup.PreferIPv4(own), port);
     }
 
     private static void Check(int port, string address)

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Security.Authentication;
 using Quorate.CommandLine;
 using Quorate.Http.Http2;
@@ -5,6 +7,7 @@ using Quorate.Http.Tls;
 using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
 using Quorate.Server.Security;
+using Quorate.Transport.NameResolution;
 
 namespace Quorate.Proxy.Hosting;
 
@@ -44,7 +47,27 @@ internal sealed record ListenSide(IReadOnlyList<EtcdUrl> Urls, IReadOnlyList<Etc
             options.MinPingInterval,
             options.PingInterval,
             options.PingTimeout);
-        return new ListenSide(EtcdUrl.ParseList(url), EtcdUrl.ParseList(metrics), tls, limits);
+        return new ListenSide([.. EtcdUrl.ParseList(url).Select(Resolve)], [.. EtcdUrl.ParseList(metrics).Select(Resolve)], tls,
+            limits);
+    }
+
+    /// <summary>Unlike a member, the proxy may listen on a host name.</summary>
+    private static EtcdUrl Resolve(EtcdUrl url)
+    {
+        if (url.IsUnix || url.Host is "" or "localhost" || IPAddress.TryParse(url.Host, out _))
+        {
+            return url;
+        }
+
+        try
+        {
+            IPAddress[] addresses = HostLookup.FindAsync(url.Host, CancellationToken.None).GetAwaiter().GetResult();
+            return EtcdUrl.Parse($"{url.Scheme}://{new IPEndPoint(HostLookup.PreferIPv4(addresses), url.Port)}");
+        }
+        catch (SocketException error)
+        {
+            throw new CommandException(ExitCodes.Error, $"listen tcp: lookup {url.Host}: {error.Message}");
+        }
     }
 
     private static TlsFiles Files(ListenOptions options, string trustedCaFile, EtcdLog log)
