@@ -207,7 +207,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         using var cancellation = new CancellationTokenSource(limit);
         try
         {
-            await client.AuthenticateAsync(cancellation.Token).ConfigureAwait(false);
+            await client.Connection.AuthenticateAsync(limit, cancellation.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {
