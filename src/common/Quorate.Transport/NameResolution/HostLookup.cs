@@ -10,29 +10,20 @@ namespace Quorate.Transport.NameResolution;
 /// </remarks>
 internal static class HostLookup
 {
-    private static readonly Dictionary<string, Task<IPAddress[]>> s_inFlight = [];
+    private static readonly Dictionary<string, Task<IPAddress[]>> s_forward = [];
+    private static readonly Dictionary<string, Task<IPHostEntry>> s_reverse = [];
 
     /// <summary>Returns at least one address, in the order that the system prefers (RFC 6724).</summary>
     /// <param name="host">A name, or an IP address, which stands for itself.</param>
     /// <exception cref="SocketException">The name has no address, or no name server responds.</exception>
-    public static Task<IPAddress[]> FindAsync(string host, CancellationToken cancellation)
-    {
-        if (IPAddress.TryParse(host, out IPAddress? literal))
-        {
-            return Task.FromResult<IPAddress[]>([literal]);
-        }
+    public static Task<IPAddress[]> FindAsync(string host, CancellationToken cancellation) =>
+        IPAddress.TryParse(host, out IPAddress? literal) ? Task.FromResult<IPAddress[]>([literal])
+            : ShareAsync(s_forward, host, Find).WaitAsync(cancellation);
 
-        lock (s_inFlight)
-        {
-            if (!s_inFlight.TryGetValue(host, out Task<IPAddress[]>? lookup))
-            {
-                s_inFlight[host] = lookup = Task.Factory.StartNew(() => Find(host), CancellationToken.None,
-                    TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously, TaskScheduler.Default);
-            }
-
-            return lookup.WaitAsync(cancellation);
-        }
-    }
+    /// <summary>Returns the first name of an IP address. <see cref="ReverseLookup"/> finds the others.</summary>
+    /// <exception cref="SocketException">The address has no name, or no name server responds.</exception>
+    public static Task<IPHostEntry> FindNameAsync(string address, CancellationToken cancellation) =>
+        ShareAsync(s_reverse, address, Dns.GetHostEntry).WaitAsync(cancellation);
 
     /// <summary>Where only one address of a name can be used, as for a listener, Go takes the first IPv4 address.</summary>
     public static IPAddress PreferIPv4(IPAddress[] addresses) =>
@@ -50,11 +41,28 @@ internal static class HostLookup
             // The text is too long for a name.
             throw new SocketException((int)SocketError.HostNotFound);
         }
-        finally
+    }
+
+    private static Task<T> ShareAsync<T>(Dictionary<string, Task<T>> inFlight, string key, Func<string, T> lookUp)
+    {
+        lock (inFlight)
         {
-            lock (s_inFlight)
+            return inFlight[key] = inFlight.GetValueOrDefault(key) ?? Task.Factory.StartNew(Run, CancellationToken.None,
+                TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously, TaskScheduler.Default);
+        }
+
+        T Run()
+        {
+            try
             {
-                s_inFlight.Remove(host);
+                return lookUp(key);
+            }
+            finally
+            {
+                lock (inFlight)
+                {
+                    inFlight.Remove(key);
+                }
             }
         }
     }

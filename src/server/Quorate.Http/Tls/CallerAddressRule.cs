@@ -15,9 +15,9 @@ internal sealed class CallerAddressRule
     public Func<IPAddress, CancellationToken, Task<IReadOnlyList<string>>> QueryNames { get; init; } = ReverseLookup.QueryAsync;
 
     /// <summary>Asks the system's resolver for a name. It has further sources, such as mDNS.</summary>
-    public Func<string, CancellationToken, Task<IPHostEntry>> ResolveAddress { get; init; } = Dns.GetHostEntryAsync;
+    public Func<string, CancellationToken, Task<IPHostEntry>> ResolveAddress { get; init; } = HostLookup.FindNameAsync;
 
-    public Func<string, CancellationToken, Task<IPAddress[]>> ResolveName { get; init; } = Dns.GetHostAddressesAsync;
+    public Func<string, CancellationToken, Task<IPAddress[]>> ResolveName { get; init; } = HostLookup.FindAsync;
 
     /// <summary>Returns the reason why a caller is refused; null if it is accepted.</summary>
     public async Task<string?> GetValidationErrorAsync(
@@ -95,10 +95,6 @@ internal sealed class CallerAddressRule
             {
                 string reason = error.SocketErrorCode == SocketError.HostNotFound ? "no such host" : error.Message;
                 trouble = $" (lookup {name}: {reason})";
-            }
-            catch (ArgumentException)
-            {
-                // The name is "0.0.0.0" or "::", or too long. Another one may still match.
             }
         }
 

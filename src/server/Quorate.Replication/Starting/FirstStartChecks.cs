@@ -84,18 +84,18 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     }
 
     /// <summary>
-    /// Returns the clusters reported by members that answer soon, in the order of their URLs; otherwise the first answer.
+    /// Returns the clusters that the members report, in the order of their URLs. It waits for slow ones only if it needs them.
     /// </summary>
     private async Task<RemoteCluster[]> GetClustersAsync(string[] urls, CancellationToken cancellation)
     {
         foreach (TimeSpan timeout in (TimeSpan[])[s_joinTimeout / 4, s_joinTimeout])
         {
-            RemoteCluster?[] answers = await Task.WhenAll(urls.Select(url =>
-                transport.GetClusterAsync([url], timeout, cancellation)))
-                .ConfigureAwait(false);
-            if (answers.Any(answer => answer is not null))
+            RemoteCluster[] answers = [.. (await Task.WhenAll(urls.Select(url =>
+                transport.GetClusterAsync([url], timeout, cancellation))).ConfigureAwait(false)).OfType<RemoteCluster>()];
+            if (answers.Length > 0 && (timeout == s_joinTimeout || answers.Length >= options.InitialCluster.Count / 2
+                || answers.Any(answer => answer.AppliedIndex is null)))
             {
-                return [.. answers.OfType<RemoteCluster>()];
+                return answers;
             }
         }
 

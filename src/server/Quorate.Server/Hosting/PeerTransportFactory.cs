@@ -14,12 +14,16 @@ namespace Quorate.Server.Hosting;
 /// <summary>Creates the transport for connections to other members.</summary>
 internal static class PeerTransportFactory
 {
+    /// <summary>A busy member needs longer for a TLS handshake than its system does to accept (spec 04 §2).</summary>
+    private static readonly TimeSpan s_handshakeTimeout = TimeSpan.FromSeconds(10);
+
     public static PeerTransport Create(TlsFiles tls, EtcdOptions options, EtcdLog log)
     {
         var refusals = new RefusedServers(log);
+        TimeSpan dialTimeout = TimeSpan.FromSeconds(1) + TimeSpan.FromMilliseconds(options.Member.ElectionTimeout.Value);
         var handler = new SocketsHttpHandler
         {
-            ConnectTimeout = TimeSpan.FromSeconds(1) + TimeSpan.FromMilliseconds(options.Member.ElectionTimeout.Value),
+            ConnectTimeout = dialTimeout + s_handshakeTimeout,
             PooledConnectionIdleTimeout = TimeSpan.FromSeconds(4),
             MaxConnectionsPerServer = 1024,
             UseCookies = false,
@@ -33,8 +37,10 @@ internal static class PeerTransportFactory
         TlsClient client = tls.CreateClient(refusals.LogRejected, refusals.LogRefused);
         handler.ConnectCallback = async (context, cancellation) =>
         {
+            using var dial = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            dial.CancelAfter(dialTimeout);
             Stream connection = await BlockingSocketStream
-                .ConnectAsync(dialer, context.DnsEndPoint, context.InitialRequestMessage, cancellation).ConfigureAwait(false);
+                .ConnectAsync(dialer, context.DnsEndPoint, context.InitialRequestMessage, dial.Token).ConfigureAwait(false);
             return context.InitialRequestMessage.RequestUri!.Scheme == Uri.UriSchemeHttps
                 ? await client.ConnectAsync(connection, context.DnsEndPoint.Host, cancellation).ConfigureAwait(false)
                 : connection;

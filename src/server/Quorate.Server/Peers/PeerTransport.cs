@@ -213,7 +213,7 @@ public sealed partial class PeerTransport : IPeerTransport
     /// <summary>Says why a request has failed. The message of an exception often only points to its inner one.</summary>
     internal static string Describe(Exception error)
     {
-        if (error is OperationCanceledException)
+        if (error is OperationCanceledException or { InnerException: OperationCanceledException })
         {
             return "i/o timeout";
         }

@@ -22,6 +22,9 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     public SimulatedDisk Disk { get; set; } = new(number);
 
+    /// <summary>Queries for the cluster with a shorter timeout get no response.</summary>
+    public TimeSpan QueryTime { get; set; }
+
     public Member? Member { get; private set; }
 
     public Member Running => Member ?? throw new InvalidOperationException($"{name} does not run");
@@ -181,7 +184,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> peerUrls, TimeSpan timeout,
         CancellationToken cancellation) =>
         Task.FromResult(cluster.Machines.FirstOrDefault(machine => machine.Member is not null && machine.IsConnected
-            && !machine.IgnoresQuestions && peerUrls.Contains(machine.PeerUrl))
+            && !machine.IgnoresQuestions && machine.QueryTime <= timeout && peerUrls.Contains(machine.PeerUrl))
             is { } found
             ? new RemoteCluster(found.Running.ClusterId,
                 [.. found.Running.Cluster.Sorted.Select(found.ReportedMember ?? (member => member))],

@@ -37,7 +37,7 @@ public sealed class CallerAddressRuleTests
             ResolveName = (name, cancellation) => name switch
             {
                 "forward.test" or "" => Task.FromResult<IPAddress[]>([IPAddress.IPv6Loopback, s_caller]),
-                _ when IPAddress.TryParse(name, out _) => Dns.GetHostAddressesAsync(name, cancellation),
+                _ when IPAddress.TryParse(name, out _) => HostLookup.FindAsync(name, cancellation),
                 _ => throw notFound,
             },
         };

@@ -1,0 +1,34 @@
+using System.Net;
+using System.Net.Sockets;
+using Quorate.Server.Hosting;
+using Quorate.Server.Peers;
+using Quorate.Server.Security;
+using Quorate.Server.Tests.Security;
+
+namespace Quorate.Server.Tests.Peers;
+
+public sealed class DialTimeoutTests
+{
+    [Fact]
+    [LinuxOnly]
+    public async Task A_TLS_handshake_with_a_peer_outlasts_the_dial_timeout()
+    {
+        using TcpListener busy = new(IPAddress.Loopback, 0), down = new(IPAddress.Loopback, 0);
+        busy.Start();
+
+        // A listener whose backlog is full drops new connections, like a host that is down.
+        down.Start(backlog: 0);
+        using var queued = new TcpClient();
+        await queued.ConnectAsync((IPEndPoint)down.LocalEndpoint);
+        using var log = new RecordedLog();
+        EtcdOptions options = EtcdOptions.FromCommandLine([], new Dictionary<string, string>());
+        var tls = new TlsFiles { CertFile = "", KeyFile = "" };
+        using HttpClient client = PeerTransportFactory.Create(tls, options, log.Log).Client;
+
+        Task handshake = client.GetAsync(new Uri($"https://{busy.LocalEndpoint}"));
+        using Socket accepted = await busy.AcceptSocketAsync();
+        Exception? timeout = await Record.ExceptionAsync(() => client.GetAsync(new Uri($"https://{down.LocalEndpoint}")));
+
+        Assert.Equal(("i/o timeout", false), (PeerTransport.Describe(timeout!), handshake.IsCompleted));
+    }
+}
