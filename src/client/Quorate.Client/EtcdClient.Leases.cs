@@ -143,6 +143,7 @@ public sealed partial class EtcdClient
             {
                 // A lease can be renewed twice without harm, so the request is repeated at the next member.
                 endpoint?.Degrade(CallFailure.Reason(error));
+                await Connection.PauseAsync(attempt, deadline, cancellation).ConfigureAwait(false);
             }
             catch (RpcException error)
             {

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Protocol.Health;
 
 namespace Quorate.Client.Tests;
 
@@ -91,6 +92,17 @@ public sealed class SilentMemberTests
         Assert.Equal((expected, true, false), (error.Code, error.IsTransient, error.MayHaveHappened));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_proxy_that_resets_the_health_check_or_responds_with_a_web_page_gets_calls(bool resets)
+    {
+        await using FakeServer proxy = await FakeServer.StartAsync(new ForeignRoute(resets));
+        await using var client = new EtcdClient(Options(proxy.Endpoint));
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
+        Assert.Equal(StatusCode.Unimplemented, error.Code);
+    }
+
     /// <summary>HTTP/2's pings are off, because they would end a silent connection too, only later.</summary>
     private static EtcdClientOptions Options(params string[] endpoints) => new()
     {
@@ -99,4 +111,18 @@ public sealed class SilentMemberTests
         ConnectTimeout = TimeSpan.FromMilliseconds(500),
         KeepAliveTime = Timeout.InfiniteTimeSpan,
     };
+
+    private sealed class ForeignRoute(bool resets) : Health.HealthBase
+    {
+        public override Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context)
+        {
+            context.GetHttpContext().Response.ContentType = "text/html";
+            if (resets)
+            {
+                context.GetHttpContext().Abort();
+            }
+
+            return Task.FromResult(new HealthCheckResponse());
+        }
+    }
 }

@@ -75,6 +75,25 @@ public sealed class UnusableMemberTests
         Assert.Equal((1, 0), (electing.Puts, hung.Puts));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_learner_does_not_use_up_the_attempts_of_a_write_that_waits_for_a_voter(bool isElecting)
+    {
+        FakeMember learner = new() { IsLearner = true }, electing = new() { HasLeader = false }, slow = new();
+        await using FakeServer first = await learner.StartAsync(), second = await electing.StartAsync(),
+            third = await slow.StartAsync();
+        await using var relay = new Relay(third.Endpoint);
+        relay.Hang();
+        string[] endpoints = [first.Endpoint, isElecting ? second.Endpoint : first.Endpoint, relay.Endpoint];
+        await using var client = new EtcdClient(BalancingTests.InOrder(endpoints) with { AttemptDelay = TimeSpan.Zero });
+        Task put = client.PutAsync("k", "v");
+        await Eventually.HoldsAsync(() => put.IsCompleted || learner.PutAttempts > 7 || electing.PutAttempts > 7);
+        relay.Resume();
+        await put;
+        Assert.Equal(1, slow.Puts);
+    }
+
     [Fact]
     public async Task A_read_fails_over_when_its_member_loses_the_leader_during_the_call()
     {
@@ -136,6 +155,8 @@ public sealed class UnusableMemberTests
 
         public int Refusals { get; private set; }
 
+        public int PutAttempts { get; private set; }
+
         public int Puts { get; private set; }
 
         private static ResponseHeader Header => new() { Revision = 1 };
@@ -145,6 +166,7 @@ public sealed class UnusableMemberTests
 
         public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
         {
+            PutAttempts++;
             await CheckAsync(context, needsLeader: true);
             Puts++;
             return new PutResponse { Header = Header };

@@ -16,6 +16,9 @@ internal static class CallFailure
     /// <summary>The error with which a member that waits with --join refuses HTTP/2 altogether (RFC 9113 §7).</summary>
     private const long Http11Required = 0xd;
 
+    private const long InternalError = 0x2;
+    private const long Cancel = 0x8;
+
     /// <summary>
     /// Errors with which a member refuses a request before it does anything. Other errors with the same code do not tell whether
     /// the request was done.
@@ -40,11 +43,17 @@ internal static class CallFailure
     /// <summary>The member is stopping, or the connection has too many streams.</summary>
     public static bool IsRefusedStream(RpcException error) => HasHttp2Error(error, DuplexRetryGuard.RefusedStream);
 
+    /// <summary>A server or a proxy has ended the stream without a response.</summary>
+    public static bool WasReset(RpcException error) => HasHttp2Error(error, InternalError) || HasHttp2Error(error, Cancel);
+
     /// <summary>
     /// The call went to a learner or a diverged member, which refused it before it did anything. Another member can serve it.
     /// </summary>
-    public static bool WasTurnedAway(RpcException error) =>
-        EtcdErrors.KindOf(error.Status.Detail) is EtcdErrorKind.NotSupportedForLearner or EtcdErrorKind.MemberDiverged;
+    public static bool WasTurnedAway(RpcException error) => WasTurnedAway(error.Status.Detail);
+
+    /// <inheritdoc cref="WasTurnedAway(RpcException)"/>
+    public static bool WasTurnedAway(string error) =>
+        EtcdErrors.KindOf(error) is EtcdErrorKind.NotSupportedForLearner or EtcdErrorKind.MemberDiverged;
 
     /// <summary>The call has changed nothing and never will: it was not sent, or a member has clearly refused it.</summary>
     public static bool HadNoEffect(RpcException error) => error.StatusCode switch

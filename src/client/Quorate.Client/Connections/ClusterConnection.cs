@@ -20,7 +20,6 @@ internal class ClusterConnection : IAsyncDisposable
     /// <summary>While an administrator adds many users, each attempt may well meet another change.</summary>
     private const int MostAuthChanges = 50;
 
-    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan s_searchPause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The time limit for calls that the client makes by itself, if the options have none.</summary>
@@ -100,10 +99,16 @@ internal class ClusterConnection : IAsyncDisposable
 
     /// <summary>
     /// Whether a call that is safe to repeat may have another attempt: two at each endpoint. Refused streams get more, because
-    /// .NET opens many streams on each new connection before it knows the member's limit.
+    /// .NET opens many streams on each new connection before it knows the member's limit. A learner's refusals do not
+    /// count while another member is still connecting.
     /// </summary>
     public bool HasAttemptsLeft(RpcException error, int attempt) =>
-        attempt < (2 * Endpoints.Count) + (CallFailure.IsRefusedStream(error) ? MaxRefusals : 0);
+        attempt < (2 * Endpoints.Count) + (CallFailure.IsRefusedStream(error) ? MaxRefusals : 0)
+        || (CallFailure.WasTurnedAway(error) && Endpoints.HasCandidate);
+
+    /// <summary>Waits before a retry, once each endpoint has had an attempt.</summary>
+    public Task PauseAsync(int attempts, Deadline deadline, CancellationToken cancellation) =>
+        attempts < Endpoints.Count ? Task.CompletedTask : Task.Delay(deadline.RetryPause, Options.NetworkTime, cancellation);
 
     /// <summary>Records the revision of an answer. Returns false if an earlier answer had a higher one.</summary>
     public bool Advance(long revision)
@@ -310,10 +315,7 @@ internal class ClusterConnection : IAsyncDisposable
 
                 // If the pool has found no endpoint, it has made an attempt at each.
                 attempt += endpoint is null ? Endpoints.Count : 1;
-                if (attempt > Endpoints.Count)
-                {
-                    await Task.Delay(s_pause, Options.NetworkTime, cancellation).ConfigureAwait(false);
-                }
+                await PauseAsync(attempt - 1, deadline, cancellation).ConfigureAwait(false);
             }
             catch (RpcException error)
             {

@@ -11,6 +11,11 @@ internal readonly struct Deadline(EtcdClientOptions options, TimeSpan? limit)
 
     public bool HasPassed => Left <= TimeSpan.Zero;
 
+    /// <summary>The pause before a retry. It grows from 50 to 500 ms with the age of the call, and ends with the call.</summary>
+    public TimeSpan RetryPause => TimeSpan.FromMilliseconds(Math.Min(
+        Math.Clamp(options.NetworkTime.GetElapsedTime(_start).TotalMilliseconds / 4, 50, 500),
+        Math.Max(1, Math.Ceiling(Left?.TotalMilliseconds ?? double.MaxValue))));
+
     /// <summary>The deadline as gRPC takes it, for an attempt that starts now.</summary>
     public DateTime? ToUtc() => Left is { } left ? options.UtcNow + left : null;
 }

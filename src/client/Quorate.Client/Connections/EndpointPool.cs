@@ -11,9 +11,6 @@ namespace Quorate.Client.Connections;
 /// </summary>
 internal sealed class EndpointPool : IDisposable
 {
-    /// <summary>While a call waits and no endpoint is ready, this pause replaces their backoff.</summary>
-    private static readonly TimeSpan s_redialPause = TimeSpan.FromMilliseconds(50);
-
     private readonly EtcdClientOptions _options;
     private readonly ClientLog _log;
     private readonly AddressBook _book;
@@ -39,6 +36,9 @@ internal sealed class EndpointPool : IDisposable
     public IReadOnlyList<string> Names => _names;
 
     public Uri FirstUri => _endpoints[0].Address.Uri;
+
+    /// <summary>Whether an endpoint has not failed a call or a check, so that it is ready or may be soon.</summary>
+    public bool HasCandidate => _endpoints.Any(each => each.Trouble is null);
 
     public bool IsDisposed => _disposed.IsCancellationRequested;
 
@@ -124,7 +124,7 @@ internal sealed class EndpointPool : IDisposable
                 return Choose(preferred);
             }
 
-            if (preferred is null && FindLastResort(inTurn, arrival) is { } degraded)
+            if (preferred is null && FindLastResort(inTurn, arrival, deadline.RetryPause) is { } degraded)
             {
                 return degraded;
             }
@@ -137,19 +137,21 @@ internal sealed class EndpointPool : IDisposable
                 throw FailureOf(endpoints);
             }
 
-            await changed.WaitAsync(s_redialPause, _options.NetworkTime, cancellation)
+            await changed.WaitAsync(deadline.RetryPause, _options.NetworkTime, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
     /// <summary>Dials the failed endpoints despite their backoff, and returns the degraded one to use.</summary>
     /// <param name="arrival">The value of <see cref="Endpoint.ChecksEnded"/> when the call began to wait.</param>
-    private static Endpoint? FindLastResort(Endpoint[] endpoints, long arrival)
+    private static Endpoint? FindLastResort(Endpoint[] endpoints, long arrival, TimeSpan pause)
     {
-        Endpoint? degraded = endpoints.Where(each => each.State == EndpointState.Degraded).MinBy(each => each.DegradedAt);
+        // A member without a leader can serve a call after the election, which a learner cannot.
+        Endpoint? degraded = endpoints.Where(each => each.State == EndpointState.Degraded)
+            .MinBy(each => (CallFailure.WasTurnedAway(each.Trouble ?? ""), each.DegradedAt));
         foreach (Endpoint failed in endpoints.Where(each => each.State == EndpointState.Failed))
         {
-            if (failed.Age >= s_redialPause || (degraded is null && failed.LastCheck <= arrival))
+            if (failed.Age >= pause || (degraded is null && failed.LastCheck <= arrival))
             {
                 _ = failed.CheckAsync();
             }

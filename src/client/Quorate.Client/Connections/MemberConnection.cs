@@ -110,21 +110,22 @@ internal sealed class MemberConnection
     public async Task<string?> CheckHealthAsync(TimeSpan limit)
     {
         long heardBefore = HeardAt;
+        using var timeout = new CancellationTokenSource(limit, _options.NetworkTime);
         string? trouble;
         try
         {
-            using var timeout = new CancellationTokenSource(limit, _options.NetworkTime);
             HealthCheckResponse response = await new Health.HealthClient(_calls)
                 .CheckAsync(new HealthCheckRequest(), [ClusterConnection.HasLeader], null, timeout.Token).ConfigureAwait(false);
             trouble = response.Status == HealthCheckResponse.Types.ServingStatus.NotServing ? "the member is not serving" : null;
         }
-        catch (RpcException error) when (error.StatusCode == StatusCode.Cancelled)
+        catch (RpcException error) when (error.StatusCode == StatusCode.Cancelled && timeout.IsCancellationRequested)
         {
             // On a slow link, the response may wait behind others.
             _isSilent = !_hasResponded || HeardAt == heardBefore;
             return _isSilent ? throw Silence() : null;
         }
-        catch (RpcException error) when (CallFailure.FoundNoConnection(error) || CallFailure.LostConnection(error))
+        catch (RpcException error) when (CallFailure.FoundNoConnection(error)
+            || (CallFailure.LostConnection(error) && !CallFailure.WasReset(error)))
         {
             throw new NoConnectionException(error.Status.Detail, error.Status.DebugException) { Refusal = _security.Refusal };
         }
