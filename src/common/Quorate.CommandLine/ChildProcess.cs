@@ -12,6 +12,7 @@ public static partial class ChildProcess
     private const int NotFound = 2;
     private const int NotPermitted = 13;
     private const int Interrupted = 4;
+    private const int Quit = 3;
     private const int BrokenPipe = 13;
     private const short SetDefaultActions = 0x04;
     private const short SetMask = 0x08;
@@ -100,9 +101,10 @@ public static partial class ChildProcess
         _ = InitializeAttributes(attributes);
         _ = InitializeFiles(files);
 
-        // Children inherit ignored signals, including SIGPIPE, which .NET ignores. Commands rely on the defaults.
+        // Children inherit ignored signals, such as SIGPIPE from .NET and SIGQUIT from a script. Commands rely on the defaults.
         _ = EmptySet(signals);
         _ = SetSignalMask(attributes, signals);
+        _ = AddToSet(signals, Quit);
         _ = AddToSet(signals, BrokenPipe);
         foreach (int signal in UnusedSignals.Ignored)
         {

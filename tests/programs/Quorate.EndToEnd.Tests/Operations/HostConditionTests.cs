@@ -6,6 +6,7 @@ namespace Quorate.EndToEnd.Tests.Operations;
 public sealed class HostConditionTests : IDisposable
 {
     private const int Interrupt = 2;
+    private const int Quit = 3;
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("quorate-host-");
     private readonly Host _host = Host.Loopback();
@@ -32,6 +33,17 @@ public sealed class HostConditionTests : IDisposable
         member.Signal(Interrupt);
         Assert.Equal(128 + Interrupt, await member.ExitAsync());
         await member.PrintedAsync("received signal; shutting down");
+    }
+
+    [Fact]
+    [LinuxOnly]
+    public async Task The_command_of_a_lock_does_not_inherit_an_ignored_SIGQUIT()
+    {
+        await using var member = RunningProgram.Start(Programs.Etcd, Flags(_host.ClientUrl));
+        await member.PrintedAsync("ready to serve");
+        string ignored = await Command.OutputAsync("sh", ["-c", "trap '' QUIT; exec \"$@\"", "sh", Programs.Etcdctl,
+            $"--endpoints={_host.ClientUrl}", "lock", "a", "grep", "SigIgn", "/proc/self/status"]);
+        Assert.Equal(0, Convert.ToInt64(ignored.Split('\t')[1].Trim(), 16) & (1 << (Quit - 1)));
     }
 
     /// <summary>The variable makes .NET report what it reports on a kernel without IPv6.</summary>
