@@ -62,7 +62,7 @@ public sealed class OperatorHabitTests
                 true
             });
             Assert.DoesNotContain("geheim", await http.GetStringAsync(new Uri($"{client}/debug/vars")), StringComparison.Ordinal);
-            await AssertCauseAsync(client, "the server's certificate is refused");
+            await AssertCauseAsync(client, "the server's certificate is signed by an unknown authority (O=etcd)");
             await AssertCauseAsync(host.ClientUrl, "the endpoint must begin with https://");
             Assert.Equal(RunningProgram.EndedByTerminate, await member.StopAsync());
             Assert.DoesNotContain("geheim", member.Output, StringComparison.Ordinal);
