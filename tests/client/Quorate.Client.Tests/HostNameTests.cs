@@ -60,6 +60,25 @@ public sealed class HostNameTests
     }
 
     [Fact]
+    [LinuxOnly]
+    public async Task A_connection_survives_a_lookup_that_returns_only_the_other_IP_version()
+    {
+        await using TestMember member = await TestMember.StartAsync();
+        await using Relay relay = At(member, s_first, 0);
+        using var log = new RecordingLogs();
+        await using var client = new EtcdClient(Options($"member.test:{relay.Port}") with
+        {
+            AddressRefresh = TimeSpan.Zero,
+            LoggerFactory = log,
+        });
+        await client.PutAsync("k", "v");
+        _response = Task.FromResult<IPAddress[]>([s_second.MapToIPv6()]);
+        await Eventually.HoldsAsync(async () => await client.CountAsync("k") == 1
+            && log.Lines.Any(line => line.Contains("Endpoints are now", StringComparison.Ordinal)));
+        Assert.Equal((3, 1), (await client.PutAsync("k", "v"), relay.Connections));
+    }
+
+    [Fact]
     public async Task A_name_that_DNS_does_not_answer_does_not_stop_the_other_endpoints()
     {
         await using TestMember member = await TestMember.StartAsync();

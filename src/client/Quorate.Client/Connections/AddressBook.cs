@@ -9,7 +9,7 @@ namespace Quorate.Client.Connections;
 /// </summary>
 /// <param name="changed">Receives the whole list after each lookup, one call at a time.</param>
 internal sealed class AddressBook(EtcdClientOptions options, EndpointResolver resolver, ClientLog log,
-    Action<IEnumerable<EndpointAddress>> changed)
+    Action<IEnumerable<EndpointAddress>> changed, Predicate<EndpointAddress> isConnected)
 {
     /// <summary>Dials that follow each other this closely share a lookup.</summary>
     private static readonly TimeSpan s_fresh = TimeSpan.FromMilliseconds(100);
@@ -101,7 +101,10 @@ internal sealed class AddressBook(EtcdClientOptions options, EndpointResolver re
             IReadOnlyList<EndpointAddress> found = await resolver.ExpandAsync(name.Address, default).ConfigureAwait(false);
             lock (_lock)
             {
-                name.Found = Merge(name.Found, found);
+                // The resolver reports success if the query for only one IP version has failed. That must close no connection.
+                IEnumerable<EndpointAddress> kept = name.Found.Select(entry => entry.Address).Where(known => known.HasHostName
+                    && isConnected(known) && found.All(each => each.Address.AddressFamily != known.Address.AddressFamily));
+                name.Found = Merge(name.Found, [.. found, .. kept]);
                 Publish();
             }
 

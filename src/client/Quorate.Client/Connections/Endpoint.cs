@@ -46,6 +46,8 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     /// <summary>The last connection on which the member responded. An endpoint that was chosen for a call has one.</summary>
     public MemberConnection Connection => _connection!;
 
+    public bool IsConnected => _connection is { IsRetired: false };
+
     /// <summary>Why the endpoint failed last; null if it never did.</summary>
     public NoConnectionException? Failure { get; private set; }
 

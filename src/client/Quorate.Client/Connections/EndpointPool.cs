@@ -27,7 +27,8 @@ internal sealed class EndpointPool : IDisposable
     public EndpointPool(EtcdClientOptions options, ClientLog log, EndpointResolver? resolver = null)
     {
         (_options, _log, _names) = (options, log, options.Endpoints);
-        _book = new AddressBook(options, resolver ?? new EndpointResolver(options), log, Use);
+        _book = new AddressBook(options, resolver ?? new EndpointResolver(options), log, Use,
+            address => _endpoints.Any(each => each.Address == address && each.IsConnected));
         _book.Use(_names);
     }
 
