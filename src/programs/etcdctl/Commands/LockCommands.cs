@@ -1,16 +1,20 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
+using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Etcdctl.Commands;
 
 /// <summary>The commands "lock" and "elect" (spec 07 §9).</summary>
 internal static class LockCommands
 {
+    private static readonly TimeSpan s_observePause = TimeSpan.FromMilliseconds(250);
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("lock", "<lockname> [exec-command arg1 arg2 ...]",
@@ -89,30 +93,47 @@ internal static class LockCommands
         return ExitCodes.Success;
     }
 
+    /// <summary>Prints each leader. After a lost connection it observes again, and prints no leader twice.</summary>
     private static async Task<int> ListenAsync(CtlContext context, EtcdClient client, ByteString name, Signals signals)
     {
-        try
+        KeyValue? last = null;
+        while (!signals.Token.IsCancellationRequested)
         {
-            await CtlContext.WaitForMemberAsync(client, signals.Token).ConfigureAwait(false);
-            using AsyncServerStreamingCall<LeaderResponse> stream = await client
-                .OpenAsync((calls, options) => new Election.ElectionClient(calls)
-                    .Observe(new LeaderRequest { Name = name }, options), CancellationToken.None).ConfigureAwait(false);
-            while (await stream.ResponseStream.MoveNext(signals.Token).ConfigureAwait(false))
+            try
             {
-                var response = new RangeResponse { Header = stream.ResponseStream.Current.Header, Count = 1 };
-                response.Kvs.Add(stream.ResponseStream.Current.Kv);
-                context.Printer.Print(response, () => KeyCommands.PrintSimple(context.Printer, response),
-                    json => json.Range(response), () => KeyCommands.PrintFields(context.Printer, response));
+                using AsyncServerStreamingCall<LeaderResponse> stream = await client
+                    .OpenAsync((calls, options) => new Election.ElectionClient(calls)
+                        .Observe(new LeaderRequest { Name = name }, options), signals.Token).ConfigureAwait(false);
+                await foreach (LeaderResponse leader in stream.ResponseStream.ReadAllAsync()
+                    .Where(leader => !leader.Kv.Equals(last)).ConfigureAwait(false))
+                {
+                    last = leader.Kv;
+                    var response = new RangeResponse { Header = leader.Header, Count = 1, Kvs = { last } };
+                    context.Printer.Print(response, () => KeyCommands.PrintSimple(context.Printer, response),
+                        json => json.Range(response), () => KeyCommands.PrintFields(context.Printer, response));
+                }
+
+                // The stream has ended without a reason. A read renews an expired token, and fails if the user may not observe.
+                await client.CountAsync(KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']), signals.Token).ConfigureAwait(false);
             }
-        }
-        catch (Exception error) when (error is OperationCanceledException or RpcException or EtcdException
-            && signals.Token.IsCancellationRequested)
-        {
-            return ExitCodes.Success;
+            catch (Exception error) when (signals.Token.IsCancellationRequested || MayObserveAgain(client, error))
+            {
+                // The loop ends or retries.
+            }
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.PermissionDenied)
+            {
+                throw new CommandException(ExitCodes.Error, "elect: observer lost");
+            }
+
+            await Task.Delay(s_observePause, signals.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        throw new CommandException(ExitCodes.Error, "elect: observer lost");
+        return ExitCodes.Success;
     }
+
+    private static bool MayObserveAgain(EtcdClient client, Exception error) => error is EtcdException { IsTransient: true }
+        || (error is RpcException call && (call.StatusCode is StatusCode.Unavailable or StatusCode.Cancelled
+            || CallFailure.Explain(call, isRead: true).IsTransient || client.Connection.TryReauthenticate(call.Status.Detail)));
 
     private static Task<RangeResponse> GetAsync(EtcdClient client, ByteString key, CancellationToken cancellation) =>
         client.CallAsync((calls, options) => new KV.KVClient(calls).RangeAsync(new RangeRequest { Key = key }, options),

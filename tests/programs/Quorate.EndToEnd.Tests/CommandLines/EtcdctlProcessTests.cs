@@ -169,6 +169,25 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
+    public async Task Etcdctl_elect_keeps_listening_after_a_restart_of_its_member()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
+        Ctl ctl = Ctl.To(cluster.Members[0]);
+        await ctl.RunAsync("put", "chair/1", "before");
+        await using var listener = RunningProgram.Start(Programs.Etcdctl,
+            ["--endpoints", ctl.Endpoints, "--dial-timeout=1m", "elect", "-l", "chair"]);
+        await listener.PrintedAsync("before");
+
+        await cluster.Members[0].Program!.StopAsync();
+        cluster.Members[0].Restart();
+        await ctl.UntilAsync(_ => true, "get", "chair/1");
+        await ctl.RunAsync("put", "chair/1", "after");
+
+        await listener.PrintedAsync("after");
+        Assert.Equal("chair/1\nbefore\nchair/1\nafter\n", OneMember.PrintedBy(listener));
+    }
+
+    [Fact]
     [Long]
     public async Task Make_mirror_replicates_both_the_existing_keys_and_later_changes_under_a_prefix()
     {
