@@ -137,8 +137,9 @@ public sealed partial class EtcdClient
             {
                 // The request is repeated with a new token.
             }
-            catch (RpcException error) when (!cancellation.IsCancellationRequested && Connection.HasAttemptsLeft(error, attempt)
-                && !deadline.HasPassed && (error.StatusCode == StatusCode.Unavailable || CallFailure.WasTurnedAway(error)
+            catch (RpcException error) when (!cancellation.IsCancellationRequested && !deadline.HasPassed
+                && Connection.HasAttemptsLeft(error, attempt, deadline)
+                && (error.StatusCode == StatusCode.Unavailable || CallFailure.WasTurnedAway(error)
                     || CallFailure.LostConnection(error)))
             {
                 // A lease can be renewed twice without harm, so the request is repeated at the next member.

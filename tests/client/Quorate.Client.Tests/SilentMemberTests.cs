@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
 using Quorate.Protocol.Health;
 
 namespace Quorate.Client.Tests;
@@ -119,7 +120,8 @@ public sealed class SilentMemberTests
             context.GetHttpContext().Response.ContentType = "text/html";
             if (resets)
             {
-                context.GetHttpContext().Abort();
+                // nginx uses PROTOCOL_ERROR, which is also the code for a server that speaks no HTTP/2.
+                context.GetHttpContext().Features.GetRequiredFeature<IHttpResetFeature>().Reset(1);
             }
 
             return Task.FromResult(new HealthCheckResponse());

@@ -95,6 +95,19 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
+    public async Task Beside_a_learner_a_write_waits_for_a_voter_that_is_paused_beyond_the_connect_timeout()
+    {
+        FakeMember voter = new();
+        await using FakeServer first = await new FakeMember { IsLearner = true }.StartAsync(), second = await voter.StartAsync();
+        await using var relay = new Relay(second.Endpoint);
+        relay.Hang(connections: 2);
+        await using var client = new EtcdClient(
+            BalancingTests.InOrder(first.Endpoint, relay.Endpoint) with { ConnectTimeout = TimeSpan.FromMilliseconds(500) });
+        await client.PutAsync("k", "v");
+        Assert.Equal(1, voter.Puts);
+    }
+
+    [Fact]
     public async Task A_read_fails_over_when_its_member_loses_the_leader_during_the_call()
     {
         FakeMember cut = new() { LosesLeaderAtRead = true }, good = new();

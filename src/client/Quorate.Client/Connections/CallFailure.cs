@@ -16,9 +16,6 @@ internal static class CallFailure
     /// <summary>The error with which a member that waits with --join refuses HTTP/2 altogether (RFC 9113 §7).</summary>
     private const long Http11Required = 0xd;
 
-    private const long InternalError = 0x2;
-    private const long Cancel = 0x8;
-
     /// <summary>
     /// Errors with which a member refuses a request before it does anything. Other errors with the same code do not tell whether
     /// the request was done.
@@ -43,8 +40,9 @@ internal static class CallFailure
     /// <summary>The member is stopping, or the connection has too many streams.</summary>
     public static bool IsRefusedStream(RpcException error) => HasHttp2Error(error, DuplexRetryGuard.RefusedStream);
 
-    /// <summary>A server or a proxy has ended the stream without a response.</summary>
-    public static bool WasReset(RpcException error) => HasHttp2Error(error, InternalError) || HasHttp2Error(error, Cancel);
+    /// <summary>A server or a proxy has reset the stream. Only the message tells that from an error of the connection.</summary>
+    public static bool WasReset(RpcException error) => Causes(error.Status.DebugException)
+        .Any(cause => cause is HttpProtocolException && cause.Message.Contains("stream", StringComparison.Ordinal));
 
     /// <summary>
     /// The call went to a learner or a diverged member, which refused it before it did anything. Another member can serve it.

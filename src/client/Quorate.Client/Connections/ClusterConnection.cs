@@ -100,11 +100,11 @@ internal class ClusterConnection : IAsyncDisposable
     /// <summary>
     /// Whether a call that is safe to repeat may have another attempt: two at each endpoint. Refused streams get more, because
     /// .NET opens many streams on each new connection before it knows the member's limit. A learner's refusals do not
-    /// count while another member is still connecting.
+    /// count while another member may still become ready.
     /// </summary>
-    public bool HasAttemptsLeft(RpcException error, int attempt) =>
+    public bool HasAttemptsLeft(RpcException error, int attempt, Deadline deadline) =>
         attempt < (2 * Endpoints.Count) + (CallFailure.IsRefusedStream(error) ? MaxRefusals : 0)
-        || (CallFailure.WasTurnedAway(error) && Endpoints.HasCandidate);
+        || (CallFailure.WasTurnedAway(error) && Endpoints.HasCandidate(deadline));
 
     /// <summary>Waits before a retry, once each endpoint has had an attempt.</summary>
     public Task PauseAsync(int attempts, Deadline deadline, CancellationToken cancellation) =>
@@ -308,7 +308,7 @@ internal class ClusterConnection : IAsyncDisposable
                 staleTokens++;
             }
             catch (RpcException error) when (!cancellation.IsCancellationRequested && !deadline.HasPassed
-                && MayRetry(error, isRead, attempt + (endpoint is null ? Endpoints.Count - 1 : 0)))
+                && MayRetry(error, isRead, attempt + (endpoint is null ? Endpoints.Count - 1 : 0), deadline))
             {
                 Log.CallRepeated(error.Status.Detail);
                 endpoint?.Degrade(CallFailure.Reason(error));
@@ -382,7 +382,7 @@ internal class ClusterConnection : IAsyncDisposable
     /// reads are repeated. A new cluster refuses every call until its members have agreed on a version, so such a call is
     /// repeated until its time is over.
     /// </summary>
-    private bool MayRetry(RpcException error, bool isRead, int attempt)
+    private bool MayRetry(RpcException error, bool isRead, int attempt, Deadline deadline)
     {
         if (EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NotCapable)
         {
@@ -390,7 +390,7 @@ internal class ClusterConnection : IAsyncDisposable
         }
 
         bool foundNone = CallFailure.FoundNoConnection(error);
-        return HasAttemptsLeft(error, attempt)
+        return HasAttemptsLeft(error, attempt, deadline)
             ? foundNone || CallFailure.WasTurnedAway(error) || (isRead && (CallFailure.LostConnection(error)
                 || error.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded))
             : foundNone && Options.WaitsForMember;

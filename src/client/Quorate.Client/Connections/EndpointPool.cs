@@ -38,9 +38,6 @@ internal sealed class EndpointPool : IDisposable
 
     public Uri FirstUri => _endpoints[0].Address.Uri;
 
-    /// <summary>Whether an endpoint has not failed a call or a check, so that it is ready or may be soon.</summary>
-    public bool HasCandidate => _endpoints.Any(each => each.Trouble is null);
-
     public bool IsDisposed => _disposed.IsCancellationRequested;
 
     /// <summary>Chooses the endpoint for the next call, and waits for one if necessary.</summary>
@@ -73,6 +70,9 @@ internal sealed class EndpointPool : IDisposable
         }
     }
 
+    /// <summary>Whether an endpoint is ready, or may become so in time for a call.</summary>
+    public bool HasCandidate(Deadline deadline) => _endpoints.Any(each => each.Trouble is null || MayResume(each, deadline));
+
     /// <summary>Sends the next call to another endpoint than the last one, also with <see cref="Balancing.Sticky"/>.</summary>
     public void Skip()
     {
@@ -93,6 +93,10 @@ internal sealed class EndpointPool : IDisposable
         Array.ForEach(_endpoints, endpoint => endpoint.Remove());
         WakeCalls();
     }
+
+    /// <summary>A silent member may only be paused, so a call waits for it as long as its deadline allows.</summary>
+    private static bool MayResume(Endpoint endpoint, Deadline deadline) =>
+        endpoint is { State: EndpointState.Failed, Failure.IsSilence: true } && deadline.Left is not null;
 
     /// <summary>Prefers a failure with a cause such as a certificate to one of an address where nothing listens.</summary>
     private static RpcException FailureOf(Endpoint[] endpoints) =>
@@ -130,9 +134,8 @@ internal sealed class EndpointPool : IDisposable
                 return degraded;
             }
 
-            // A silent member may only be paused, so a call waits for it as long as its deadline allows.
             bool haveAllFailed = endpoints.All(each => each.LastCheck > arrival && each.State == EndpointState.Failed
-                && (!each.Failure!.IsSilence || deadline.Left is null));
+                && !MayResume(each, deadline));
             if (deadline.HasPassed || (haveAllFailed && endpoints == _endpoints))
             {
                 throw FailureOf(endpoints);
