@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Client.Connections;
-using Quorate.CommandLine;
 using Quorate.Transport;
 using Quorate.Transport.Tls;
 
@@ -36,18 +35,13 @@ internal static class ConnectionCheck
 
     private static async Task<string?> FindCauseAsync(string endpoint, FileTlsOptions? tls, CancellationToken cancellation)
     {
-        bool isUnix = endpoint.Split(':')[0] is "unix" or "unixs";
-        string scheme = tls is null ? "http://" : "https://";
-        string url = endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : scheme + endpoint;
-        Uri? uri = isUnix ? null : new Uri(url);
-        bool isSecure = uri?.Scheme == "https" || endpoint.StartsWith("unixs:", StringComparison.Ordinal);
+        var target = ClientEndpoint.Parse(endpoint);
+        EndPoint place = target.Place;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(s_limit);
-        EndPoint place = uri is null ? new UnixDomainSocketEndPoint(EndpointList.SocketPath(endpoint))
-            : new DnsEndPoint(uri.DnsSafeHost, uri.Port);
         try
         {
-            if (!isSecure)
+            if (!target.UsesTls(tls is not null))
             {
                 return await AskPlainAsync(place, limit.Token).ConfigureAwait(false) switch
                 {
@@ -57,7 +51,7 @@ internal static class ConnectionCheck
                 };
             }
 
-            (string? cause, bool hasCertificate) = await TryTlsAsync(place, uri?.DnsSafeHost ?? "localhost", tls, limit.Token)
+            (string? cause, bool hasCertificate) = await TryTlsAsync(place, target.ServerName, tls, limit.Token)
                 .ConfigureAwait(false);
             return cause is not null && !hasCertificate
                 && await AskPlainAsync(place, limit.Token).ConfigureAwait(false) is not null
@@ -67,10 +61,10 @@ internal static class ConnectionCheck
         {
             return error.SocketErrorCode switch
             {
-                SocketError.AddressNotAvailable when isUnix => "no such file or directory",
+                SocketError.AddressNotAvailable when target.IsUnix => "no such file or directory",
                 SocketError.ConnectionRefused => "connection refused",
                 SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain =>
-                    $"the name {uri?.DnsSafeHost} was not found",
+                    $"the name {target.Host} was not found",
                 _ => error.Message,
             };
         }
