@@ -86,6 +86,19 @@ tests:
           - {labels: '{alertname="EtcdBackupFollowsUnexpectedCluster", severity="critical"}', value: 1}
           - {labels: '{alertname="EtcdBackupHasGap", severity="warning"}', value: 1}
 
+  - name: a short burst, lasting pressure, and then many idle streams
+    interval: 1m
+    input_series:
+      - {series: 'up{job="etcd", instance="m1"}', values: 1x80}
+      - {series: 'quorate_memory_budget_waits_total{job="etcd", instance="m1"}', values: 0 900x18 900+10x20 1100x39}
+      - {series: 'quorate_memory_budget_limit_bytes{job="etcd", instance="m1"}', values: 100x80}
+      - {series: 'quorate_memory_budget_used_bytes{job="etcd", instance="m1"}', values: 10x59 65x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 12m, exp_samples: []}
+      - {expr: *firing, eval_time: 38m, exp_samples: [{labels: '{alertname="EtcdMemoryShort", severity="warning"}', value: 1}]}
+      - {expr: *firing, eval_time: 55m, exp_samples: []}
+      - {expr: *firing, eval_time: 75m, exp_samples: [{labels: '{alertname="EtcdMemoryShort", severity="warning"}', value: 1}]}
+
   - name: the backup returns after a long outage, and cannot continue
     interval: 1m
     input_series:

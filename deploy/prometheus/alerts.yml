@@ -135,6 +135,16 @@ groups:
           summary: 'The database of etcd member {{ $labels.instance }} has reached {{ $value | humanizePercentage }} of its quota'
           description: 'When it is full, only reads and deletions continue. Compact the history, or raise --quota-backend-bytes on all members.'
 
+      - alert: EtcdMemoryShort
+        expr: >-
+          rate(quorate_memory_budget_waits_total{job="etcd"}[2m]) > 0
+          or quorate_memory_budget_used_bytes{job="etcd"} / quorate_memory_budget_limit_bytes{job="etcd"} > 0.6
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'etcd member {{ $labels.instance }} is short of memory for its clients'
+          description: 'Calls wait, and new streams may soon be refused. Give the member more memory, or raise --memory-bytes.'
+
       - alert: EtcdRequestsFail
         expr: >-
           sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{job="etcd", grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))

@@ -6,11 +6,12 @@ namespace Quorate.Fairness;
 /// </summary>
 internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
 {
+    private readonly Holdings _calls = new(budget, budget.Calls);
+    private readonly Holdings _queues = new(budget, budget.Queues);
+    private readonly Holdings _tickets = new(budget, budget.Admission.Pool);
+
     /// <summary>The account's part of the scheduler's state. The scheduler's lock guards it.</summary>
     public WaitingJobs Jobs { get; } = new();
-
-    /// <summary>The account's part of the budget's state. The budget's lock guards it.</summary>
-    public Holdings Holdings { get; } = new();
 
     /// <summary>Whether less than half of the budget is used. Only then should work that is optional take memory.</summary>
     public bool HasSpareMemory => budget.Used < budget.Limit / 2;
@@ -21,13 +22,22 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
     public Job StartJob() => new(scheduler, Jobs);
 
     /// <summary>Begins to count the memory of this caller's calls on one connection.</summary>
-    /// <param name="close">Closes the connection; null if there is none.</param>
-    public Charges StartCharges(Action? close) => new(budget, this, close);
+    /// <param name="countWaiting">Called with 1 when a call begins to wait for admission, and with -1 afterwards.</param>
+    public Charges StartCharges(Action<int>? countWaiting = null) => new(this, countWaiting);
+
+    /// <summary>Asks for the admission of a call that expects to need this many bytes.</summary>
+    public Ticket TakeTicket(long bytes) => budget.Admission.Enter(_tickets, bytes);
 
     /// <summary>Begins to count some memory of this caller. The reservation is empty at first.</summary>
     /// <param name="evict">
     /// Frees the memory, usually by ending its call with <see cref="MemoryBudget.ShortageText"/>. It runs on the thread pool, at
     /// most once, and possibly after the reservation was disposed. Null if the memory cannot be taken away.
     /// </param>
-    public Reservation Reserve(Action? evict) => new(budget, Holdings, evict);
+    public Reservation Reserve(Action? evict) => new(_calls, evict);
+
+    /// <summary>
+    /// Like <see cref="Reserve"/>, for memory that can wait. It never takes the room that calls need. To be sure to fit one day,
+    /// ask for at most half of <see cref="MemoryBudget.QueueLimit"/>.
+    /// </summary>
+    public Reservation ReserveQueued(Action? evict) => new(_queues, evict);
 }

@@ -13,7 +13,7 @@ internal sealed class Accounts(FairScheduler scheduler, MemoryBudget budget)
 
     /// <param name="memoryLimit">The size of the memory budget in bytes; null for its default.</param>
     public Accounts(long? memoryLimit = null)
-        : this(FairScheduler.Shared, new MemoryBudget(memoryLimit ?? MemoryBudget.DefaultLimit, TimeProvider.System))
+        : this(FairScheduler.Shared, new MemoryBudget(() => memoryLimit ?? MemoryBudget.DefaultLimit, TimeProvider.System))
     {
     }
 

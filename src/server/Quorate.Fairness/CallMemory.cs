@@ -6,25 +6,64 @@ namespace Quorate.Fairness;
 /// </summary>
 internal class CallMemory(Charges charges)
 {
+    /// <summary>A call that expects to need at most this many bytes never waits.</summary>
+    public const int SmallSize = 4096;
+
+    /// <summary>How often a request is in memory while it waits for the log: parsed, and as an entry.</summary>
+    public const int RequestCopies = 2;
+
     /// <summary>So far below zero that later charges leave the count negative.</summary>
     private const long Ended = long.MinValue / 2;
 
     private long _bytes;
+    private Ticket? _ticket;
 
-    /// <summary>For memory that closing a connection would not free.</summary>
+    /// <summary>For memory that belongs to no connection.</summary>
     public CallMemory(Account account)
-        : this(account.StartCharges(close: null))
+        : this(account.StartCharges())
     {
     }
 
     /// <summary>The account of the caller.</summary>
     public Account Account => charges.Account;
 
-    /// <summary>Adds bytes. Returns false, and adds nothing, if memory is short.</summary>
-    /// <param name="isLasting">True for a new stream.</param>
-    public bool TryCharge(long bytes, bool isLasting = false)
+    /// <summary>
+    /// Completes when the call may take this many bytes, or has ended. An earlier admission for half as much is enough. One flow
+    /// of control may call it at a time.
+    /// </summary>
+    public Task AdmitAsync(long bytes)
     {
-        if (!charges.TryAdd(bytes, isLasting))
+        Ticket? ticket = _ticket;
+        if (bytes <= SmallSize || bytes <= 2 * ticket?.Bytes)
+        {
+            return ticket?.Granted ?? Task.CompletedTask;
+        }
+
+        // Calls that kept one ticket while they waited for another could block each other.
+        ticket = Account.TakeTicket(bytes);
+        Interlocked.Exchange(ref _ticket, ticket)?.Dispose();
+        if (Volatile.Read(ref _bytes) < 0)
+        {
+            ReturnTicket();
+        }
+        else if (!ticket.Granted.IsCompleted)
+        {
+            _ = charges.ReportWaitAsync(ticket);
+        }
+
+        return ticket.Granted;
+    }
+
+    /// <summary>Records that a part of the request has arrived, so that a slow client keeps its admission.</summary>
+    public void TouchTicket() => _ticket?.Room.Touch();
+
+    /// <summary>Lets the next call in, because this one will take no more memory for now.</summary>
+    public void ReturnTicket() => Interlocked.Exchange(ref _ticket, null)?.Dispose();
+
+    /// <inheritdoc cref="Reservation.TryAdd"/>
+    public bool TryCharge(long bytes, long headroom = 0)
+    {
+        if (!charges.TryAdd(bytes, headroom))
         {
             return false;
         }
@@ -53,5 +92,7 @@ internal class CallMemory(Charges charges)
         {
             charges.Remove(bytes);
         }
+
+        ReturnTicket();
     }
 }

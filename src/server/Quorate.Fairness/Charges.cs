@@ -4,44 +4,32 @@ namespace Quorate.Fairness;
 /// The sum of the <see cref="CallMemory"/> of one account on one connection. The budget follows the sum in steps, so most calls
 /// do not take its lock, and a connection with a few small calls is served however short memory is. It is thread-safe.
 /// </summary>
-/// <param name="close">
-/// Closes the connection, which is the only way to take the memory away. It runs on the thread pool, at most once. Null for
-/// memory that belongs to no connection.
-/// </param>
-internal sealed class Charges(MemoryBudget budget, Account account, Action? close)
+internal sealed class Charges(Account account, Action<int>? countWaiting)
 {
     /// <summary>The budget counts up to twice this many bytes less than the sum.</summary>
     private const int Step = 32 * 1024;
 
     private readonly Lock _gate = new();
+
+    /// <summary>The part of the sum that the budget counts.</summary>
+    private readonly Reservation _counted = account.Reserve(evict: null);
     private long _sum;
 
     public Account Account => account;
 
-    public Action? Close => close;
-
-    /// <summary>The part of the sum that the budget counts.</summary>
-    public Reservation Counted { get; } = account.Reserve(evict: null);
-
-    /// <summary>
-    /// Since when the counted part has not shrunk, as a timestamp of the budget's clock. Only the budget uses it.
-    /// </summary>
-    public long HeldSince { get; set; }
-
     private long Sum => Volatile.Read(ref _sum);
 
-    /// <summary>Adds bytes. Returns false, and adds nothing, if memory is short.</summary>
-    /// <param name="isLasting">True for a new stream.</param>
-    public bool TryAdd(long bytes, bool isLasting = false)
+    /// <inheritdoc cref="Reservation.TryAdd"/>
+    public bool TryAdd(long bytes, long headroom = 0)
     {
-        if (Interlocked.Add(ref _sum, bytes) <= Counted.Bytes + (2 * Step))
+        if (Interlocked.Add(ref _sum, bytes) <= _counted.Bytes + (2 * Step))
         {
             return true;
         }
 
         lock (_gate)
         {
-            if (budget.TryCharge(this, Math.Max(0, Sum - Step - Counted.Bytes), isLasting))
+            if (_counted.TryAdd(Math.Max(0, Sum - Step - _counted.Bytes), headroom))
             {
                 return true;
             }
@@ -51,16 +39,24 @@ internal sealed class Charges(MemoryBudget budget, Account account, Action? clos
         return false;
     }
 
+    /// <summary>Tells the connection for how long one of its calls waits.</summary>
+    public async Task ReportWaitAsync(Ticket ticket)
+    {
+        countWaiting?.Invoke(1);
+        await ticket.Granted.ConfigureAwait(false);
+        countWaiting?.Invoke(-1);
+    }
+
     public void Remove(long bytes)
     {
-        if (Interlocked.Add(ref _sum, -bytes) >= Counted.Bytes)
+        if (Interlocked.Add(ref _sum, -bytes) >= _counted.Bytes)
         {
             return;
         }
 
         lock (_gate)
         {
-            budget.TryCharge(this, Math.Min(0, Math.Max(0, Sum - Step) - Counted.Bytes));
+            _counted.TryAdd(Math.Min(0, Math.Max(0, Sum - Step) - _counted.Bytes));
         }
     }
 }

@@ -1,15 +1,14 @@
 namespace Quorate.Fairness;
 
-/// <summary>The memory that one account holds.</summary>
-internal sealed class Holdings
+/// <summary>What one account holds in one pool. Only the pool changes it.</summary>
+internal sealed class Holdings(MemoryBudget budget, MemoryPool pool)
 {
+    public MemoryBudget Budget => budget;
+
+    public MemoryPool Pool => pool;
+
     public long Bytes { get; set; }
 
-    /// <summary>The part of <see cref="Bytes"/> that is <see cref="Charges"/>.</summary>
-    public long Charged { get; set; }
-
-    /// <summary>
-    /// The reservations that hold memory and can be evicted. The first has made no progress for the longest time.
-    /// </summary>
-    public LinkedList<Reservation> Evictable { get; } = [];
+    /// <summary>The free space that the pool must have for this many more bytes.</summary>
+    public long SpaceFor(long more) => more + ((Bytes + more) / 4);
 }

@@ -14,20 +14,19 @@ internal sealed class QueueReservation(Account account, Action? evict)
     private long _reserved;
 
     /// <summary>
-    /// Makes room for a queue of this size in bytes; returns false if memory is short. No queue counts as more than a quarter of
-    /// the budget, so that a single huge message does not wait for ever.
+    /// Makes room for a queue of this size in bytes; returns false if memory is short. No queue counts as more than half of what
+    /// queues may take, so that a single huge message does not wait for ever.
     /// </summary>
     public bool TryGrowTo(long bytes)
     {
-        long missing = Math.Min(bytes - Uncounted, account.Budget.Limit / 4) - _reserved;
+        long missing = Math.Min(bytes - Uncounted, account.Budget.QueueLimit / 2) - _reserved;
         if (missing <= 0)
         {
             return true;
         }
 
-        // A queue can wait, but a message that is being sent cannot. Leave room for those.
         missing = Math.Max(missing, Step);
-        bool fits = (_reservation ??= account.Reserve(evict)).TryAdd(missing, headroom: account.Budget.Limit / 8);
+        bool fits = (_reservation ??= account.ReserveQueued(evict)).TryAdd(missing);
         _reserved += fits ? missing : 0;
         return fits;
     }

@@ -79,15 +79,20 @@ public sealed record MemberOptions
     /// Limit on log entries in memory, in bytes. It includes applied entries that slow followers may still need. Up to half of it
     /// may be uncommitted entries. The default is an eighth of the available memory, at least 64 and at most 512 MiB.
     /// </summary>
-    public long MaxEntryBytes { get; init; } =
-        Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 8, 64L << 20, 512L << 20);
+    public long MaxEntryBytes { get => field > 0 ? field : Math.Clamp(HeapBytes / 8, 64L << 20, 512L << 20); init; }
 
     /// <summary>
     /// Limit on log entries in the memory of a follower that applies them more slowly than they arrive, in bytes. It should be
     /// above <see cref="MaxEntryBytes"/>: a follower that drops more than the leader keeps needs a snapshot. The default is a
     /// third of the available memory.
     /// </summary>
-    public long MaxBacklogBytes { get; init; } = Math.Max(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 3, 64L << 20);
+    public long MaxBacklogBytes { get => field > 0 ? field : Math.Max(HeapBytes / 3, 64L << 20); init; }
+
+    /// <summary>The memory that the member plans with, in bytes; 0 for that of its container or host.</summary>
+    internal long MemoryBytes { get; init; }
+
+    /// <summary>The part of that memory that is available for objects now, in bytes.</summary>
+    internal long HeapBytes => Fairness.ProcessMemory.HeapWithin(MemoryBytes);
 
     /// <summary>The storage quota in bytes; 0 for etcd's default of 2 GiB, a negative number for no quota.</summary>
     public long QuotaBackendBytes { get; init; }

@@ -14,50 +14,50 @@ public sealed class MemoryBudgetTests
     public MemoryBudgetTests() => _accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(100, _time));
 
     [Fact]
-    public void The_client_that_holds_the_most_memory_cannot_reserve_more_when_the_memory_budget_runs_out()
+    public void A_lone_caller_can_reserve_nearly_everything_and_still_leaves_room_for_another()
     {
-        Reservation small = Hold("small", 20), large = Hold("large", 70);
+        Reservation large = Hold("large", 80);
 
-        Assert.False(large.TryAdd(20));
-        Assert.Equal((20, 70, 90), (small.Bytes, large.Bytes, _accounts.Budget.Used));
+        Assert.False(large.TryAdd(1));
+        Assert.Equal(16, Hold("small", 16).Bytes);
     }
 
     [Fact]
-    public async Task A_full_memory_budget_evicts_the_least_recently_used_reservation_of_the_client_with_the_most_memory()
+    public async Task Only_reservations_without_progress_are_evicted()
     {
         var evicted = new TaskCompletionSource();
-        Reservation active = Hold("large", 45), idle = Hold("large", 45, evicted.SetResult);
+        Reservation active = Hold("large", 40), idle = Hold("large", 40, evicted.SetResult), small = Hold("small", 0);
+        Assert.False(small.TryAdd(20));
+
+        _time.Advance(MemoryBudget.StallTime);
         active.Touch();
 
-        Hold("small", 20);
-
+        Assert.True(small.TryAdd(20));
         await evicted.Task.WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
-        Assert.Equal((45, 65), (active.Bytes, _accounts.Budget.Used));
+        Assert.Equal((40, 60), (active.Bytes, _accounts.Budget.Used));
         Assert.False(idle.TryAdd(1));
     }
 
     [Fact]
-    public void A_large_request_for_memory_evicts_smaller_reservations_only_if_they_are_idle()
+    public void Queues_give_way_to_calls_but_never_lose_all_room()
     {
-        Reservation[] small = [.. Enumerable.Range(0, 10).Select(number => Hold($"small{number}", 10))];
-        Reservation large = _accounts.Of("large").Reserve(() => { });
-        Assert.False(large.TryAdd(20));
+        Reservation queue = _accounts.Of("a").ReserveQueued(() => { });
+        Assert.Equal((true, false), (queue.TryAdd(40), queue.TryAdd(1)));
 
-        _time.Advance(MemoryBudget.StallTime);
-        Array.ForEach(small[2..], reservation => reservation.Touch());
+        Hold("a", 80);
+        queue.Remove(40);
 
-        Assert.True(large.TryAdd(20));
-        Assert.Equal([0, 1], Enumerable.Range(0, 10).Where(number => small[number].HasEnded));
+        Assert.Equal((false, true), (queue.TryAdd(11), queue.TryAdd(10)));
     }
 
     [Fact]
     public void A_memory_reservation_without_an_eviction_callback_is_never_evicted()
     {
         Reservation proposal = _accounts.Of("large").Reserve(evict: null);
-        Assert.True(proposal.TryAdd(95));
+        Assert.True(proposal.TryAdd(80));
         _time.Advance(MemoryBudget.StallTime);
 
-        Assert.False(_accounts.Of("small").Reserve(evict: null).TryAdd(10));
+        Assert.False(_accounts.Of("small").Reserve(evict: null).TryAdd(20));
         proposal.Dispose();
         Assert.Equal(0, _accounts.Budget.Used);
     }
@@ -73,9 +73,9 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void A_cache_cannot_reserve_memory_if_more_than_half_of_the_memory_budget_would_then_be_in_use()
+    public void A_cache_cannot_reserve_memory_if_more_than_a_quarter_of_the_memory_budget_would_then_be_in_use()
     {
-        Reservation cache = Hold("a", 40);
+        Reservation cache = Hold("a", 15);
 
         Assert.Equal((true, false), (cache.TryAddSpare(10), cache.TryAddSpare(1)));
     }
@@ -84,7 +84,7 @@ public sealed class MemoryBudgetTests
     public async Task Waiting_for_free_memory_ends_when_memory_is_released_or_after_a_short_timeout()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
-        Reservation held = Hold("a", 90);
+        Reservation held = Hold("a", 80);
         Task waiting = _accounts.Budget.WaitAsync(cancellation);
         held.Touch();
         Assert.False(waiting.IsCompleted);

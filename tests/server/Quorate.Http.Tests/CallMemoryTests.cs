@@ -18,7 +18,9 @@ public sealed class CallMemoryTests : CallTestBase
 
     private static readonly (string, string) s_gzip = ("grpc-encoding", "gzip");
 
-    public CallMemoryTests() => Accounts = new Accounts(Limit);
+    private readonly FakeTimeProvider _time = new();
+
+    public CallMemoryTests() => Accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(Limit, _time));
 
     private MemoryBudget Budget => Accounts.Budget;
 
@@ -38,23 +40,90 @@ public sealed class CallMemoryTests : CallTestBase
         Assert.Equal(0, Budget.Used);
     }
 
-    /// <summary>Covers a new request from the caller that uses the most memory, and then one from another caller.</summary>
     [Fact]
-    public async Task The_server_drops_a_request_of_the_client_that_uses_the_most_memory_when_the_memory_budget_is_full()
+    public async Task A_request_without_room_gets_its_window_when_another_call_ends_and_small_calls_pass_meanwhile()
+    {
+        byte[] large = PutOf(500_000);
+        await BeginAsync();
+        await BeginUploadsAsync(large, count: 3);
+        await CancelAsync(3);
+        await PutAsync(7);
+        Assert.Equal(1, Budget.Admission.Waiting);
+
+        await SendBodyAsync(1, large[100..]);
+        await WindowAsync(5);
+        await SendBodyAsync(5, large[100..]);
+
+        Assert.Contains(StatusOk, await TrailersAsync(5));
+        await Eventually.HoldsAsync(() => Budget.Used + Budget.Admission.Pool.Used == 0);
+    }
+
+    [Fact]
+    public async Task A_stalled_upload_loses_its_admission_but_not_its_request()
+    {
+        byte[] large = PutOf(500_000);
+        await BeginAsync();
+        await BeginUploadsAsync(large, count: 2);
+        await PutAsync(5);
+
+        _time.Advance(MemoryBudget.StallTime);
+
+        await WindowAsync(3);
+        await SendBodyAsync(1, large[100..]);
+        Assert.Contains(StatusOk, await TrailersAsync(1));
+    }
+
+    [Fact]
+    public async Task The_initial_window_is_narrow_while_many_calls_wait_and_open_streams_get_back_what_was_read()
     {
         await BeginAsync();
-        for (uint stream = 1; stream <= 5; stream += 2)
+        await OpenAsync(1, Echo);
+        await SendBodyAsync(1, PutOf(5000), isLast: false);
+        await NextAsync(FrameType.Data);
+
+        await BeginUploadsAsync(PutOf(500_000), count: 6, first: 3);
+
+        Assert.Equal([0, 4, 0, 0, 4, 0], (await NextAsync(FrameType.Settings)).Payload);
+        Assert.Equal(PutOf(5000).Length, await WindowAsync(1));
+        for (uint stream = 3; stream < 15; stream += 2)
         {
-            await OpenAsync(stream, Put);
-            await SendBodyAsync(stream, PutOf(1_000_000)[..950_000], isLast: false);
+            await CancelAsync(stream);
         }
 
-        Assert.Contains(Refused, await TrailersAsync(5));
+        Assert.Equal([0, 4, 0, 1, 0, 0], (await NextAsync(FrameType.Settings)).Payload);
+    }
+
+    [Fact]
+    public async Task A_burst_of_small_messages_that_inflate_beyond_the_budget_succeeds()
+    {
+        const int Count = 100;
         await BeginAsync();
-        await OpenAsync(1, Put);
-        await SendBodyAsync(1, PutOf(500_000));
-        Assert.Contains(StatusOk, await TrailersAsync(1));
-        await Eventually.HoldsAsync(() => Budget.Used < 1_000_000);
+        for (uint stream = 1; stream < 2 * Count; stream += 2)
+        {
+            await OpenAsync(stream, Put, s_gzip);
+            await SendBodyAsync(stream, Compress(PutOf(200_000)));
+        }
+
+        for (int ended = 0; ended < Count;)
+        {
+            if (Fields((await NextAsync(FrameType.Headers)).Payload) is var fields && fields.Contains("grpc-status"))
+            {
+                Assert.Contains(StatusOk, fields);
+                ended++;
+            }
+        }
+    }
+
+    [Fact]
+    public async Task The_deadline_ends_a_call_that_waits_for_admission()
+    {
+        await BeginAsync();
+        await BeginUploadsAsync(PutOf(500_000), count: 1);
+        await OpenAsync(3, Put, s_gzip, ("grpc-timeout", "20m"));
+        await SendBodyAsync(3, Compress(PutOf(500_000)));
+
+        Assert.Contains("grpc-status=4", await TrailersAsync(3));
+        await Eventually.HoldsAsync(() => Budget.Admission.Waiting == 0);
     }
 
     [Fact]
@@ -85,20 +154,18 @@ public sealed class CallMemoryTests : CallTestBase
 
         await CallAsync(End + 1, Put, new PutRequest());
         Assert.Contains(Refused, await TrailersAsync(End + 1));
-        Assert.InRange(Budget.Used, Limit / 4, Limit / 2);
+        Assert.InRange(Budget.Used, Limit / 2, Limit);
         await BeginAsync();
         await OpenAsync(1, Put);
-        await SendBodyAsync(1, PutOf(300_000));
+        await SendBodyAsync(1, PutOf(150_000));
         Assert.Contains(StatusOk, await TrailersAsync(1));
         Service.Release();
         await Eventually.HoldsAsync(() => Budget.Used == 0);
     }
 
     [Fact]
-    public async Task The_server_closes_a_connection_with_idle_streams_when_another_client_needs_their_memory()
+    public async Task Callers_that_fill_the_budget_with_idle_streams_keep_them_and_leave_room_for_the_calls_of_others()
     {
-        var time = new FakeTimeProvider();
-        Accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(Limit, time));
         List<Task> ended = [];
         for (int caller = 0; caller < 2; caller++)
         {
@@ -112,16 +179,12 @@ public sealed class CallMemoryTests : CallTestBase
             Assert.Contains(Refused, await TrailersAsync(399));
         }
 
-        // An idle stream might be about to end. The server therefore takes memory away from such a stream only after the stream
-        // has held it for MemoryBudget.StallTime.
-        Assert.False(Accounts.Create().Reserve(evict: null).TryAdd(300_000));
-        time.Advance(MemoryBudget.StallTime);
+        _time.Advance(MemoryBudget.StallTime);
         await BeginAsync();
         await OpenAsync(1, Put);
-        await SendBodyAsync(1, PutOf(300_000));
+        await SendBodyAsync(1, PutOf(100_000));
         Assert.Contains(StatusOk, await TrailersAsync(1));
-        await await Task.WhenAny(ended);
-        Assert.Equal(1, ended.Count(connection => connection.IsCompleted));
+        Assert.DoesNotContain(ended, connection => connection.IsCompleted);
     }
 
     [Fact]
@@ -145,8 +208,8 @@ public sealed class CallMemoryTests : CallTestBase
         await CallAsync(3, Get, new RangeRequest { Limit = 1_500_000 });
         Assert.Contains(Refused, await TrailersAsync(3));
 
-        // A second caller needs less memory than the first caller holds. To make room, the server drops the first caller's unsent
-        // response.
+        // Once the unsent response has stalled, it makes room for another caller.
+        _time.Advance(MemoryBudget.StallTime);
         await BeginAsync();
         await CallAsync(1, Get, new RangeRequest { Limit = 900_000 });
         Assert.Contains(StatusOk, await TrailersAsync(1));
@@ -214,7 +277,8 @@ public sealed class CallMemoryTests : CallTestBase
     [Fact]
     public async Task A_connection_with_200_KB_of_unsent_responses_stays_open_when_the_memory_budget_is_exhausted()
     {
-        Assert.True(Accounts.Create().Reserve(evict: null).TryAdd(Limit));
+        Assert.True(Accounts.Create().Reserve(evict: null).TryAdd(Limit / 5 * 4));
+        Assert.True(Accounts.Create().Reserve(evict: null).TryAdd(Limit / 25 * 4));
         await BeginAsync(unreadLimit: 1000);
         for (uint stream = 1; stream < 200; stream += 2)
         {
@@ -243,13 +307,14 @@ public sealed class CallMemoryTests : CallTestBase
     [Fact]
     public async Task The_server_reports_that_a_write_was_applied_if_it_drops_the_writes_response_for_lack_of_memory()
     {
-        const string Applied = $"grpc-status=8 grpc-message={MemoryBudget.LostResponseText}";
+        const string Applied = $"grpc-status=14 grpc-message={MemoryBudget.LostResponseText}";
         await BeginAsync(window: 0);
         await CallAsync(1, Write, new RangeRequest { Limit = 1_500_000 });
         Fields((await NextAsync(FrameType.Headers)).Payload);
         await CallAsync(3, Write, new RangeRequest { Limit = 1_500_000 });
         Assert.Contains(Applied, await TrailersAsync(3));
 
+        _time.Advance(MemoryBudget.StallTime);
         Assert.True(Accounts.Create().Reserve(evict: null).TryAdd(1_000_000));
         Assert.Contains(Applied, await TrailersAsync(1));
     }
@@ -261,6 +326,41 @@ public sealed class CallMemoryTests : CallTestBase
         await CallAsync(1, Get, new RangeRequest());
         await NextAsync(FrameType.Data);
         Assert.Equal(FrameType.Reset, (await NextAsync()).Type);
+    }
+
+    [Fact]
+    public async Task A_partly_sent_response_is_evicted_with_a_reset_that_clients_do_not_take_for_a_refusal()
+    {
+        await BeginAsync(window: 10);
+        await CallAsync(1, Write, new RangeRequest { Limit = 1_500_000 });
+        await NextAsync(FrameType.Data);
+
+        _time.Advance(MemoryBudget.StallTime);
+        Assert.True(Accounts.Create().Reserve(evict: null).TryAdd(1_000_000));
+
+        Assert.Equal(Http2Error.Internal, (Http2Error)(await NextAsync(FrameType.Reset)).Payload[3]);
+    }
+
+    /// <summary>Sends the first 100 bytes of a message on each of several streams.</summary>
+    private async Task BeginUploadsAsync(byte[] message, int count, uint first = 1)
+    {
+        for (uint stream = first; stream < first + (2 * count); stream += 2)
+        {
+            await OpenAsync(stream, Put);
+            await SendBodyAsync(stream, message[..100], isLast: false);
+        }
+    }
+
+    /// <summary>Waits for a WINDOW_UPDATE of a stream, and returns its increment.</summary>
+    private async Task<int> WindowAsync(uint stream)
+    {
+        while (true)
+        {
+            if (await NextAsync(FrameType.WindowUpdate) is var frame && frame.Stream == stream)
+            {
+                return BinaryPrimitives.ReadInt32BigEndian(frame.Payload);
+            }
+        }
     }
 
     private static byte[] PutOf(int size) => Message(new PutRequest { Value = ByteString.CopyFrom(new byte[size]) });

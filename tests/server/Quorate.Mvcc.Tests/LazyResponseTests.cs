@@ -95,7 +95,7 @@ public sealed class LazyResponseTests : IDisposable
     [Fact]
     public async Task A_write_whose_response_exceeds_the_memory_budget_returns_an_error_saying_that_the_write_was_applied()
     {
-        Assert.True(_accounts.Of("a").Reserve(evict: null).TryAdd(_accounts.Budget.Limit));
+        Assert.True(_accounts.Of("a").Reserve(evict: null).TryAdd(_accounts.Budget.Limit / 5 * 4));
         using var response = (LazyResponse)_store.Keyspace.Write(PutAndFiftyLists, hasCaller: true);
 
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => PlanAsync(response));

@@ -15,9 +15,12 @@ public sealed class WatchFairnessTests : IDisposable
     private const int Budget = 8 << 20;
 
     private readonly TestStore _store = new(new SimulatedDisk(1).Mount(), "/db");
-    private readonly MemoryBudget _budget = new(Budget, new FakeTimeProvider());
+    private readonly FakeTimeProvider _time = new();
+    private readonly MemoryBudget _budget;
     private readonly FairScheduler _scheduler = new(0, new FakeTimeProvider { AutoAdvanceAmount = FairScheduler.Turn / 2 });
     private readonly CancellationTokenSource _ended = new();
+
+    public WatchFairnessTests() => _budget = new MemoryBudget(Budget, _time);
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -119,9 +122,9 @@ public sealed class WatchFairnessTests : IDisposable
         }
 
         Assert.InRange(_budget.Used, 490_000, 550_000);
-        using (Reservation first = NewAccount().Reserve(null), second = NewAccount().Reserve(null))
+        _time.Advance(MemoryBudget.StallTime);
+        using (FillQueues())
         {
-            Assert.True(first.TryAdd(Budget - 600_000) && second.TryAdd(200_000));
             Assert.True(SpinWait.SpinUntil(() => _store.Watches.PendingEventCount == 0, TimeSpan.FromMinutes(1)));
         }
 
@@ -136,11 +139,10 @@ public sealed class WatchFairnessTests : IDisposable
     {
         using WatchStream stream = Open();
         Watch(stream, "a");
-        using (Reservation all = NewAccount().Reserve(null))
+        using (FillQueues())
         {
-            Assert.True(all.TryAdd(Budget - _budget.Used));
             _store.Put("a", "small");
-            _store.Put("a", new string('v', 100_000));
+            _store.Put("a", new string('v', 1_000_000));
             _store.Put("a", "small");
             _store.Watches.Dispatch();
             Assert.Equal([2], Revisions(Read(stream)));
@@ -173,7 +175,7 @@ public sealed class WatchFairnessTests : IDisposable
     [Fact]
     public void A_large_past_event_is_delivered_to_a_watcher_only_when_the_event_fits_into_the_memory_budget()
     {
-        const int Size = Budget * 15 / 32;
+        const int Size = Budget * 15 / 64;
         _store.Put("a", "small");
         _store.Put("a", new string('v', Size));
         using WatchStream first = Open(), second = Open();
@@ -195,7 +197,7 @@ public sealed class WatchFairnessTests : IDisposable
         Watch(stream, "a");
         Read(stream);
         using Reservation idle = NewAccount().Reserve(null);
-        Assert.True(idle.TryAdd(Budget * 9 / 10));
+        Assert.True(idle.TryAdd(Budget * 79 / 100));
         _store.Put("a", new string('v', Budget / 4));
         _store.Watches.Dispatch();
 
@@ -243,8 +245,8 @@ public sealed class WatchFairnessTests : IDisposable
         _store.Put("a", new string('v', 1_000_000));
         _store.Watches.Dispatch();
         Assert.NotNull(stream.TryRead());
-        using Reservation first = NewAccount().Reserve(null), second = NewAccount().Reserve(null);
-        Assert.True(first.TryAdd(Budget - _budget.Used) && second.TryAdd(200_000));
+        _time.Advance(MemoryBudget.StallTime);
+        using Reservation other = FillQueues();
         await evicted.Task.WaitAsync(TimeSpan.FromMinutes(1), Cancellation);
     }
 
@@ -352,6 +354,14 @@ public sealed class WatchFairnessTests : IDisposable
 
     private static IEnumerable<long> Revisions(IEnumerable<WatchOutput> outputs) =>
         outputs.SelectMany(output => output.Events).Select(each => each.Revision);
+
+    /// <summary>Takes as much of the memory for events as one caller can get.</summary>
+    private Reservation FillQueues()
+    {
+        Reservation all = NewAccount().ReserveQueued(null);
+        Assert.True(all.TryAdd(_budget.QueueLimit / 5 * 4));
+        return all;
+    }
 
     private Account NewAccount() => new(_scheduler, _budget);
 

@@ -67,7 +67,7 @@ public sealed class AnswerQueueTests
         Account account = _accounts.Create();
         AnswerQueue[] queues = [.. Enumerable.Range(0, 100).Select(_ => new AnswerQueue(1_000_000, account, () => { }))];
         int added = queues.Sum(queue => Enumerable.Range(0, 30).Count(_ => queue.TryAdd(Answer(100_000), maySplit: false)));
-        Assert.InRange(added, 40, 80);
+        Assert.InRange(added, 20, 40);
         Array.ForEach(queues, queue => queue.Dispose());
         Assert.Equal(0, _accounts.Budget.Used);
     }

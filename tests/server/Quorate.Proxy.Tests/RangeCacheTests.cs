@@ -47,16 +47,12 @@ public sealed class RangeCacheTests
     }
 
     [Fact]
-    public void The_range_cache_drops_all_responses_when_client_requests_need_its_memory()
+    public void The_range_cache_takes_no_memory_from_calls()
     {
         using var cache = new RangeCache(_metrics, _accounts.Create(), _time);
         Add(cache, "a", 1_000_000);
-        using Reservation large = _accounts.Create().Reserve(null), small = _accounts.Create().Reserve(null);
-        Assert.True(large.TryAdd(78_900_000) && small.TryAdd(500_000));
-        Assert.True(SpinWait.SpinUntil(() => CachedCount == 0, TimeSpan.FromMinutes(1)));
-        large.Dispose();
-        Add(cache, "a", 1_000_000);
-        Assert.NotNull(cache.Find("", Request("a")));
+
+        Assert.Equal((1, 0), (CachedCount, _accounts.Budget.Calls.Used));
     }
 
     private double CachedCount => _metrics.CacheKeys.Value;

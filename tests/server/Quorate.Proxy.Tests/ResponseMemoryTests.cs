@@ -55,16 +55,6 @@ public sealed class ResponseMemoryTests
         Assert.Equal(StatusCode.ResourceExhausted, error.StatusCode);
     }
 
-    [Fact]
-    public async Task The_proxy_cancels_the_call_with_the_largest_response_when_its_memory_budget_runs_low()
-    {
-        using ResponseMemory large = new(_accounts.Create(), Cancellation), small = new(_accounts.Create(), Cancellation);
-        await ReadPrefixAsync(large, 20 << 20);
-        await ReadPrefixAsync(small, 5 << 20);
-        await Assert.ThrowsAsync<TaskCanceledException>(() => Task.Delay(Timeout.Infinite, large.Token));
-        Assert.True(large.WasEvicted);
-    }
-
     private static async Task ReadPrefixAsync(ResponseMemory memory, int size)
     {
         byte[] message = new byte[5 + size];

@@ -45,14 +45,14 @@ public sealed class SlowWatcherTests
 
         // Try to reserve so much memory that the proxy would have to cancel the watcher to provide it. The proxy may do that only
         // if the watcher's client has stopped reading.
-        Assert.Equal(!isReading, accounts.Create().Reserve(evict: null).TryAdd(Limit - (ValueSize / 2)));
+        Assert.Equal(!isReading, accounts.Create().ReserveQueued(evict: null).TryAdd(accounts.Budget.QueueLimit / 5 * 4));
         await ending.CancelAsync();
         await Assert.ThrowsAsync<RpcException>(() => running);
     }
 
     /// <summary>A fake client call that creates one watch. Writing the first event to this call never completes.</summary>
     private sealed class SlowCall(Account account, CancellationToken aborted)
-        : ClientCall(account, timeout: null), IAsyncStreamReader<WatchRequest>, IServerStreamWriter<WatchResponse>
+        : ClientCall(new CallMemory(account), timeout: null), IAsyncStreamReader<WatchRequest>, IServerStreamWriter<WatchResponse>
     {
         private int _reads;
 

@@ -161,8 +161,17 @@ internal static class CallFailure
         StatusCode.DeadlineExceeded or StatusCode.Cancelled or StatusCode.Internal => true,
         StatusCode.Unavailable => !s_refusals.Contains(EtcdErrors.KindOf(status.Detail)),
         StatusCode.Unknown => !status.Detail.StartsWith("etcdserver: ", StringComparison.Ordinal),
+        StatusCode.ResourceExhausted => !IsAboutRequest(status.Detail),
         _ => false,
     };
+
+    /// <summary>
+    /// RESOURCE_EXHAUSTED also stands for a lost response: one above the client's limit, a stream that a proxy has reset, and
+    /// what members and proxies of Quorate 0.3 had no memory for.
+    /// </summary>
+    private static bool IsAboutRequest(string error) => error.StartsWith("etcdserver: ", StringComparison.Ordinal)
+        ? !error.Contains(" response ", StringComparison.Ordinal)
+        : EtcdErrors.KindOf(error) == EtcdErrorKind.MessageIsTooLarge || error.StartsWith("Sending ", StringComparison.Ordinal);
 
     private static bool FoundNoConnection(Exception? cause) => cause switch
     {

@@ -32,13 +32,13 @@ internal sealed class AccountFinder(Accounts accounts)
 
     /// <summary>Called once for each connection.</summary>
     /// <param name="certificate">The client's certificate; null if it has none.</param>
-    /// <param name="close">Closes the connection; null if that is not possible.</param>
-    public ConnectionAccounts Connect(X509Certificate2? certificate, Action? close)
+    /// <param name="countWaiting">Learns how the number of calls that wait for admission changes; may be null.</param>
+    public ConnectionAccounts Connect(X509Certificate2? certificate, Action<int>? countWaiting)
     {
         Account? certified = certificate is null
             ? null
             : accounts.Of(UserOfCertificate(certificate) ?? $"certificate {certificate.Thumbprint}");
-        return new ConnectionAccounts(this, certified, close);
+        return new ConnectionAccounts(this, certified, countWaiting);
     }
 
     /// <summary>Returns what a request that ASP.NET handles is charged to.</summary>
@@ -53,8 +53,7 @@ internal sealed class AccountFinder(Accounts accounts)
         return ConnectionOf(http).ChargesOf(token);
     }
 
-    private ConnectionAccounts Connect(HttpContext http) => Connect(http.Connection.ClientCertificate,
-        http.Features.Get<IConnectionLifetimeFeature>() is { } connection ? connection.Abort : null);
+    private ConnectionAccounts Connect(HttpContext http) => Connect(http.Connection.ClientCertificate, countWaiting: null);
 
     private ConnectionAccounts ConnectionOf(HttpContext http)
     {

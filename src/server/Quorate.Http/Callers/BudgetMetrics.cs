@@ -13,5 +13,7 @@ internal static class BudgetMetrics
             () => budget.Limit);
         registry.Counter("quorate_memory_budget_shortages_total", "How often a caller got no memory, or lost it to another.",
             () => budget.Shortages);
+        registry.Gauge("quorate_memory_budget_waiting_calls", "Calls that wait for memory.", () => budget.Admission.Waiting);
+        registry.Counter("quorate_memory_budget_waits_total", "Calls that had to wait for memory.", () => budget.Admission.Waits);
     }
 }

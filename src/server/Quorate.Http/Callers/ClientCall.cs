@@ -9,7 +9,7 @@ namespace Quorate.Http.Callers;
 /// expensive parts only when they are used.
 /// </summary>
 /// <param name="timeout">The time from now until the deadline; null if there is none.</param>
-internal abstract class ClientCall(Account account, TimeSpan? timeout) : ServerCallContext, ICall, IDisposable
+internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : ServerCallContext, ICall, IDisposable
 {
     private CancellationTokenSource? _ended;
 
@@ -20,10 +20,12 @@ internal abstract class ClientCall(Account account, TimeSpan? timeout) : ServerC
     public event Action? Progressed;
 
     /// <summary>The account that the call's time and memory are charged to.</summary>
-    public Account Account => account;
+    public Account Account => memory.Account;
+
+    public CallMemory Memory => memory;
 
     /// <summary>The job in which the call takes its turns. Only one flow of control may use it at a time.</summary>
-    public Job Job => field ??= account.StartJob();
+    public Job Job => field ??= Account.StartJob();
 
     /// <summary>The time at which the call started, as a <see cref="Stopwatch"/> timestamp.</summary>
     public long Start { get; } = Stopwatch.GetTimestamp();
@@ -65,6 +67,20 @@ internal abstract class ClientCall(Account account, TimeSpan? timeout) : ServerC
             throw new OperationCanceledException("the call has ended");
         }
     }
+
+    /// <summary>Waits until the call may take this many bytes.</summary>
+    /// <exception cref="OperationCanceledException">The client has cancelled the call, or its deadline has passed.</exception>
+    public Task AdmitAsync(long bytes) =>
+        memory.AdmitAsync(bytes) is { IsCompleted: false } waiting ? waiting.WaitAsync(CancellationToken) : Task.CompletedTask;
+
+    /// <summary>
+    /// Returns the status to report for a failure. Clients take RESOURCE_EXHAUSTED for "nothing was applied", so a shortage of
+    /// memory must not follow a write, whichever layer has met it.
+    /// </summary>
+    public Status OutcomeOf(Status failure) =>
+        HasWritten && failure.Detail is MemoryBudget.ShortageText or MemoryBudget.LostResponseText
+            ? new Status(StatusCode.Unavailable, MemoryBudget.LostResponseText)
+            : failure;
 
     /// <summary>Raises <see cref="Progressed"/>.</summary>
     public void NoteProgress() => Progressed?.Invoke();

@@ -4,11 +4,11 @@ namespace Quorate.Http.Callers;
 
 /// <summary>The accounts of the calls of one connection, and the memory that they hold on it. It is thread-safe.</summary>
 /// <param name="certified">The account of the connection's certificate; null if it has none.</param>
-/// <param name="close">Closes the connection; null if that is not possible.</param>
-internal sealed class ConnectionAccounts(AccountFinder finder, Account? certified, Action? close)
+/// <param name="countWaiting">Learns how the number of calls that wait for admission changes; may be null.</param>
+internal sealed class ConnectionAccounts(AccountFinder finder, Account? certified, Action<int>? countWaiting)
 {
-    private readonly Charges _own = (certified ?? finder.Accounts.Create()).StartCharges(close);
-    private readonly Charges? _anonymous = certified is null ? finder.Anonymous.StartCharges(close) : null;
+    private readonly Charges _own = (certified ?? finder.Accounts.Create()).StartCharges(countWaiting);
+    private readonly Charges? _anonymous = certified is null ? finder.Anonymous.StartCharges(countWaiting) : null;
     private readonly Dictionary<string, Charges> _users = [];
 
     /// <summary>The latest valid token. Most connections use the same one for many calls.</summary>
@@ -42,7 +42,7 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
         {
             if (!_users.TryGetValue(user, out Charges? charges))
             {
-                _users[user] = charges = finder.Accounts.Of(user).StartCharges(close);
+                _users[user] = charges = finder.Accounts.Of(user).StartCharges(countWaiting);
             }
 
             _latest = new Login(token, charges);

@@ -12,9 +12,9 @@ internal static class Shortage
 
     /// <summary>Adds bytes to the memory of a call.</summary>
     /// <exception cref="RpcException">Memory is short.</exception>
-    public static void Charge(this CallMemory memory, long bytes)
+    public static void Charge(this CallMemory memory, long bytes, long headroom = 0)
     {
-        if (!memory.TryCharge(bytes))
+        if (!memory.TryCharge(bytes, headroom))
         {
             throw Error();
         }

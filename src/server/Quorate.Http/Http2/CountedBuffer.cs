@@ -11,7 +11,7 @@ namespace Quorate.Http.Http2;
 internal sealed class CountedBuffer(Account account, Action lost) : IDisposable
 {
     /// <summary>A message up to this size does not ask the budget. The fixed charge of its call covers it.</summary>
-    private const int SmallSize = 1024;
+    public const int SmallSize = 1024;
 
     private const int ChunkSize = 16 * 1024;
 
@@ -109,7 +109,8 @@ internal sealed class CountedBuffer(Account account, Action lost) : IDisposable
         }
 
         long capacity = (needed + ChunkSize - 1) / ChunkSize * ChunkSize;
-        if (capacity > Array.MaxLength || !(_reservation ??= account.Reserve(Lose)).TryAdd(capacity - _capacity))
+        _reservation ??= account.Reserve(Lose);
+        if (capacity > Array.MaxLength || !_reservation.TryAdd(capacity - _capacity, account.Budget.CallHeadroom))
         {
             return false;
         }

@@ -31,7 +31,6 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
     /// <summary>Counts the body that is being sent; null if it needs no count.</summary>
     private Reservation? _held;
 
-    private int _refilled;
     private bool _isDropped;
 
     public RequestHead Head => head;
@@ -44,10 +43,11 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
     /// <summary>The gRPC call on this stream; null until it has started, and for other requests.</summary>
     public ClientCall? Call { get; set; }
 
-    /// <summary>
-    /// Whether the handler counts the responses itself, and <see cref="BreakOff"/> tells the client to call again.
-    /// </summary>
+    /// <summary>Whether the handler counts the responses itself.</summary>
     public bool IsResumable { get; set; }
+
+    /// <summary>Completes when the rest of an incomplete request may be received.</summary>
+    public Task Admission { get; private set; } = Task.CompletedTask;
 
     /// <summary>Data that the method stores with the call.</summary>
     public object? State { get; set; }
@@ -140,14 +140,9 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
             // The usual case: the message arrived whole, so it need not be copied.
             method.Start(this, piece);
         }
-        else if (TryKeep(method, piece))
+        else
         {
-            // A message may be larger than the window, so the client must be able to send the rest.
-            Refill(piece.Length);
-            if (isLast && _part!.Take() is { } frame)
-            {
-                method.StartAssembled(this, frame);
-            }
+            ReceivePart(method, piece, isLast);
         }
     }
 
@@ -163,6 +158,32 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
     private static long LengthOf(ReadOnlySpan<byte> frame) =>
         PrefixLength + (long)BinaryPrimitives.ReadUInt32BigEndian(frame[1..]);
 
+    /// <summary>Collects the request of a unary call. The window opens for the rest of it when the call is admitted.</summary>
+    private void ReceivePart(GrpcMethod method, ReadOnlySpan<byte> piece, bool isLast)
+    {
+        bool wasAnnounced = _announced > 0;
+        if (!TryKeep(method, piece))
+        {
+            return;
+        }
+
+        TouchTicket();
+        if (isLast && _part!.Take() is { } frame)
+        {
+            method.StartAssembled(this, frame);
+        }
+        else if (!wasAnnounced && _announced > 0)
+        {
+            Admission = OpenWindowAsync();
+        }
+    }
+
+    private async Task OpenWindowAsync()
+    {
+        await AdmitAsync(RequestCopies * _announced).ConfigureAwait(false);
+        Refill((int)_announced);
+    }
+
     private void ReceiveMessages(GrpcMethod method, ReadOnlySpan<byte> piece)
     {
         for (int count; !piece.IsEmpty; piece = piece[count..])
@@ -175,22 +196,19 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
             }
 
             count = (int)Math.Min(piece.Length, Math.Max(_announced, PrefixLength) - (_part?.Length ?? 0));
+            bool wasAnnounced = _announced > 0;
             if (!TryKeep(method, piece[..count]))
             {
                 return;
             }
 
-            int unread = _part!.Length - _refilled;
-            if (_part.Length == _announced && _part.Take() is { } frame)
+            // The client must be able to finish the message, so only a little of it counts until it is read.
+            int unread = (int)Math.Min(_announced, ReceiveWindows.NarrowWindow / 2);
+            Refill(wasAnnounced ? 0 : (int)_announced - unread);
+            if (_part!.Length == _announced && _part.Take() is { } frame)
             {
-                (_part, _announced, _refilled) = (null, 0, 0);
+                (_part, _announced) = (null, 0);
                 method.Receive(this, frame, unread);
-            }
-            else if (unread >= ReceiveWindows.StreamWindow / 4)
-            {
-                // A message may be larger than the window, so the client must be able to send the rest.
-                _refilled += unread;
-                Refill(unread);
             }
         }
     }

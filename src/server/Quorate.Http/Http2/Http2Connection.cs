@@ -35,14 +35,14 @@ internal sealed class Http2Connection
     {
         Context = context;
         Server = server;
-        Accounts = server.AccountFinder.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, Abort);
-        var windows = new ReceiveWindows(_writer);
+        Accounts = server.AccountFinder.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, CountWaiting);
         _keepAlive = new KeepAliveTimer(server.Limits);
         _reader = new FrameReader(channel, _keepAlive);
         _streams = new StreamTable(server, _writer);
         _scheduler = new ResponseScheduler(_writer, _streams);
         _sender = new FrameSender(_gate, _writer, _scheduler, channel, context, Accounts.Own);
         Responses = new ResponseWriter(_gate, _writer, _streams, _scheduler, _sender);
+        var windows = new ReceiveWindows(_writer, _streams);
         Requests = new RequestReceiver(this, _gate, _writer, _streams, windows, _scheduler, _sender);
     }
 
@@ -60,7 +60,7 @@ internal sealed class Http2Connection
 
     /// <summary>
     /// Handles requests until either side closes the connection. It never stops reading: the next frame may be the data, the
-    /// cancellation or the window that a running call waits for. The memory budget refuses calls if there are too many.
+    /// cancellation or the window that a running call waits for.
     /// </summary>
     public async Task RunAsync()
     {
@@ -187,7 +187,7 @@ internal sealed class Http2Connection
         }
     }
 
-    private void Abort() => _sender.Break();
+    private void CountWaiting(int change) => Requests.CountWaiting(change);
 
     private void SendSettings()
     {

@@ -1,19 +1,29 @@
 namespace Quorate.Http.Http2;
 
 /// <summary>
-/// Flow control for the data that the client sends (RFC 9113 §5.2). The window of a stream reopens when its call reads. That of
-/// the connection reopens as soon as data arrives, so streams that nobody reads block no others; the memory budget limits what
-/// they hold. The caller must hold the connection's lock.
+/// Flow control for the data that the client sends (RFC 9113 §5.2). The window of a stream opens when its call is admitted or
+/// reads. That of the connection reopens as soon as data arrives, so streams that wait block no others. While many wait, new
+/// streams start with a narrow window, so that the rest of a burst stays with the client. The caller must hold the connection's
+/// lock.
 /// </summary>
-internal sealed class ReceiveWindows(FrameBuffer writer)
+internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams)
 {
-    /// <summary>The size of the window of each stream in bytes.</summary>
-    public const int StreamWindow = 1 << 20;
+    /// <summary>The initial window of each stream in bytes. A request of this size needs no round trip.</summary>
+    public const int StreamWindow = 64 * 1024;
+
+    /// <summary>
+    /// The initial window while many calls wait. It is not enforced, because data for the wider one may be in flight.
+    /// </summary>
+    public const int NarrowWindow = CountedBuffer.SmallSize;
 
     /// <summary>The size of the window of the whole connection in bytes.</summary>
     public const int ConnectionWindow = 4 << 20;
 
+    private const int ManyWaiting = 4;
+
     private long _unacknowledged;
+    private int _waiting;
+    private int _initial = StreamWindow;
 
     /// <summary>Counts received bytes. Returns true if that has written a WINDOW_UPDATE for the connection.</summary>
     /// <param name="stream">Null for data that belongs to no open stream.</param>
@@ -37,12 +47,12 @@ internal sealed class ReceiveWindows(FrameBuffer writer)
     }
 
     /// <summary>
-    /// Returns bytes to the window of a stream. Once they add up to a quarter, tells the client and returns true.
+    /// Returns bytes to the window of a stream. Once they add up to half of it, tells the client and returns true.
     /// </summary>
     public bool Refill(Http2Stream stream, int count)
     {
         stream.Unacknowledged += count;
-        if (stream.IsClosed || stream.HasEnded || stream.Unacknowledged < StreamWindow / 4)
+        if (stream.IsClosed || stream.HasEnded || stream.Unacknowledged < _initial / 2)
         {
             return false;
         }
@@ -50,6 +60,27 @@ internal sealed class ReceiveWindows(FrameBuffer writer)
         writer.WriteWindowUpdate(stream.Id, stream.Unacknowledged);
         stream.ReceiveWindow += stream.Unacknowledged;
         stream.Unacknowledged = 0;
+        return true;
+    }
+
+    /// <summary>Changes the number of calls that wait for admission. Returns true if that has written new settings.</summary>
+    public bool CountWaiting(int change)
+    {
+        _waiting += change;
+        if (_initial == StreamWindow ? _waiting < ManyWaiting : _waiting > 0)
+        {
+            return false;
+        }
+
+        _initial = _waiting > 0 ? NarrowWindow : StreamWindow;
+        writer.WriteSettings([(Http2Setting.InitialWindowSize, (uint)_initial)]);
+
+        // The setting also narrows the open streams (RFC 9113 §6.9.2), so they need what was withheld from them.
+        foreach (Http2Stream stream in streams.Open)
+        {
+            Refill(stream, 0);
+        }
+
         return true;
     }
 }

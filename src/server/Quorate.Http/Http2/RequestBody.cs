@@ -16,6 +16,9 @@ internal sealed class RequestBody(Http2Stream stream) : PipeReader
     private readonly Lock _gate = new();
     private ReadOnlySequence<byte> _read;
     private long _ahead;
+
+    /// <summary>The window grows by up to this many bytes as it is read, so a long body needs few round trips.</summary>
+    private int _growth = 1 << 20;
     private bool _hasEnded;
 
     /// <summary>Adds received data. Called on the thread that reads the connection.</summary>
@@ -28,7 +31,7 @@ internal sealed class RequestBody(Http2Stream stream) : PipeReader
                 return;
             }
 
-            if (!stream.TryCharge(piece.Length))
+            if (!stream.TryCharge(piece.Length, stream.Account.Budget.CallHeadroom))
             {
                 _hasEnded = true;
                 _pipe.Writer.Complete(Shortage.Error());
@@ -86,7 +89,9 @@ internal sealed class RequestBody(Http2Stream stream) : PipeReader
         _read = default;
         _pipe.Reader.AdvanceTo(consumed, examined);
         stream.Release(read);
-        stream.Refill(fresh);
+        int more = Math.Min(fresh, _growth);
+        _growth -= more;
+        stream.Refill(fresh + more);
     }
 
     public override void CancelPendingRead() => _pipe.Reader.CancelPendingRead();

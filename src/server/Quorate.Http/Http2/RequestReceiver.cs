@@ -4,7 +4,7 @@ namespace Quorate.Http.Http2;
 
 /// <summary>
 /// Handles the frames that belong to a request: it opens streams, starts their calls, passes on their bodies, and rejects
-/// violations of the protocol (RFC 9113 §5.1, §8.1). The reading thread calls it, except for <see cref="Refill"/>. It takes the
+/// violations of the protocol (RFC 9113 §5.1, §8.1). The reading thread calls it, except where noted. It takes the
 /// connection's lock for shared state, and never holds it while the method of a call runs.
 /// </summary>
 internal sealed class RequestReceiver(
@@ -141,6 +141,20 @@ internal sealed class RequestReceiver(
         sender.Send();
     }
 
+    /// <summary>Changes the number of calls that wait for admission. Any thread may call this.</summary>
+    public void CountWaiting(int change)
+    {
+        lock (gate)
+        {
+            if (!windows.CountWaiting(change))
+            {
+                return;
+            }
+        }
+
+        sender.Send();
+    }
+
     private void ReceiveHead(uint id, ReadOnlySpan<byte> block)
     {
         RequestHead head = _headers.DecodeHead(block);
@@ -165,7 +179,8 @@ internal sealed class RequestReceiver(
         stream.HasEnded = _headers.EndsStream;
         int size = stream.Head.GrpcMethod is { IsStream: false, IsEndless: false } ? CallSize : LongCallSize;
         bool isLasting = stream.Head.GrpcMethod is { IsStream: true } or { IsEndless: true };
-        if (!stream.TryCharge(size + stream.Head.Size, isLasting))
+        MemoryBudget budget = stream.Account.Budget;
+        if (!stream.TryCharge(size + stream.Head.Size, isLasting ? budget.StreamHeadroom : budget.CallHeadroom))
         {
             RefuseForMemory(stream);
             return;

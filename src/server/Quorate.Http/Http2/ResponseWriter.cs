@@ -193,8 +193,9 @@ internal sealed class ResponseWriter(
             }
         }
 
-        // Clients resume a watch after INTERNAL_ERROR. REFUSED_STREAM would claim that nothing was processed (RFC 9113 §8.7).
-        Reject(stream, stream.IsResumable ? Http2Error.Internal : Http2Error.EnhanceYourCalm);
+        // After INTERNAL_ERROR, clients resume a watch and take the outcome of a write for unknown. They take REFUSED_STREAM
+        // and ENHANCE_YOUR_CALM for refusals.
+        Reject(stream, Http2Error.Internal);
     }
 
     /// <inheritdoc cref="FrameSender.WaitUntilSentAsync"/>

@@ -68,6 +68,7 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
         http.Request.BodyReader.CancelPendingRead();
         await receiving.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         stream.DropPart();
+        stream.ReturnTicket();
         await http.Response.BodyWriter.FlushAsync(http.RequestAborted).ConfigureAwait(false);
     }
 
@@ -190,6 +191,8 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
                     Receive(method, default, isLast: true);
                     return;
                 }
+
+                await Admission.WaitAsync(_http.RequestAborted).ConfigureAwait(false);
             }
         }
         catch (Exception error) when (error is IOException or OperationCanceledException)

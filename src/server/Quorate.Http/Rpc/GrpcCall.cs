@@ -21,7 +21,7 @@ internal sealed class GrpcCall : ClientCall
     private Metadata? _headers;
 
     public GrpcCall(GrpcStreamBase stream, string path, CallObserver observer)
-        : base(stream.Account, CallHead.Of(stream.Head).Timeout)
+        : base(stream, CallHead.Of(stream.Head).Timeout)
     {
         Stream = stream;
         (stream.IsStarted, stream.Call) = (true, this);
@@ -96,12 +96,7 @@ internal sealed class GrpcCall : ClientCall
     /// <param name="trailers">Further fields for an error.</param>
     public void End(Status status, Metadata? trailers = null)
     {
-        // This text tells the client that nothing was applied. So it must not follow a write, whichever layer has produced it.
-        if (HasWritten && status.Detail == MemoryBudget.ShortageText)
-        {
-            status = new Status(status.StatusCode, MemoryBudget.LostResponseText);
-        }
-
+        status = OutcomeOf(status);
         if (status.StatusCode != StatusCode.OK)
         {
             KeyValuePair<string, string>[] fields =

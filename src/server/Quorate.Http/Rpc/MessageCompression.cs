@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.IO.Compression;
 using Grpc.Core;
 using Quorate.Fairness;
@@ -16,7 +17,11 @@ internal static class MessageCompression
     public const int StepSize = 8 * 1024;
 
     /// <summary>The memory of a decompressor in bytes, with its window and its buffers.</summary>
-    private const int StateSize = 64 * 1024;
+    public const int StateSize = 64 * 1024;
+
+    /// <summary>The size after decompression that a message claims in its last four bytes (RFC 1952 §2.3.1).</summary>
+    public static long StatedSize(ReadOnlySpan<byte> message) =>
+        message.Length < sizeof(uint) ? 0 : BinaryPrimitives.ReadUInt32LittleEndian(message[^sizeof(uint)..]);
 
     /// <summary>Decompresses a small message. Returns its size; -1 if it is not smaller than the space.</summary>
     /// <exception cref="RpcException">The message is malformed.</exception>

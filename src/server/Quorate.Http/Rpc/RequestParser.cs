@@ -19,6 +19,21 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
     /// <summary>A transaction with more comparisons and operations counts as large, whatever its size.</summary>
     private const int FewParts = 512;
 
+    /// <summary>Estimates the memory in bytes that a message with its prefix takes once it is parsed.</summary>
+    public long CostOf(ReadOnlySpan<byte> frame, GrpcCall call)
+    {
+        ReadOnlySpan<byte> message = MessagePrefix.Open(frame, observer.MaxReceiveBytes, call.IsCompressed);
+        if (frame[0] != 0)
+        {
+            long size = Math.Min(MessageCompression.StatedSize(message), observer.MaxReceiveBytes);
+            return (CallMemory.RequestCopies * size) + (size < MessageCompression.StepSize ? 0 : MessageCompression.StateSize);
+        }
+
+        // Counting the parts of a large message would need a turn.
+        long parts = message.Length <= GrpcStreamBase.SmallRequest ? PartsOf(message) : 0;
+        return ((long)CallMemory.RequestCopies * message.Length) + (parts * TxnParts.ParsedSize);
+    }
+
     /// <summary>
     /// Parses a message with its prefix. Returns null if it is large, so that it needs <see cref="ParseAsync"/>.
     /// </summary>

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Http2;
 
@@ -44,7 +45,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
     protected abstract ValueTask AnswerAsync(TRequest request, GrpcCall call);
 
     /// <summary>
-    /// Starts or refuses a call. Returns it if its request is so large that it is not parsed yet; otherwise null.
+    /// Starts or refuses a call. Returns it if its request has to wait for admission or for a turn; otherwise null.
     /// </summary>
     private GrpcCall? StartIfSmall(GrpcStreamBase stream, ReadOnlySpan<byte> frame)
     {
@@ -59,8 +60,9 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
         TRequest? request;
         try
         {
-            request = _parser.TryParse(frame, call, out int size);
-            stream.Charge(request is null ? frame.Length : size);
+            int size = 0;
+            request = stream.AdmitAsync(_parser.CostOf(frame, call)).IsCompleted ? _parser.TryParse(frame, call, out size) : null;
+            stream.Charge(request is null ? 0 : CallMemory.RequestCopies * size);
         }
         catch (RpcException error)
         {
@@ -82,9 +84,12 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
         TRequest request;
         try
         {
+            int held = frame.Array!.Length;
+            call.Stream.Charge(held, call.Account.Budget.CallHeadroom);
+            await call.AdmitAsync(_parser.CostOf(frame, call)).ConfigureAwait(false);
             (request, int size) = await _parser.ParseAsync(frame, call, call.Job).ConfigureAwait(false);
             OutputBuffer.Return(frame.Array!);
-            call.Stream.Charge(Math.Max(0, size - frame.Count));
+            call.Stream.Charge(Math.Max(0, ((long)CallMemory.RequestCopies * size) - held));
         }
         catch (Exception error)
         {

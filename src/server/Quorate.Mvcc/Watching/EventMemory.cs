@@ -17,22 +17,21 @@ internal sealed class EventMemory
 
     private EventMemory(Account account, object holder)
     {
-        _reservation = account.Reserve(Evict);
+        _reservation = account.ReserveQueued(Evict);
         _holders[holder] = 1;
     }
 
     public long Bytes => _reservation.Bytes;
 
     /// <summary>
-    /// Reserves memory for a first holder; returns null if it has to wait. Events can wait and requests cannot, so an eighth of
-    /// the reclaimable memory must stay free. More than half of it counts as half: such events then pass, but only one at a time.
+    /// Reserves memory for a first holder; returns null if it has to wait. More than half of what queues may take counts as
+    /// half: such events then pass, but only one at a time.
     /// </summary>
     /// <param name="holder">If it is a queue, an eviction calls its <see cref="OutputQueue.Lose"/>.</param>
     public static EventMemory? TryReserve(Account account, object holder, long bytes)
     {
         var memory = new EventMemory(account, holder);
-        long limit = account.Budget.Reclaimable;
-        return memory._reservation.TryAdd(Math.Min(bytes, limit / 2), headroom: limit / 8) ? memory : null;
+        return memory._reservation.TryAdd(Math.Min(bytes, account.Budget.QueueLimit / 2)) ? memory : null;
     }
 
     /// <summary>Adds a holder, which must leave as often as it joins. Returns false if the memory is no longer counted.</summary>

@@ -110,10 +110,10 @@ internal sealed class HistoryPart : IDisposable
     /// <summary>Returns the number of bytes that will be sent.</summary>
     private long ReserveAndCollect(BackendView store, Account account)
     {
-        long room = Math.Min(2 * _maxBytes, account.Budget.Limit / 16);
+        long room = Math.Min(2 * _maxBytes, account.Budget.QueueLimit / 16);
 
         // The room may not be needed, so it is not worth evicting anything.
-        bool isFree = account.Budget.Used + room <= account.Budget.Limit / 4 * 3;
+        bool isFree = account.Budget.Queues.Used + room <= account.Budget.QueueLimit / 4 * 3;
         _memory = isFree ? EventMemory.TryReserve(account, this, room) : null;
         room = _memory is null ? EventMemory.SmallSize : room;
         (long size, long sent) = Collect(store, room);

@@ -39,6 +39,7 @@ internal static class ComponentOptions
         SnapshotCount = (ulong)options.Member.SnapshotCount.PositiveOrFallback,
         SnapshotCatchUpEntries = (ulong)options.Member.SnapshotCatchUpEntries.PositiveOrFallback,
         QuotaBackendBytes = options.QuotaBytes,
+        MemoryBytes = options.Member.MemoryBytes.Value,
         MaxRequestBytes = (int)Math.Min(options.Member.MaxRequestBytes.Value, LargestRequest),
         MaxSnapshots = int.CreateSaturating(options.Member.MaxSnapshots.Value),
         MaxWals = int.CreateSaturating(options.Member.MaxWals.Value),

@@ -66,6 +66,12 @@ public sealed class EtcdServerOptions
     /// </summary>
     public long? QuotaBytes { get; set; }
 
+    /// <summary>
+    /// The memory in bytes by which the member sizes its buffers for clients and for the log; null for all that the process may
+    /// use. Set it to leave memory to the rest of the program. It is not a hard limit: the index of keys grows with the data.
+    /// </summary>
+    public long? MemoryBytes { get; set; }
+
     /// <summary>Other flags of etcd, by their names without leading hyphens. They override the properties.</summary>
     public IDictionary<string, string> Flags { get; } = new Dictionary<string, string>();
 
@@ -99,6 +105,7 @@ public sealed class EtcdServerOptions
         Set(member.HeartbeatInterval, HeartbeatInterval?.TotalMilliseconds);
         Set(member.ElectionTimeout, ElectionTimeout?.TotalMilliseconds);
         Set(member.QuotaBackendBytes, QuotaBytes);
+        Set(member.MemoryBytes, MemoryBytes);
         foreach ((string name, string value) in Flags)
         {
             flags[name] = value;

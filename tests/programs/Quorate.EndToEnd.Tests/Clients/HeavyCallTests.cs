@@ -15,6 +15,7 @@ namespace Quorate.EndToEnd.Tests.Clients;
 public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClassFixture<HeavyCallTests.SmallServers>
 {
     private const string Used = "quorate_memory_budget_used_bytes";
+    private const string Waiting = "quorate_memory_budget_waiting_calls";
     private const string Shortages = "quorate_memory_budget_shortages_total";
 
     /// <summary>
@@ -61,7 +62,8 @@ public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClass
         double shortages = await servers.MetricAsync(isProxy, Shortages);
         await using (var unread = new UnreadCalls(call, url, form))
         {
-            await Eventually.HoldsAsync(async () => unread.Arrived >= call.Count
+            await Eventually.HoldsAsync(async () =>
+                unread.Arrived + await servers.MetricAsync(isProxy, Waiting) >= call.Count
                 || (unread.Arrived >= FewCalls && !call.Stalls && await servers.MetricAsync(isProxy, Shortages) > shortages),
                 () => $"{unread.Arrived} calls have arrived. {servers.Output}");
             await servers.PutAndGetAsync(isProxy);

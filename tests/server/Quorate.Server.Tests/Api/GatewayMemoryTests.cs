@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.WebSockets;
 using System.Text;
 using Grpc.Core;
+using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Server.Api;
@@ -17,27 +18,44 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(60);
 
+    private readonly FakeTimeProvider _time = new();
     private TestServer _server = null!;
 
-    public async ValueTask InitializeAsync() =>
-        _server = await TestServer.StartAsync(api: new ApiOptions { Accounts = new(Limit) });
+    public async ValueTask InitializeAsync() => _server = await TestServer.StartAsync(
+        api: new ApiOptions { Accounts = new(FairScheduler.Shared, new MemoryBudget(Limit, _time)) });
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
     public async Task The_JSON_gateway_aborts_a_stalled_request_with_status_429_to_free_memory_for_a_smaller_request()
     {
-        await using Stream stalled = await StallAsync(1_000_000, "");
-        Assert.True(SpinWait.SpinUntil(() => _server.Context.Accounts.Budget.Used >= 1_000_000, s_timeout));
-        using HttpResponseMessage other = await _server.Http.PostAsync("/v3/kv/put", new StringContent(Put(200_000)));
+        await using Stream stalled = await StallAsync(750_000, "");
+        Assert.True(SpinWait.SpinUntil(() => _server.Context.Accounts.Budget.Used >= 750_000, s_timeout));
+        _time.Advance(MemoryBudget.StallTime);
+        Task<HttpResponseMessage> sending = _server.Http.PostAsync("/v3/kv/put", new StringContent(Put(200_000)));
+        await Eventually.HoldsAsync(() =>
+        {
+            _time.Advance(_server.Context.Accounts.Budget.Admission.Waiting * MemoryBudget.StallTime);
+            return sending.IsCompleted;
+        });
+        using HttpResponseMessage other = await sending;
         Assert.Equal(HttpStatusCode.OK, other.StatusCode);
         await ExpectAsync(stalled, "429", MemoryBudget.ShortageText);
     }
 
     [Fact]
+    public async Task A_burst_of_JSON_requests_that_exceeds_the_memory_budget_succeeds()
+    {
+        HttpResponseMessage[] responses = await Task.WhenAll(Enumerable.Range(0, 50)
+            .Select(_ => _server.Http.PostAsync("/v3/kv/put", new StringContent(Put(100_000)))));
+
+        Assert.All(responses, response => Assert.Equal(HttpStatusCode.OK, response.StatusCode));
+    }
+
+    [Fact]
     public async Task A_small_read_is_served_even_when_the_memory_budget_is_exhausted()
     {
-        Assert.True(_server.Context.Accounts.Create().Reserve(evict: null).TryAdd(Limit));
+        FillBudget();
         using HttpResponseMessage read = await _server.Http.PostAsync("/v3/kv/range", new StringContent("{\"key\":\"aw==\"}"));
         Assert.Equal(HttpStatusCode.OK, read.StatusCode);
     }
@@ -45,15 +63,15 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     [Fact]
     public async Task The_error_for_a_txn_response_that_exceeds_the_memory_budget_says_that_the_txn_was_applied()
     {
-        Accounts accounts = _server.Context.Accounts;
-        _server.Member.Keyspace.Changed += (_, _) => accounts.Create().Reserve(evict: null).TryAdd(Limit - accounts.Budget.Used);
+        _server.Member.Keyspace.Changed += (_, _) => FillBudget();
         var empty = new RequestOp { RequestTxn = new TxnRequest() };
         var nested = new RequestOp { RequestTxn = new TxnRequest { Success = { Enumerable.Repeat(empty, 60) } } };
         var put = new RequestOp { RequestPut = new PutRequest { Key = Calls.Bytes("k") } };
         var txn = new TxnRequest { Success = { put, Enumerable.Repeat(nested, 20) } };
 
         RpcException error = await Assert.ThrowsAsync<RpcException>(async () => await _server.Keys.TxnAsync(txn));
-        Assert.Equal((MemoryBudget.LostResponseText, 1), (error.Status.Detail, _server.Member.Keyspace.KeyCount));
+        Assert.Equal((StatusCode.Unavailable, MemoryBudget.LostResponseText, 1),
+            (error.StatusCode, error.Status.Detail, _server.Member.Keyspace.KeyCount));
     }
 
     [Fact]
@@ -93,6 +111,13 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     }
 
     private static string Put(int length) => $"{{\"key\":\"aw==\",\"value\":\"{new string('A', length)}\"}}";
+
+    private void FillBudget()
+    {
+        while (_server.Context.Accounts.Create().Reserve(evict: null).TryAdd(100))
+        {
+        }
+    }
 
     private async Task<Stream> StallAsync(int length, string headers)
     {

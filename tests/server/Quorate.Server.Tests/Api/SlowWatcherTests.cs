@@ -53,11 +53,11 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         _time.Advance(MemoryBudget.StallTime);
         await body.ReadExactlyAsync(start.AsMemory(1000), _timeout.Token);
 
-        // Try to reserve almost the whole memory budget. The server must not reset the watch stream to free memory, because its
+        // Try to reserve most of the memory for events. The server must not reset the watch stream to free memory, because its
         // client is still reading.
-        using (Reservation other = _accounts.Create().Reserve(evict: null))
+        using (Reservation other = _accounts.Create().ReserveQueued(evict: null))
         {
-            other.TryAdd(Limit - ValueSize);
+            other.TryAdd(Limit / 3);
         }
 
         Assert.True(value == (await ReadResponseAsync(route, body, start)).Events.Single().Kv.Value);
@@ -70,8 +70,8 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         await PutAsync("a", 4 * ValueSize);
         Stream body = await WatchAsync("grpc", new WatchCreateRequest { Key = Bytes("a"), StartRevision = 2 });
         await body.ReadExactlyAsync(new byte[1000], _timeout.Token);
-        using Reservation other = _accounts.Create().Reserve(evict: null);
-        for (int round = 0; round < 1000 && !other.TryAdd(Limit - ValueSize); round++)
+        using Reservation other = _accounts.Create().ReserveQueued(evict: null);
+        for (int round = 0; round < 1000 && !other.TryAdd(Limit / 3); round++)
         {
             _time.Advance(MemoryBudget.StallTime);
         }

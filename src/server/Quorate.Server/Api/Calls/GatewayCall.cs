@@ -16,16 +16,14 @@ internal sealed class GatewayCall : ClientCall
     private readonly HttpContext _http;
     private readonly IMethod _method;
     private readonly CancellationToken _cancellation;
-    private readonly CallMemory _memory;
-    private int _requestSize;
+    private long _requestSize;
     private Metadata? _headers;
     private Dictionary<object, object>? _state;
 
     public GatewayCall(HttpContext http, IMethod method, Charges charges, TimeSpan? timeout, CancellationToken cancellation)
-        : base(charges.Account, timeout)
+        : base(new CallMemory(charges), timeout)
     {
         _http = http;
-        _memory = new CallMemory(charges);
         _method = method;
         _cancellation = cancellation;
     }
@@ -76,11 +74,11 @@ internal sealed class GatewayCall : ClientCall
 
     /// <summary>Counts a request as memory of the call, in place of the one before it.</summary>
     /// <exception cref="RpcException">Memory is short.</exception>
-    public void HoldRequest(int size)
+    public void HoldRequest(long size)
     {
-        _memory.Release(_requestSize);
+        Memory.Release(_requestSize);
         _requestSize = 0;
-        _memory.Charge(size);
+        Memory.Charge(size);
         _requestSize = size;
     }
 
@@ -134,7 +132,7 @@ internal sealed class GatewayCall : ClientCall
 
     public override void Dispose()
     {
-        _memory.ReleaseAll();
+        Memory.ReleaseAll();
         base.Dispose();
     }
 

@@ -23,6 +23,9 @@ namespace Quorate.Server.Api;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class ServiceContext(IMember member, ApiOptions options)
 {
+    /// <summary>The memory of a list while it is planned and sent, in bytes, with as much again to spare.</summary>
+    private const int ListSize = 32 * 1024;
+
     private readonly RequestTimes _times = new(member.Options.Metrics);
     private int _endlessCalls;
 
@@ -37,7 +40,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     internal Accounts Accounts => AccountFinder.Accounts;
 
     /// <summary>Finds the account of each call.</summary>
-    internal AccountFinder AccountFinder { get; } = new(options.Accounts ?? new Accounts(BudgetOf(member)))
+    internal AccountFinder AccountFinder { get; } = new(options.Accounts ?? new Accounts(FairScheduler.Shared, BudgetOf(member)))
     {
         RequiresLogin = () => member.Auth.IsEnabled,
         UserOfToken = token => member.Auth.UserOfToken(CallMetadata.WithoutScheme(token)),
@@ -204,6 +207,8 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
             FillHeader(response.Message);
             if (!response.TryPlanAtOnce())
             {
+                response.Prolong();
+                await ((call as ClientCall)?.AdmitAsync(ListSize) ?? Task.CompletedTask).ConfigureAwait(false);
                 await response.PlanAsync(call.CancellationToken).ConfigureAwait(false);
             }
 
@@ -282,5 +287,6 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// <summary>
     /// The largest request must fit: as JSON it may take eight times its size, and it is parsed while that is held.
     /// </summary>
-    private static long BudgetOf(IMember member) => Math.Max(MemoryBudget.DefaultLimit, 10L * MaxReceiveBytesOf(member));
+    private static MemoryBudget BudgetOf(IMember member) => new(
+        () => Math.Max(MemoryBudget.LimitFor(member.Options.HeapBytes), 16L * MaxReceiveBytesOf(member)), TimeProvider.System);
 }

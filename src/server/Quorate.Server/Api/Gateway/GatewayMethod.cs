@@ -5,6 +5,7 @@ using Google.Protobuf.Reflection;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Fairness;
+using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Protocol.Wire;
@@ -67,7 +68,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     /// <summary>Reads the request of a method that takes a single one.</summary>
     protected async Task<TRequest> ReadRequestAsync(HttpContext http, GatewayCall call, GatewayLimits limits)
     {
-        var body = new JsonRequests(http.Request.BodyReader, call.Account, limits, isStream: false);
+        var body = new JsonRequests(http.Request, call.Memory, limits, isStream: false);
         return (await body.ReadAsync(json => Parse(json, call, limits), call.CancellationToken))!;
     }
 
@@ -93,7 +94,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
 
         int parts = typeof(TRequest) == typeof(TxnRequest) ? TxnParts.Count(bytes) : 0;
         RequestValidation.CheckParts(parts, limits.MaxTxnOperations);
-        call.HoldRequest((int)Math.Min(bytes.Length + ((long)parts * TxnParts.ParsedSize), int.MaxValue));
+        call.HoldRequest(((long)CallMemory.RequestCopies * bytes.Length) + ((long)parts * TxnParts.ParsedSize));
         return _parse(bytes);
     }
 
@@ -128,10 +129,9 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         using Reservation? held = size > LargeSize ? call.ReserveOutput() : null;
         if (held is not null)
         {
-            if (!held.TryAdd(Math.Min(Copies * size, call.Account.Budget.Limit / 2)))
+            if (!held.TryAdd(Math.Min(Copies * size, call.Account.Budget.Limit / 4)))
             {
-                string text = call.HasWritten ? MemoryBudget.LostResponseText : MemoryBudget.ShortageText;
-                throw new RpcException(new Status(StatusCode.ResourceExhausted, text));
+                throw Shortage.Error();
             }
 
             await call.Account.StartJob().TurnAsync();
@@ -179,7 +179,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     protected sealed class Requests(GatewayMethod<TRequest, TResponse> method, HttpContext http, GatewayCall call,
         GatewayLimits limits) : IAsyncStreamReader<TRequest>
     {
-        private readonly JsonRequests _body = new(http.Request.BodyReader, call.Account, limits, isStream: true);
+        private readonly JsonRequests _body = new(http.Request, call.Memory, limits, isStream: true);
 
         public TRequest Current { get; private set; } = null!;
 

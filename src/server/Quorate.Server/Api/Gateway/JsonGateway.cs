@@ -85,6 +85,7 @@ internal sealed class JsonGateway
         _metrics.Grpc.CountRequest(null, method.Metrics.IsUnary);
         long start = Stopwatch.GetTimestamp();
         StatusCode code = StatusCode.OK;
+        GatewayCall? started = null;
         try
         {
             TimeSpan? timeout = http.Request.Headers["Grpc-Timeout"] is [var text, ..] ? Timeout(text ?? "") : null;
@@ -92,13 +93,15 @@ internal sealed class JsonGateway
                 ? _context.GatewayWork.Begin() : null;
             Charges charges = _context.AccountFinder.ChargesOf(http);
             using var call = new GatewayCall(http, method.Method, charges, timeout, http.RequestAborted) { Work = work };
+            started = call;
             await method.CallAsync(http, call, new GatewayLimits(_context.MaxReceiveBytes, _context.Options.MaxTxnOperations));
             code = call.Status.StatusCode;
         }
         catch (RpcException error)
         {
-            code = error.StatusCode;
-            await FailAsync(http, method.Metrics.IsUnary, error.Status);
+            Status outcome = started?.OutcomeOf(error.Status) ?? error.Status;
+            code = outcome.StatusCode;
+            await FailAsync(http, method.Metrics.IsUnary, outcome);
         }
         catch (OperationCanceledException) when (!http.RequestAborted.IsCancellationRequested && !http.Response.HasStarted)
         {

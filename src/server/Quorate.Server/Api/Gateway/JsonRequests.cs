@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using Grpc.Core;
+using Microsoft.AspNetCore.Http;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Http2;
@@ -9,11 +10,11 @@ using Quorate.Http.Rpc;
 namespace Quorate.Server.Api.Gateway;
 
 /// <summary>
-/// Reads the requests of a JSON call from its body. What has arrived of a request counts in the memory budget, and a large
-/// request is parsed in a turn of the caller.
+/// Reads the requests of a JSON call from its body. What has arrived of a request counts in the memory budget. A large
+/// request is read once it is admitted, and parsed in a turn of the caller.
 /// </summary>
 /// <param name="isStream">True if the body is a sequence of JSON objects; false if all of it is one request.</param>
-internal sealed class JsonRequests(PipeReader body, Account account, GatewayLimits limits, bool isStream)
+internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayLimits limits, bool isStream)
 {
     /// <summary>JSON up to this size in bytes is parsed at once.</summary>
     private const int SmallSize = 16 * 1024;
@@ -24,6 +25,7 @@ internal sealed class JsonRequests(PipeReader body, Account account, GatewayLimi
     /// <summary>A request counts as this many more bytes, for the work that it causes.</summary>
     private const int RequestCost = 512;
 
+    private readonly PipeReader _body = http.BodyReader;
     private JsonObjectScanner _scanner;
     private long _inARow;
 
@@ -35,7 +37,7 @@ internal sealed class JsonRequests(PipeReader body, Account account, GatewayLimi
         where T : class
     {
         using var lost = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        using var json = new CountedBuffer(account, () => Cancel(lost));
+        using var json = new CountedBuffer(memory.Account, () => Cancel(lost));
         try
         {
             if (!await CollectAsync(json, lost.Token))
@@ -50,7 +52,7 @@ internal sealed class JsonRequests(PipeReader body, Account account, GatewayLimi
 
         if (json.Length > SmallSize)
         {
-            await account.StartJob().TurnAsync();
+            await memory.Account.StartJob().TurnAsync();
         }
 
         cancellation.ThrowIfCancellationRequested();
@@ -84,14 +86,20 @@ internal sealed class JsonRequests(PipeReader body, Account account, GatewayLimi
                 await Task.Yield();
             }
 
-            ReadResult read = await body.ReadAsync(cancellation);
+            if (!isStream)
+            {
+                await memory.AdmitAsync(CallMemory.RequestCopies * ExpectedSize(json.Length)).WaitAsync(cancellation);
+                memory.TouchTicket();
+            }
+
+            ReadResult read = await _body.ReadAsync(cancellation);
             ReadOnlySequence<byte> bytes = read.Buffer.Slice(0, Math.Min(read.Buffer.Length, BytesInARow));
             bytes = isStream ? bytes.Slice(0, _scanner.Scan(bytes)) : bytes;
             long length = json.Length + bytes.Length;
             bool isLast = read.IsCompleted && bytes.Length == read.Buffer.Length;
             bool isKept = length <= limits.MaxJsonBytes && TryAppend(json, bytes);
             _inARow += bytes.Length;
-            body.AdvanceTo(bytes.End);
+            _body.AdvanceTo(bytes.End);
             if (!isKept)
             {
                 throw length <= limits.MaxJsonBytes ? Shortage.Error()
@@ -104,6 +112,10 @@ internal sealed class JsonRequests(PipeReader body, Account account, GatewayLimi
             }
         }
     }
+
+    /// <summary>In bytes. A request of unknown length that is not small may be as large as any.</summary>
+    private long ExpectedSize(int received) =>
+        Math.Min(http.ContentLength ?? (received <= SmallSize ? 0 : limits.MaxReceiveBytes), limits.MaxJsonBytes);
 
     private static bool TryAppend(CountedBuffer json, in ReadOnlySequence<byte> bytes)
     {

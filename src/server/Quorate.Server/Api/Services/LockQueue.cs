@@ -2,6 +2,7 @@ using System.Text;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
+using Quorate.Http.Callers;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Reading;
 using Quorate.Mvcc.Watching;
@@ -149,6 +150,8 @@ internal sealed class LockQueue(ServiceContext services)
     /// <param name="user">The user against whose limit the watcher counts; null for none.</param>
     public WatchStream Watch(WatchCreateRequest request, ServerCallContext call, string? user = null)
     {
+        // The call may now wait for any time, and must not keep others out.
+        (call as ClientCall)?.Memory.ReturnTicket();
         WatchStream stream = services.Member.Watches.Open(services.AccountOf(call));
         try
         {

@@ -73,6 +73,10 @@ internal sealed class MemberFlags(FlagReader flags)
     public Flag<long> MaxRequestBytes { get; } = flags.Unsigned("max-request-bytes", "1572864", NumberUnit.Bytes,
         "Maximum size of a client request, in bytes.");
 
+    public Flag<long> MemoryBytes { get; } = flags.Unsigned("memory-bytes", "0", NumberUnit.Bytes,
+        "Memory in bytes by which the member sizes its buffers for clients and for the log. It is not a hard limit. 0 means the "
+        + "memory of the container or host. Only Quorate has this flag.");
+
     public Flag<long> MaxConcurrentStreams { get; } = flags.Unsigned("max-concurrent-streams", "4294967295",
         "Maximum number of HTTP/2 streams that each client connection may have open at the same time.",
         validate: FlagValues.GetUInt32Error);

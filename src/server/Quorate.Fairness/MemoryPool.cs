@@ -1,0 +1,99 @@
+namespace Quorate.Fairness;
+
+/// <summary>
+/// Shares a number of bytes among callers by one rule: each leaves a quarter of what it holds free. So a lone caller can take
+/// nearly everything, and there is always room for one that holds less (Choudhury and Hahne, "Dynamic queue length thresholds for
+/// shared-memory packet switches", 1998). Only reservations that have stalled are evicted. It is thread-safe.
+/// </summary>
+/// <param name="capacity">Returns the current size of the pool in bytes.</param>
+/// <param name="freed">Called outside of the lock when memory was given back.</param>
+internal sealed class MemoryPool(Func<long> capacity, TimeProvider time, Action freed)
+{
+    private readonly Lock _gate = new();
+
+    /// <summary>The reservations that can be evicted. The first has made no progress for the longest time.</summary>
+    private readonly LinkedList<Reservation> _evictable = [];
+    private long _used;
+    private long _shortages;
+
+    /// <summary>The size of all reservations in bytes.</summary>
+    public long Used => Volatile.Read(ref _used);
+
+    /// <summary>How often a reservation was evicted or could not grow.</summary>
+    public long Shortages => Volatile.Read(ref _shortages);
+
+    /// <summary>Changes the size of a reservation, and records its progress. Only growth can fail.</summary>
+    /// <param name="headroom">How many more bytes must stay free.</param>
+    public bool TryChange(Reservation reservation, long bytes, long headroom = 0)
+    {
+        lock (_gate)
+        {
+            if (reservation.HasEnded || (bytes > 0 && !TryMakeRoom(reservation, bytes, capacity() - headroom)))
+            {
+                return false;
+            }
+
+            Resize(reservation, Math.Max(0, reservation.Bytes + bytes));
+        }
+
+        if (bytes < 0)
+        {
+            freed();
+        }
+
+        return true;
+    }
+
+    public bool HasStalled(Reservation reservation) => time.GetElapsedTime(reservation.Progressed) >= MemoryBudget.StallTime;
+
+    public void End(Reservation reservation)
+    {
+        lock (_gate)
+        {
+            Resize(reservation, 0);
+            reservation.HasEnded = true;
+        }
+
+        freed();
+    }
+
+    private bool TryMakeRoom(Reservation asking, long bytes, long limit)
+    {
+        while (_used + asking.Owner.SpaceFor(bytes) > limit)
+        {
+            _shortages++;
+            Reservation? oldest = (_evictable.First == asking.Place ? asking.Place.Next : _evictable.First)?.Value;
+            bool canEverFit = (asking.Bytes + bytes) * 5 / 4 <= limit;
+            if (!canEverFit || oldest is null || !HasStalled(oldest))
+            {
+                return false;
+            }
+
+            Resize(oldest, 0);
+            oldest.HasEnded = true;
+
+            // The thread that asks for memory may hold a lock that the eviction needs.
+            ThreadPool.UnsafeQueueUserWorkItem(static evict => evict(), oldest.Evict!, preferLocal: false);
+        }
+
+        return true;
+    }
+
+    private void Resize(Reservation reservation, long bytes)
+    {
+        _used += bytes - reservation.Bytes;
+        reservation.Owner.Bytes += bytes - reservation.Bytes;
+        reservation.Bytes = bytes;
+        if (reservation.Evict is null)
+        {
+            return;
+        }
+
+        reservation.Progressed = time.GetTimestamp();
+        reservation.Place.List?.Remove(reservation.Place);
+        if (bytes > 0)
+        {
+            _evictable.AddLast(reservation.Place);
+        }
+    }
+}
