@@ -64,8 +64,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'A client of etcd member {{ $labels.instance }} receives a snapshot slowly'
-          description: 'The database file grows until it is done.'
+          summary: 'A client of etcd member {{ $labels.instance }} receives a snapshot or a response slowly'
+          description: 'The member keeps an old state of its database until the client is done.'
 
       - alert: EtcdMemberDiverged
         expr: quorate_diverged{job="etcd"} == 1

@@ -1,4 +1,5 @@
 using Quorate.Mvcc.Indexing;
+using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 
 namespace Quorate.Mvcc;
@@ -51,18 +52,7 @@ public sealed partial class Keyspace
     internal async Task<KeyHash> HashAsync(long revision, Func<ValueTask> afterStep)
     {
         StoreReading reading = BeginRead();
-        try
-        {
-            return await HashAsync(revision, reading, afterStep).ConfigureAwait(false);
-        }
-        finally
-        {
-            reading.Rows.Release();
-        }
-    }
-
-    private static async Task<KeyHash> HashAsync(long revision, StoreReading reading, Func<ValueTask> afterStep)
-    {
+        using var read = new OpenRead(OldStates, reading) { Holder = "hash", IsScanning = true };
         long current = reading.Revision;
         KeyHash known = reading.State.CompactionHashes.LastOrDefault(stored => stored.HashRevision == revision);
         if (revision > 0 && known.HashRevision > 0)
@@ -83,13 +73,19 @@ public sealed partial class Keyspace
 
         long at = revision == 0 ? current : revision;
         var hash = new HistoryHash(reading.Root, at, compacted);
-        long from = 0;
-        while (reading.Rows.VisitSome(from, int.MaxValue, BackgroundPace.BytesPerStep, hash.Add) is { } next)
+        read.Require(new ReadPosition(compacted));
+        for (long? next = HashFrom(0); next is not null; next = HashFrom(next.Value))
         {
-            from = next;
+            read.Register(OldStates);
             await afterStep().ConfigureAwait(false);
         }
 
         return new KeyHash(hash.Value, at, compacted, current);
+
+        long? HashFrom(long from)
+        {
+            using Lock.Scope step = read.Enter();
+            return read.View.VisitSome(from, int.MaxValue, BackgroundPace.BytesPerStep, hash.Add);
+        }
     }
 }

@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
@@ -109,12 +108,6 @@ public sealed partial class Keyspace
     }
 
     private LazyResponse ResponseOf(IMessage message, in StoreReading reading, bool followsWrite = false) => new(message,
-        new OpenRead(OpenReads, reading.Root, reading.Rows, reading.Revision) { FollowsWrite = followsWrite },
+        new OpenRead(OldStates, reading) { Holder = "response", FollowsWrite = followsWrite },
         reading.State.PageCounts);
-
-    private (BackendView View, long Compacted) AcquireNewestView()
-    {
-        StoreReading reading = BeginRead();
-        return (reading.Rows, reading.Compacted);
-    }
 }

@@ -23,7 +23,7 @@ public sealed partial class Keyspace
         _backend = backend;
         _leases = leases;
         _compactions = new Compactions(backend, hash => CompactionHashed?.Invoke(hash));
-        OpenReads = new OpenReads(AcquireNewestView);
+        OldStates = new OldStates(BeginRead);
         var leaseByKey = new Dictionary<byte[], long>(ByteOrder.Instance);
         _state = Load(leaseByKey);
         foreach ((byte[] key, long lease) in leaseByKey)
@@ -43,11 +43,11 @@ public sealed partial class Keyspace
     /// <summary>The number of keys that exist at the current revision.</summary>
     public long KeyCount => State.Index.Published.Live;
 
-    /// <summary>Snapshots that are still being read from the database because their clients receive slowly.</summary>
+    /// <summary>For callers of <see cref="RangeResult.SendSlowly"/>.</summary>
     public SlowReads SlowReads { get; } = new(TimeProvider.System);
 
-    /// <summary>Responses that are planned or sent in several steps.</summary>
-    internal OpenReads OpenReads { get; }
+    /// <summary>Limits what long reads of the store may cost.</summary>
+    internal OldStates OldStates { get; }
 
     /// <summary>Raised on the applier thread after each revision, with its changes.</summary>
     public event Action<long, IReadOnlyList<Change>>? Changed;

@@ -79,8 +79,8 @@ public sealed partial class MemberMetrics
         _registry.Gauge("etcd_mvcc_db_open_read_transactions", "Views of the database that are in use.",
             () => member.Backend.OpenReads);
         _registry.Gauge("quorate_mvcc_slow_read_seconds",
-            "Age of the oldest response that is read from the database while its client receives it.",
-            () => member.Keyspace.SlowReads.Oldest.TotalSeconds);
+            "Age of the oldest state of the store that a response, a hash or a snapshot holds.",
+            () => member.Keyspace.OldStates.Oldest.TotalSeconds);
         _registry.Gauges("quorate_stalled_since_seconds",
             "Unix time since which a part of the member makes no progress; 0 if it does.", ["part"],
             () => Stall.Parts.Select(part => (new[] { part }, StalledSince(member, part))));

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
 using Quorate.Mvcc.Reading;
-using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Simulation.Disks;
 
@@ -25,7 +24,7 @@ public sealed class LazyResponseTests : IDisposable
     {
         _scheduler = new FairScheduler(maxThreads: 0, _time);
         _accounts = new Accounts(_scheduler, new MemoryBudget(128 * 1024, _time));
-        _store.Keyspace.OpenReads.Time = _time;
+        _store.Keyspace.OldStates.Time = _time;
         for (int key = 0; key < Keys; key++)
         {
             _store.Put($"k{key:d4}", new string('v', 500));
@@ -89,7 +88,7 @@ public sealed class LazyResponseTests : IDisposable
         using LazyResponse response = _store.Keyspace.BeginRange(sorted);
 
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => PlanAsync(response));
-        Assert.Equal((Grpc.Core.StatusCode.ResourceExhausted, MemoryBudget.ShortageText), (error.Code, error.Message));
+        Assert.Equal((StatusCode.ResourceExhausted, MemoryBudget.ShortageText), (error.Code, error.Message));
     }
 
     [Fact]
@@ -100,6 +99,7 @@ public sealed class LazyResponseTests : IDisposable
 
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => PlanAsync(response));
         Assert.StartsWith("etcdserver: the request was applied", error.Message);
+        Assert.Equal(StatusCode.Unavailable, error.Code);
     }
 
     [Fact]
@@ -109,44 +109,10 @@ public sealed class LazyResponseTests : IDisposable
         Overwrite();
         Assert.Equal(2, _store.Backend.OpenReads);
 
-        Renew(times: 1);
+        _time.Advance(OldStates.Interval);
 
         Assert.Equal(1, _store.Backend.OpenReads);
         Assert.All(((RangeResponse)response.ToMessage()).Kvs, pair => Assert.Equal(500, pair.Value.Length));
-    }
-
-    [Fact]
-    public async Task An_unsent_range_response_stays_readable_for_thirty_seconds_after_its_revision_is_compacted()
-    {
-        using LazyResponse early = await PlanAsync(_store.Keyspace.BeginRange(All));
-        using LazyResponse late = await PlanAsync(_store.Keyspace.BeginRange(All));
-        Overwrite();
-        _store.Compact(_store.Keyspace.Revision);
-        _store.Backend.Commit();
-
-        Renew(OpenRead.MaxOvertaken);
-        Assert.Equal(500, ((RangeResponse)early.ToMessage()).Kvs[0].Value.Length);
-        Renew(times: 1);
-
-        Assert.Equal(1, _store.Backend.OpenReads);
-        Assert.Equal(EtcdErrorKind.Compacted, Assert.Throws<EtcdException>(late.ToMessage).Kind);
-    }
-
-    [Fact]
-    public void The_prev_kv_of_a_watch_event_stays_readable_for_only_thirty_seconds_after_a_compaction()
-    {
-        Overwrite();
-        var change = new WatchEvent(new Change([.. "k0000"u8], null, 0), _store.Keyspace.Revision);
-        using var previous = new PreviousPairs(_store.Keyspace, change.Revision);
-        _store.Compact(change.Revision);
-        _store.Backend.Commit();
-
-        Renew(OpenRead.MaxOvertaken);
-        Assert.InRange(previous.Of(change).Length, 500, 600);
-        Renew(times: 1);
-
-        Assert.Equal(1, _store.Backend.OpenReads);
-        Assert.Equal(StatusCode.Unavailable, Assert.Throws<EtcdException>(() => previous.Of(change).Length).Code);
     }
 
     [Fact]
@@ -165,14 +131,6 @@ public sealed class LazyResponseTests : IDisposable
     {
         _store.Put("k0000", "new");
         _store.Backend.Commit();
-    }
-
-    private void Renew(int times)
-    {
-        for (int renewal = 0; renewal < times; renewal++)
-        {
-            _time.Advance(TimeSpan.FromMilliseconds(250));
-        }
     }
 
     private async Task<LazyResponse> PlanAsync(LazyResponse response)

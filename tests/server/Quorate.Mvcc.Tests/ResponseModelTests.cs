@@ -32,7 +32,7 @@ public sealed class ResponseModelTests : IDisposable
     public void A_read_inside_a_transaction_sees_earlier_writes_but_not_later_writes(int seed)
     {
         _random = new Random(seed);
-        _store.Keyspace.OpenReads.Time = _time;
+        _store.Keyspace.OldStates.Time = _time;
         Account account = new Accounts().Create();
         Apply([.. Enumerable.Range(0, Keys).Select(PutOf)], out _);
         for (int round = 0; round < 60; round++)

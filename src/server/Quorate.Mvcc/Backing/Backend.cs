@@ -72,6 +72,9 @@ public sealed partial class Backend : IDisposable
 
     public long SizeInUse => _database.SizeInUse;
 
+    /// <inheritdoc cref="BoltDatabase.DataSize"/>
+    internal long DataSize => _database.DataSize;
+
     public int OpenReads => _database.OpenReads;
 
     /// <summary>The index of the last log entry whose changes are all in this store, committed or not.</summary>

@@ -36,6 +36,9 @@ internal sealed class Batch
 
     public long RowBytes { get; private set; }
 
+    /// <summary>The approximate size in bytes.</summary>
+    public long MemorySize => RowBytes + (64L * Operations);
+
     public int Operations => _rowCount + Changes.Count;
 
     /// <summary>The id of the stored index to store with the commit; 0 for none.</summary>

@@ -31,6 +31,7 @@ internal sealed class KeyIndex
     private KeyNode _changed = new(isLeaf: true, 0);
     private PackedKeys _packed = PackedKeys.Empty;
     private KeyIndexView _published;
+    private IndexGarbage _garbage = new(new object(), 0, 0);
     private long _epoch;
     private long _histories;
     private long _packAt;
@@ -53,7 +54,7 @@ internal sealed class KeyIndex
 
         _packed = packed;
         _histories += packed.HistoryCount;
-        _published = new KeyIndexView(_changed, _packed, 0);
+        _published = new KeyIndexView(_changed, _packed, 0) { Garbage = _garbage };
         _epoch++;
         _packAt = NextPacking;
     }
@@ -72,7 +73,7 @@ internal sealed class KeyIndex
     {
         if (_published.Changed != _changed || _published.Packed != _packed)
         {
-            Volatile.Write(ref _published, new KeyIndexView(_changed, _packed, revision));
+            Volatile.Write(ref _published, new KeyIndexView(_changed, _packed, revision) { Garbage = _garbage });
         }
 
         _epoch++;
@@ -103,6 +104,7 @@ internal sealed class KeyIndex
         if (_changed.Find(key) is { } changed)
         {
             KeyHistory? compacted = changed.Compact(at, removed);
+            _garbage = compacted == changed ? _garbage : _garbage.With(changed);
             if (compacted is null)
             {
                 Remove(key, 0);
@@ -115,6 +117,7 @@ internal sealed class KeyIndex
         else if (_packed.TryFind(key, out PackedRun? run, out int index) && run!.HistoryAt(index) is { } history
             && history.Compact(at, removed) is { } left && left != history)
         {
+            _garbage = _garbage.With(history);
             _packed = _packed == _published.Packed ? _packed.Copy() : _packed;
             _packed.Own(_packed.RunOf(key), _epoch).SetHistory(index, left);
         }
@@ -172,9 +175,11 @@ internal sealed class KeyIndex
             _recent.ForgetAll();
             IReadOnlyList<PackedRun> merged = Merge(old, histories);
             _histories += merged.Sum(each => each.HistoryCount) - (old?.HistoryCount ?? 0);
+            _garbage = _garbage.With(old);
             _packed = _packed.With(run, merged);
             foreach (KeyHistory history in histories)
             {
+                _garbage = _garbage.With(history);
                 Remove(history.Key, history.Surplus);
             }
         }
@@ -343,7 +348,16 @@ internal sealed class KeyIndex
         }
     }
 
-    private KeyNode Own(KeyNode node) => node.Epoch == _epoch ? node : node.Copy(_epoch);
+    private KeyNode Own(KeyNode node)
+    {
+        if (node.Epoch == _epoch)
+        {
+            return node;
+        }
+
+        _garbage = _garbage.WithNode();
+        return node.Copy(_epoch);
+    }
 
     private KeyNode OwnChild(KeyNode node, int index)
     {

@@ -13,6 +13,9 @@ internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long sinc
 
     public long Since => since;
 
+    /// <summary>What the index had replaced when it published this view.</summary>
+    public IndexGarbage Garbage { get; init; }
+
     /// <summary>The number of keys that exist at the revision of the view.</summary>
     public long Live => changed.Surplus + packed.Count;
 

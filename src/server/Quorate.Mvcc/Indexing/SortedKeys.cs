@@ -35,6 +35,10 @@ internal sealed class SortedKeys
         }
     }
 
+    /// <summary>The approximate size in bytes.</summary>
+    public long MemorySize =>
+        _prefix.Length + _rests.Length + ((long)_ends.Length * sizeof(int)) + (_heads.Length * sizeof(ulong));
+
     public int Count => _ends.Length;
 
     /// <summary>Returns a copy of a key.</summary>

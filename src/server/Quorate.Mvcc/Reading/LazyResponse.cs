@@ -37,7 +37,7 @@ internal sealed class LazyResponse(IMessage message, OpenRead read, PageCounts p
     public RowSet? RowsOf(IMessage part) => ReferenceEquals(part, message) ? _ownRows : _rowsOfParts?.GetValueOrDefault(part);
 
     /// <summary>Sets the work that plans the response. It uses <see cref="StepsOf"/>.</summary>
-    public void PlanWith(IEnumerable<int> steps) => _steps = steps.GetEnumerator();
+    public void PlanWith(IEnumerable<int> steps) => (_steps, read.IsScanning) = (steps.GetEnumerator(), true);
 
     /// <summary>Returns the steps that find the pairs of a part of the message. A single key is found at once.</summary>
     public IEnumerable<int> StepsOf(IMessage part, RangeRequest request, ReadPosition position)
@@ -170,7 +170,7 @@ internal sealed class LazyResponse(IMessage message, OpenRead read, PageCounts p
         {
             if (!_steps.MoveNext())
             {
-                _steps = null;
+                (_steps, read.IsScanning) = (null, false);
                 return true;
             }
         }

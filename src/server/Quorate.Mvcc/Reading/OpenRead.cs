@@ -3,30 +3,25 @@ using Grpc.Core;
 using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
-using Quorate.Protocol;
+using Quorate.Storage.Bolt;
 
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>
-/// What one response reads from, for as long as its client takes: a fixed index and a view of the database. The database cannot
-/// reuse pages while a view of them is open, so a read that lasts moves on to the newest view again and again. The row of a
-/// revision is the same in all of them. Callers must be inside <see cref="Enter"/> to use rows.
+/// What a response or a hash reads from: a view of the index and one of the database. A read that lasts moves on to the newest
+/// views, which have the same rows for its revision, until a compaction passes that revision. It takes over the reading's rows.
 /// </summary>
-internal sealed class OpenRead(OpenReads all, KeyIndexView index, BackendView view, long revision) : IDisposable
+internal sealed class OpenRead(OldStates states, StoreReading reading) : StateHold
 {
-    /// <summary>For how many renewals a read keeps its view after a compaction has passed its revision: 30 seconds.</summary>
-    public const int MaxOvertaken = 120;
-
     /// <summary>In bytes: the objects of a read and of its encoder.</summary>
     private const int BaseSize = 1024;
 
     /// <summary>In bytes. Beyond this, rows are looked up twice: for the size of the response, and when they are sent.</summary>
     private const int MaxKept = 4 << 20;
 
-    private readonly Lock _gate = new();
-    private BackendView? _view = view;
+    private KeyIndexView? _index = reading.Root;
+    private BackendView? _view = reading.Rows;
     private Reservation? _memory;
-    private Exception? _failure;
     private RowChunk? _kept;
     private RowChunk? _loaded;
     private long _keptBytes;
@@ -36,59 +31,46 @@ internal sealed class OpenRead(OpenReads all, KeyIndexView index, BackendView vi
 
     /// <summary>The size of the rows of the largest chunk in bytes. So much is needed to load any chunk again.</summary>
     private int _largestChunk;
-    private long _maxCompaction = revision;
-    private int _overtaken;
-    private bool _isRenewed;
+    private long _maxCompaction = reading.Revision;
 
-    public KeyIndexView Index => index;
+    /// <inheritdoc cref="View"/>
+    public KeyIndexView Index => _index ?? throw Failure;
 
     /// <summary>The revision of the store when the read began.</summary>
-    public long Revision { get; } = revision;
+    public long Revision { get; } = reading.Revision;
 
     /// <summary>Whether the call has written. Then its errors must say that only the response is lost.</summary>
     public bool FollowsWrite { get; init; }
 
-    /// <summary>Raised on another thread when the read was ended from outside. The handler must end the response.</summary>
-    public event Action? Failed;
+    /// <summary>Whether the holder keeps a place in <see cref="Index"/> between steps, so that only the rows can move.</summary>
+    public bool IsScanning { get; set; }
 
     /// <exception cref="EtcdException">The read was ended from outside.</exception>
-    public BackendView View => _view ?? throw _failure ?? new ObjectDisposedException(nameof(OpenRead));
+    public BackendView View => _view ?? throw Failure;
 
-    /// <inheritdoc cref="View"/>
-    public void ThrowIfEnded() => _ = View;
+    public override BoltReadTransaction? Pages => _view?.Committed;
 
-    /// <summary>Begins a short step, during which the view stays the same.</summary>
-    public Lock.Scope Enter()
+    public override (KeyIndexView Index, BackendView View)? Memory =>
+        _index is { } index && _view is { } view ? (index, view) : null;
+
+    public override void Touch()
     {
-        Touch();
-        return _gate.EnterScope();
+        base.Touch();
+        _memory?.Touch();
     }
-
-    /// <inheritdoc cref="Reservation.Touch"/>
-    public void Touch() => _memory?.Touch();
 
     /// <summary>Declares a moment that will be read, before <see cref="Prolong"/>.</summary>
     public void Require(ReadPosition position) => _maxCompaction = Math.Min(_maxCompaction, position.MaxCompaction);
 
-    /// <summary>
-    /// Must be called before the read waits for anything. From then on its view is renewed, and its memory is charged to the
-    /// account.
-    /// </summary>
+    /// <summary>Calls <see cref="StateHold.Register"/>, and charges the memory of the read to an account from now on.</summary>
     public void Prolong(Account account)
     {
         if (_memory is null)
         {
             _memory = account.Reserve(() => Fail(Shortage()));
-            StartRenewals();
+            Register(states);
             Charge(_uncounted);
         }
-    }
-
-    /// <summary>Replaces <see cref="Prolong"/> for a read that keeps no rows, and whose call counts its few objects.</summary>
-    public void StartRenewals()
-    {
-        _isRenewed = true;
-        all.Add(this);
     }
 
     /// <summary>Counts memory that the read has taken, or given back if the number is negative.</summary>
@@ -128,84 +110,45 @@ internal sealed class OpenRead(OpenReads all, KeyIndexView index, BackendView vi
     {
         _loaded?.Rows = null;
         _loaded = chunk;
-        return chunk.Rows = Fetch(chunk.RevisionsIn(index));
+        return chunk.Rows = Fetch(chunk.RevisionsIn(Index));
     }
 
-    /// <exception cref="EtcdException">The read has lasted so long that a compaction has removed a row.</exception>
-    public Row[] Fetch(ReadOnlySpan<Revision> revisions)
-    {
-        try
-        {
-            return RowFetcher.Fetch(View, revisions);
-        }
-        catch (Storage.StorageException) when (_overtaken > MaxOvertaken)
-        {
-            throw FollowsWrite
-                ? new EtcdException(StatusCode.ResourceExhausted, $"{MemoryBudget.AppliedText}: its revision has been compacted")
-                : EtcdErrors.Compacted;
-        }
-    }
+    public Row[] Fetch(ReadOnlySpan<Revision> revisions) => RowFetcher.Fetch(View, revisions);
 
-    /// <inheritdoc cref="Fetch"/>
-    public RowParts PartsOf(Revision one) =>
-        RowCodec.Decode((View.TryGetRow(one.Main, one.Sub, out Row row) ? row : Fetch([one])[0]).Span);
+    public RowParts PartsOf(Revision one) => RowCodec.Decode(RowFetcher.Fetch(View, one).Span);
 
-    /// <summary>
-    /// Moves to the newest view. If a compaction may have removed rows there that the read needs, it does so only after
-    /// <see cref="MaxOvertaken"/> calls.
-    /// </summary>
-    /// <param name="newest">A view that the caller holds.</param>
-    /// <param name="compacted">The revision of the last compaction that the view may contain.</param>
-    public void Renew(BackendView newest, long compacted)
+    public override bool Renew(in StoreReading newest)
     {
-        lock (_gate)
+        lock (Gate)
         {
-            if (_view is not null && _view != newest && (compacted <= _maxCompaction || ++_overtaken > MaxOvertaken))
+            if (_view is not null && newest.Compacted <= _maxCompaction
+                && (!IsScanning || _view.Committed.Database == newest.Rows.Committed.Database))
             {
-                DropRows();
-                _view.Release();
-                _view = newest;
-                newest.TryAcquire();
-            }
-        }
-    }
-
-    /// <summary>Ends the read from outside.</summary>
-    public void Fail(Exception error)
-    {
-        if (TryEnd(error))
-        {
-            Failed?.Invoke();
-        }
-    }
-
-    public void Dispose() => TryEnd(null);
-
-    private EtcdException Shortage() =>
-        new(StatusCode.ResourceExhausted, FollowsWrite ? MemoryBudget.LostResponseText : MemoryBudget.ShortageText);
-
-    private bool TryEnd(Exception? failure)
-    {
-        lock (_gate)
-        {
-            if (_view is null)
-            {
-                return false;
+                _index = IsScanning ? _index : newest.Root;
+                if (_view != newest.Rows)
+                {
+                    DropRows();
+                    _view.Release();
+                    _view = newest.Rows;
+                    _view.TryAcquire();
+                }
             }
 
-            DropRows();
-            _view.Release();
-            (_view, _failure) = (null, failure);
+            return _view == newest.Rows && _index == newest.Root;
         }
+    }
 
+    protected override void Release()
+    {
+        DropRows();
+        _view!.Release();
+        (_view, _index) = (null, null);
         _memory?.Dispose();
-        if (_isRenewed)
-        {
-            all.Remove(this);
-        }
-
-        return true;
     }
+
+    private EtcdException Shortage() => FollowsWrite
+        ? new(StatusCode.Unavailable, MemoryBudget.LostResponseText)
+        : new(StatusCode.ResourceExhausted, MemoryBudget.ShortageText);
 
     /// <summary>Forgets all rows. They point into the view, and would keep its batches from the garbage collector.</summary>
     private void DropRows()

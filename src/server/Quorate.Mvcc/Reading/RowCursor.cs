@@ -10,7 +10,7 @@ internal struct RowCursor(OpenRead read, RowChunk? first)
 
     public readonly bool HasRow => _chunk is not null;
 
-    /// <summary>The caller must be inside <see cref="OpenRead.Enter"/>. The row is valid only until it leaves.</summary>
+    /// <summary>The caller must be inside <see cref="StateHold.Enter"/>. The row is valid only until it leaves.</summary>
     public readonly Row Row => (_chunk!.Rows ?? read.Load(_chunk))[_index];
 
     public void MoveNext()

@@ -1,5 +1,3 @@
-using Grpc.Core;
-using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 using Quorate.Mvcc.Reading;
 
@@ -19,9 +17,9 @@ internal sealed class PreviousPairs : IDisposable
     {
         StoreReading reading = keyspace.BeginRead();
         _compacted = reading.Compacted;
-        _read = new OpenRead(keyspace.OpenReads, reading.Root, reading.Rows, reading.Revision);
+        _read = new OpenRead(keyspace.OldStates, reading) { Holder = "watch with previous values" };
         _read.Require(new ReadPosition(Math.Max(firstRevision - 1, _compacted)));
-        _read.StartRenewals();
+        _read.Register(keyspace.OldStates);
     }
 
     /// <summary>Begins a short step. The results of <see cref="Of"/> are valid only during a step.</summary>
@@ -31,7 +29,7 @@ internal sealed class PreviousPairs : IDisposable
     /// Returns the encoded pair that an event has replaced; the same each time. It is empty if the key did not exist, or if that
     /// revision was compacted before this object was created.
     /// </summary>
-    /// <exception cref="EtcdException">The client has taken so long that a later compaction has removed the pair.</exception>
+    /// <exception cref="EtcdException"><see cref="OldStates"/> has ended the read.</exception>
     public ReadOnlySpan<byte> Of(WatchEvent change)
     {
         long at = change.Revision - 1;
@@ -41,9 +39,7 @@ internal sealed class PreviousPairs : IDisposable
             return default;
         }
 
-        // After this code clients resume the watch.
-        return _read.View.TryGetRow(revision.Main, revision.Sub, out Row row) ? row.Span : throw new EtcdException(
-            StatusCode.Unavailable, "etcdserver: the previous values of events were compacted while they were being sent");
+        return RowFetcher.Fetch(_read.View, revision).Span;
     }
 
     public void Dispose() => _read.Dispose();

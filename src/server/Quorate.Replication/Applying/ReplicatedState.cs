@@ -26,6 +26,10 @@ internal sealed class ReplicatedState
             StoresCheckpoints = StoresCheckpoints(cluster.View),
         };
         Keyspace = new Keyspace(backend, Leases);
+        Keyspace.OldStates.PageLimit = () => RoomOf(backend, options) / 2;
+        Keyspace.OldStates.MemoryLimit = () => options.HeapBytes / 8;
+        Keyspace.OldStates.Ended += (hold, reason) => log.Warn("ended a slow read that held an old state of the store",
+            ("holder", hold.Holder), ("age", hold.Age), ("idle", hold.Idle), ("reason", reason));
         log.Info("kvstore restored", ("current-rev", Keyspace.Revision));
         Watches = new WatchHub(Keyspace);
         var authOptions = new AuthOptions(options.AuthToken, TimeSpan.FromSeconds(options.AuthTokenTtl), options.BcryptCost);
@@ -64,6 +68,18 @@ internal sealed class ReplicatedState
         Keyspace.Replace(() => ReplaceDatabase(databasePath, snapshot.Metadata.Index), ReloadAuth);
         Alarms.Reload();
         MembershipHistory.Reload(Cluster, Backend, snapshot);
+    }
+
+    /// <summary>
+    /// Returns the bytes that the file can have besides its data without raising NOSPACE. It may grow to twice the quota. Some
+    /// room is always granted, because a database that is full already must be copied too.
+    /// </summary>
+    private static long RoomOf(Backend backend, MemberOptions options)
+    {
+        const long MinRoom = 8 << 20;
+        double byQuota = 2.0 * Math.Max(Quota.Of(options.QuotaBackendBytes), backend.DataSize);
+        double byDisk = (double)backend.Size + options.Files.FreeSpace(Path.GetDirectoryName(backend.Path)!);
+        return (long)Math.Min(byQuota - backend.DataSize, Math.Max(byDisk - backend.DataSize, MinRoom));
     }
 
     private void ReplaceDatabase(string path, ulong index)

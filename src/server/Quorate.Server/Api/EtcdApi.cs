@@ -41,9 +41,6 @@ public sealed class EtcdApi
         _services = new GrpcServices(context);
         _dispatcher = new GrpcDispatcher(GrpcRoutes.Make(_services, context, metrics).Methods);
         _http = new HttpEndpoints(context.Member, metrics);
-        context.Member.Keyspace.SlowReads.Reported += (age, isEnded) => context.Log(LogLevel.Warn, isEnded
-            ? "ended a response whose client receives nothing: it kept the database from reusing free pages"
-            : "a client receives a response slowly: the database reuses no free pages meanwhile", ("read-transaction-age", age));
         LimitMetrics.Register(metrics.Registry, context.Limits);
         _browser = BrowserApi.Create(context);
         context.HotPrefixes = _browser?.HotPrefixes;

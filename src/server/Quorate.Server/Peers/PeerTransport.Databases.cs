@@ -2,10 +2,10 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http;
+using Quorate.Mvcc.Reading;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage;
-using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 
 namespace Quorate.Server.Peers;
@@ -108,19 +108,18 @@ public sealed partial class PeerTransport
                 request.Content = new StreamedContent(async (body, cancellation) =>
                 {
                     limit.CancelAfter(s_beginTime);
-                    using BoltReadTransaction database = await member.SnapshotAsync(cancellation).ConfigureAwait(false);
+                    using HeldDatabase database = Hold(await member.SnapshotAsync(cancellation).ConfigureAwait(false));
                     if (!takesPages)
                     {
-                        limit.CancelAfter(Timeout.InfiniteTimeSpan);
-                        await WriteCopyAsync(CopyOf(database), body, limit, cancellation).ConfigureAwait(false);
+                        await WriteCopyAsync(database, body, limit, cancellation).ConfigureAwait(false);
                         return;
                     }
 
                     // All entries so far are committed now, and any later state will do.
                     database.Dispose();
-                    await PreCopy.WriteAllAsync(member.Backend, CapacityOf(member), part =>
+                    await PreCopy.WriteAllAsync(member.Backend, Hold, part =>
                     {
-                        limit.CancelAfter(WholeCopy.Patience);
+                        limit.CancelAfter(PreCopy.Patience);
                         return body.WriteAsync(part, cancellation);
                     }).ConfigureAwait(false);
                 });

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Net;
 using Quorate.Diagnostics.Text;
+using Quorate.Mvcc.Reading;
 using Quorate.Raft;
 using Quorate.Server.Replication;
 using Quorate.Storage.Bolt;
@@ -24,7 +25,7 @@ public sealed partial class PeerTransport
     public bool PrepareSnapshot(ulong member) => Find(member)?.PreCopy?.Prepare() ?? true;
 
     public void SendSnapshot(Message message, BoltReadTransaction database) =>
-        Task.Run(() => SendSnapshotAsync(message, database));
+        Task.Run(() => SendSnapshotAsync(message, Hold(database)));
 
     /// <summary>Encodes a snapshot's message as it precedes the database: with its length in eight bytes.</summary>
     internal static ReadOnlyMemory<byte> EncodeWithLength(Message message)
@@ -34,7 +35,7 @@ public sealed partial class PeerTransport
         return encoded.WrittenMemory;
     }
 
-    private async Task SendSnapshotAsync(Message message, BoltReadTransaction database)
+    private async Task SendSnapshotAsync(Message message, HeldDatabase database)
     {
         string? failure = "the peer was removed";
         long start = Time.GetTimestamp();
@@ -58,7 +59,7 @@ public sealed partial class PeerTransport
         catch (Exception error) when (IsFailure(error) || error is Storage.StorageException)
         {
             failure = error is OperationCanceledException && !_stopped.IsCancellationRequested
-                ? "the peer did not say in time that it has stored the database" : Describe(error);
+                ? "the peer did not receive and store the database in time" : Describe(error);
         }
         finally
         {
@@ -83,42 +84,40 @@ public sealed partial class PeerTransport
         }
     }
 
-    private async Task<HttpStatusCode> PostSnapshotAsync(Peer peer, Message message, BoltReadTransaction database)
+    private async Task<HttpStatusCode> PostSnapshotAsync(Peer peer, Message message, HeldDatabase database)
     {
-        using WholeCopy copy = CopyOf(database);
         using HttpRequestMessage request = Request(HttpMethod.Post, $"{peer.Url}/raft/snapshot");
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(_stopped.Token, peer.Gone);
         request.Content = new StreamedContent(async (body, cancellation) =>
         {
             await body.WriteAsync(EncodeWithLength(message), cancellation).ConfigureAwait(false);
-            await WriteCopyAsync(copy, body, limit, cancellation).ConfigureAwait(false);
+            await WriteCopyAsync(database, body, limit, cancellation).ConfigureAwait(false);
         });
         request.Content.Headers.ContentType = new("application/octet-stream");
         using HttpResponseMessage response = await Client.SendAsync(request, limit.Token).ConfigureAwait(false);
         return response.StatusCode;
     }
 
-    /// <summary>Writes a whole database and disposes the copy. Then limits the time in which the receiver stores it.</summary>
-    private static async Task WriteCopyAsync(WholeCopy copy, Stream body, CancellationTokenSource limit,
+    /// <summary>
+    /// Writes a whole database without a pause, because receivers give up after a few silent seconds. It limits the time in which
+    /// the receiver takes each part, and then the time in which it stores the file.
+    /// </summary>
+    internal static async Task WriteCopyAsync(HeldDatabase database, Stream body, CancellationTokenSource limit,
         CancellationToken cancellation)
     {
-        using (copy)
+        foreach (byte[] part in database.ReadParts(1 << 20))
         {
-            await copy.WriteToAsync((part, token) => body.WriteAsync(part, token).AsTask(), cancellation).ConfigureAwait(false);
+            limit.CancelAfter(PreCopy.Patience);
+            await body.WriteAsync(part, cancellation).ConfigureAwait(false);
         }
 
-        limit.CancelAfter(WholeCopy.Patience + TimeSpan.FromSeconds(copy.Size / SlowestDisk));
+        limit.CancelAfter(PreCopy.Patience + TimeSpan.FromSeconds(database.Size / SlowestDisk));
     }
 
-    private WholeCopy CopyOf(BoltReadTransaction database) => Handler is IMember member
-        ? new WholeCopy(database, () => member.Backend.SizeInUse, CapacityOf(member), Time)
-        : new WholeCopy(database, () => 0, long.MaxValue, Time);
-
-    /// <summary>The file may grow to twice the quota. A database that is above its quota already must be sent too.</summary>
-    private long CapacityOf(IMember member)
+    private HeldDatabase Hold(BoltReadTransaction database)
     {
-        long quota = Math.Max(Quota.Of(member.Options.QuotaBackendBytes), member.Backend.QuotaSize);
-        long free = member.Options.Files.FreeSpace(Handler.SnapshotDirectory);
-        return (long)Math.Min(2.0 * quota, (double)member.Backend.Size + free);
+        const string Holder = "snapshot for a member";
+        return (Handler as IMember)?.Keyspace.OldStates.Hold(database, Holder, isForPeer: true)
+            ?? new HeldDatabase(database) { Holder = Holder };
     }
 }

@@ -1,5 +1,6 @@
 using System.Net;
 using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Reading;
 using Quorate.Raft;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;
@@ -23,6 +24,9 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     /// <summary>How long both sides keep an interrupted copy.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(15);
 
+    /// <summary>How long a receiver may take for a part. Its disk may be slow.</summary>
+    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+
     /// <summary>The number of bytes that are read in one transaction.</summary>
     private const int PartSize = 512 << 10;
 
@@ -31,7 +35,6 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
 
     private const string Replaced = "this member's database was replaced";
 
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_recent = TimeSpan.FromSeconds(5);
 
     /// <summary>The first attempts fail at a member that is just starting, so the pause after a failure begins short.</summary>
@@ -54,9 +57,10 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
 
     /// <summary>
     /// Writes a complete copy in the same way, but in one piece, for a member that has lost its database. If writes change pages
-    /// faster than they are sent, the rest comes from one state that stays open, within the limit of <see cref="WholeCopy"/>.
+    /// faster than they are sent, the rest comes from one state that stays open, within the limit of <see cref="OldStates"/>.
     /// </summary>
-    public static async Task WriteAllAsync(Backend backend, long capacity, Func<ReadOnlyMemory<byte>, ValueTask> write)
+    public static async Task WriteAllAsync(Backend backend, Func<BoltReadTransaction, HeldDatabase> hold,
+        Func<ReadOnlyMemory<byte>, ValueTask> write)
     {
         using IncrementalCopy pages = backend.BeginIncrementalCopy();
         using var part = new MemoryStream();
@@ -71,16 +75,10 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
             await write(part.GetBuffer().AsMemory(0, (int)part.Length)).ConfigureAwait(false);
         }
 
-        using BoltReadTransaction last = backend.BeginRead();
-        long inUseBefore = backend.SizeInUse;
+        using HeldDatabase last = hold(backend.BeginRead());
         while (hasMore)
         {
-            if (WholeCopy.FindExcessiveCost(inUseBefore, backend.SizeInUse, capacity) is { } reason)
-            {
-                throw new IOException(reason);
-            }
-
-            hasMore = ReadOrFinish(pages, last, part);
+            hasMore = last.Read(state => ReadOrFinish(pages, state, part));
             await write(part.GetBuffer().AsMemory(0, (int)part.Length)).ConfigureAwait(false);
         }
     }
@@ -101,23 +99,22 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     }
 
     /// <summary>Sends a snapshot with the pages of its state that the receiver still lacks, and returns its answer.</summary>
-    public async Task<HttpStatusCode> FinishAsync(Message snapshot, BoltReadTransaction state)
+    public async Task<HttpStatusCode> FinishAsync(Message snapshot, HeldDatabase database)
     {
         await _turn.WaitAsync().ConfigureAwait(false);
         try
         {
             Session session = _session ?? throw new IOException("the copy of the database has expired");
-            HttpStatusCode status = await PostAsync(session, PeerEndpoints.FinishPath, state.Size, async (body, limit) =>
+            HttpStatusCode status = await PostAsync(session, PeerEndpoints.FinishPath, database.Size, async (body, limit) =>
             {
-                // The limit is for the whole rest, so that no receiver can keep the read transaction open.
                 await body.WriteAsync(PeerTransport.EncodeWithLength(snapshot), limit.Token).ConfigureAwait(false);
-                while (ReadPart(session, state))
+                while (database.Read(state => ReadRest(session, state)))
                 {
+                    limit.CancelAfter(Patience);
                     await body.WriteAsync(session.Part, limit.Token).ConfigureAwait(false);
                 }
 
-                IncrementalCopy.ReadMeta(state, session.Buffer);
-                state.Dispose();
+                database.Dispose();
                 await body.WriteAsync(session.Part, limit.Token).ConfigureAwait(false);
             }).ConfigureAwait(false);
             if (status == HttpStatusCode.NoContent)
@@ -209,7 +206,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
                     hasMore = ReadPart(session, state);
                 }
 
-                limit.CancelAfter(s_patience);
+                limit.CancelAfter(Patience);
                 await body.WriteAsync(session.Part, limit.Token).ConfigureAwait(false);
             }
         }).ConfigureAwait(false);
@@ -222,6 +219,18 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
 
         session.Done += status == HttpStatusCode.NoContent ? sent : throw new IOException($"the peer answered {(int)status}");
         session.Progress.Report(session.Done, backend.SizeInUse);
+        return hasMore;
+    }
+
+    /// <summary>Like <see cref="ReadPart"/>, but the last part completes the file.</summary>
+    private bool ReadRest(Session session, BoltReadTransaction state)
+    {
+        bool hasMore = ReadPart(session, state);
+        if (!hasMore)
+        {
+            IncrementalCopy.ReadMeta(state, session.Buffer);
+        }
+
         return hasMore;
     }
 
@@ -244,7 +253,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         request.Headers.Add(PeerHeaders.RaftTo, peer.Id.ToString("x"));
         request.Headers.Add(PreCopyPart.Header, new PreCopyPart(session.Id, session.Requests++, session.Done, total).ToString());
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(peer.Gone);
-        limit.CancelAfter(s_patience);
+        limit.CancelAfter(Patience);
         request.Content = new StreamedContent((body, _) =>
         {
             session.Pages.Rewind();

@@ -50,6 +50,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _file = file;
         _options = options;
         _meta = BoltFile.ReadMeta(file);
+        Pending = new PendingPages(_meta.Transaction, OpenStates);
         PageSize = _meta.PageSize;
         Reader = new PageReader(file, PageSize, _seals, options);
         _fileLength = file.Length;
@@ -151,6 +152,11 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
     internal FreePages FreePages => _free;
 
+    internal PendingPages Pending { get; }
+
+    /// <summary>The bytes that only readers of older states keep. Any thread may read it.</summary>
+    internal long HeldSize => (long)Pending.CountHeld() * PageSize;
+
     internal ulong FreeCount => _free.Count + _unfoundCount;
 
     internal PageChecksums Seals => _seals;
@@ -190,7 +196,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         BoltReadTransaction transaction = BeginRead();
 
         // While the free pages are not known, the transaction finds the used ones from the tree.
-        transaction.UsedPages = _search is null ? _free.FindUsed(transaction.HighWater) : null;
+        transaction.UsedPages = _search is null ? _free.FindUsed(transaction.HighWater, Pending) : null;
         return transaction;
     }
 
@@ -220,23 +226,13 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
 
         _isWriting = true;
-        ulong oldest;
-        lock (_readersLock)
-        {
-            oldest = _meta.Transaction;
-            foreach (ulong reader in _readers.Keys)
-            {
-                oldest = Math.Min(oldest, reader);
-                break;
-            }
-        }
-
+        ulong oldest = OpenStates().FirstOrDefault(_meta.Transaction);
         while (_oldMappings.TryPeek(out var old) && old.Until <= oldest)
         {
             _oldMappings.Dequeue().Mapping.Dispose();
         }
 
-        _free.Release(IsPlanted(Bug.PagesAreReusedTooEarly) ? ulong.MaxValue : oldest);
+        _free.Add(Pending.TakeReleased());
         return new BoltWriteTransaction(this, _meta);
     }
 
@@ -321,7 +317,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         lock (_readersLock)
         {
             // Seals become mandatory only at the next opening: readers of older states may still need pages without one.
-            _meta = _meta with { IsSealed = search.IsSealed, FreeCount = _free.Count + (ulong)_free.PendingCount };
+            _meta = _meta with { IsSealed = search.IsSealed, FreeCount = _free.Count + (ulong)Pending.Count };
         }
 
         Volatile.Write(ref _search, null);
@@ -332,7 +328,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     internal void Free(ulong transaction, List<ulong> pages)
     {
         _search?.Exclude(pages);
-        _free.Free(transaction, pages);
+        Pending.Add(transaction, pages);
     }
 
     internal void EndRead(ulong transaction)
@@ -385,6 +381,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
             _file.StartWriteback(offset, pages.Length);
         }
 
+        Pending.MarkWritten(_meta.Transaction + 1, (int)first, pages.Length / PageSize);
         _seals.Forget(first, pages.Length / PageSize);
     }
 
@@ -458,6 +455,14 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         catch (IOException) when (wanted > needed)
         {
             return Map(needed, needed + ((wanted - needed) / 8));
+        }
+    }
+
+    private ulong[] OpenStates()
+    {
+        lock (_readersLock)
+        {
+            return [.. _readers.Keys];
         }
     }
 

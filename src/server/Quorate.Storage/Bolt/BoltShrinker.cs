@@ -129,7 +129,7 @@ public sealed class BoltShrinker(BoltDatabase database)
     /// <summary>Finds the pages at the end of the file. Returns false if the last plans have not shortened the file.</summary>
     private bool PlanMoves()
     {
-        long size = database.Size / database.PageSize, free = FreePages + database.FreePages.PendingCount;
+        long size = database.Size / database.PageSize, free = FreePages + database.Pending.Count;
         _fruitlessPlans = _sizeAtPlan == long.MaxValue || size <= _sizeAtPlan - Progress ? 0 : _fruitlessPlans + 1;
         _sizeAtPlan = size;
         if (_fruitlessPlans == MaxFruitlessPlans)

@@ -110,7 +110,7 @@ public sealed class BoltWriteTransaction : IDisposable
             {
                 IsSealed = _meta.IsSealed,
                 StoredIndexId = StoredIndexId,
-                FreeCount = _database.FreeCount + (ulong)(_database.FreePages.PendingCount + _freed.Count),
+                FreeCount = _database.FreeCount + (ulong)(_database.Pending.Count + _freed.Count),
             };
             long filled = Stopwatch.GetTimestamp();
             pages.Flush();

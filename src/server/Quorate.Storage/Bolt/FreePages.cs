@@ -1,9 +1,6 @@
 namespace Quorate.Storage.Bolt;
 
-/// <summary>
-/// The free pages of the file, as runs of consecutive pages, and the pages that become free when readers of older states have
-/// ended (spec 05 §4.6, §4.7). Only the writing thread uses it.
-/// </summary>
+/// <summary>The free pages of the file, as runs of consecutive pages (spec 05 §4.6). Only the writing thread uses it.</summary>
 internal sealed class FreePages
 {
     private const int ComparedLengths = 16;
@@ -11,13 +8,9 @@ internal sealed class FreePages
     private readonly SortedDictionary<ulong, ulong> _lengthByStart = [];
     private readonly Dictionary<ulong, ulong> _startByEnd = [];
     private readonly SortedDictionary<ulong, SortedSet<ulong>> _startsByLength = [];
-    private readonly Queue<(ulong Transaction, List<ulong> Pages)> _pending = [];
 
     /// <summary>The number of pages that can be allocated now.</summary>
     public ulong Count { get; private set; }
-
-    /// <summary>The number of pages that are still needed by readers of older states.</summary>
-    public int PendingCount { get; private set; }
 
     public void Add(ulong start, ulong length)
     {
@@ -114,37 +107,16 @@ internal sealed class FreePages
         return lowest;
     }
 
-    /// <summary>Adds pages that are no longer used from a transaction on. Readers of older states may still need them.</summary>
-    public void Free(ulong transaction, List<ulong> pages)
+    /// <summary>Adds single pages. It sorts the list.</summary>
+    public void Add(List<ulong> pages)
     {
-        if (pages.Count > 0)
+        pages.Sort();
+        for (int start = 0, end = 1; start < pages.Count; end++)
         {
-            _pending.Enqueue((transaction, pages));
-            PendingCount += pages.Count;
-        }
-    }
-
-    /// <summary>
-    /// Makes the pages available that were freed by transactions up to the given one. No reader may see an older state than that
-    /// transaction's.
-    /// </summary>
-    public void Release(ulong transaction)
-    {
-        while (_pending.TryPeek(out (ulong Transaction, List<ulong> Pages) oldest) && oldest.Transaction <= transaction)
-        {
-            _pending.Dequeue();
-            PendingCount -= oldest.Pages.Count;
-            oldest.Pages.Sort();
-            for (int i = 0; i < oldest.Pages.Count;)
+            if (end == pages.Count || pages[end] != pages[end - 1] + 1)
             {
-                int end = i + 1;
-                while (end < oldest.Pages.Count && oldest.Pages[end] == oldest.Pages[end - 1] + 1)
-                {
-                    end++;
-                }
-
-                Add(oldest.Pages[i], (ulong)(end - i));
-                i = end;
+                Add(pages[start], (ulong)(end - start));
+                start = end;
             }
         }
     }
@@ -166,7 +138,7 @@ internal sealed class FreePages
     /// <summary>
     /// Marks the pages that the newest state uses. Free pages, and pages that only older states use, are not marked.
     /// </summary>
-    public System.Collections.BitArray FindUsed(ulong highWater)
+    public System.Collections.BitArray FindUsed(ulong highWater, PendingPages pending)
     {
         var used = new System.Collections.BitArray(checked((int)highWater), true);
         foreach ((ulong start, ulong length) in _lengthByStart)
@@ -177,12 +149,9 @@ internal sealed class FreePages
             }
         }
 
-        foreach ((_, List<ulong> pages) in _pending)
+        foreach (ulong page in pending.ToList().Where(page => page < highWater))
         {
-            foreach (ulong page in pages.Where(page => page < highWater))
-            {
-                used[(int)page] = false;
-            }
+            used[(int)page] = false;
         }
 
         return used;

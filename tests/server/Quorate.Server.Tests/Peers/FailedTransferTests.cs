@@ -1,12 +1,13 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Reflection;
+using Google.Protobuf;
+using Quorate.Mvcc.Reading;
+using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Server.Membership;
 using Quorate.Server.Peers;
 using Quorate.Server.Replication;
 using Quorate.Server.Tests.Api;
-using Quorate.Storage.Files;
 
 namespace Quorate.Server.Tests.Peers;
 
@@ -22,7 +23,6 @@ public sealed class FailedTransferTests
         var logged = new TaskCompletionSource<object?>(TaskCreationOptions.RunContinuationsAsynchronously);
         await using TestServer server = await TestServer.StartAsync(options => options with
         {
-            Files = DispatchProxy.Create<IFileSystem, OverdrawnDisk>(),
             Log = (_, message, fields) =>
             {
                 if (message.StartsWith("failed to send", StringComparison.Ordinal))
@@ -31,6 +31,23 @@ public sealed class FailedTransferTests
                 }
             },
         });
+        var put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[1 << 20]) };
+        async Task WriteAsync()
+        {
+            await server.Keys.PutAsync(put, cancellationToken: cancellation);
+            (await server.Member.SnapshotAsync(cancellation)).Dispose();
+        }
+
+        // More than the buffers of a connection take.
+        for (int count = 0; count < 16; count++)
+        {
+            await WriteAsync();
+        }
+
+        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        OldStates states = server.Member.Keyspace.OldStates;
+        states.PageLimit = () => 0;
+        states.Ended += (_, _) => ended.TrySetResult();
         using var receiver = new TcpListener(IPAddress.Loopback, 0);
         receiver.Start();
         string[] urls = [$"http://{receiver.LocalEndpoint}"];
@@ -46,22 +63,17 @@ public sealed class FailedTransferTests
         }
         else
         {
-            await transport.SendCopyAsync(new ClusterMember(7, urls, "", [], false), "token", server.Member, false);
+            _ = transport.SendCopyAsync(new ClusterMember(7, urls, "", [], false), "token", server.Member, false);
         }
+
+        using TcpClient connection = await receiver.AcceptTcpClientAsync(cancellation);
+        await connection.GetStream().ReadExactlyAsync(new byte[10_000], cancellation);
+        await WriteAsync();
+        await ended.Task.WaitAsync(cancellation);
+        _ = connection.GetStream().CopyToAsync(Stream.Null, cancellation);
 
         object? reason = await logged.Task.WaitAsync(cancellation);
         await transport.StopAsync();
         Assert.StartsWith("the receiver is too slow", (string?)reason);
-    }
-
-    /// <summary>
-    /// A file system that reports negative free space. A member aborts a database transfer when concurrent writes use up too much
-    /// of its free space. With this file system, it aborts even without any writes.
-    /// </summary>
-    public class OverdrawnDisk : DispatchProxy
-    {
-        protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) =>
-            targetMethod!.Name == nameof(IFileSystem.FreeSpace) ? -(1L << 30)
-            : targetMethod.Invoke(LocalFileSystem.Instance, BindingFlags.DoNotWrapExceptions, null, args, null);
     }
 }

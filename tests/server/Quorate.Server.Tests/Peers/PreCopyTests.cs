@@ -1,4 +1,9 @@
+using System.IO.Pipelines;
+using Microsoft.Extensions.Time.Testing;
+using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Leasing;
+using Quorate.Mvcc.Reading;
 using Quorate.Server.Peers;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;
@@ -35,9 +40,23 @@ public sealed class PreCopyTests
     public async Task Copying_the_database_to_a_peer_is_aborted_if_the_senders_database_file_grows_too_much()
     {
         IOException error = await Assert.ThrowsAsync<IOException>(() =>
-            CopyUnderWritesAsync(new SimulatedDisk(1).Mount(), capacity: 6 << 20, Stream.Null));
+            CopyUnderWritesAsync(new SimulatedDisk(1).Mount(), limit: 1 << 20, Stream.Null));
 
         Assert.StartsWith("the receiver is too slow", error.Message);
+    }
+
+    [Fact]
+    public async Task Sending_a_whole_database_is_aborted_when_the_receiver_reads_nothing_for_30_seconds()
+    {
+        var time = new FakeTimeProvider();
+        using var source = Backend.Open(new SimulatedDisk(1).Mount(), "/source", new BoltOptions { InitialMapSize = 1 << 25 });
+        using var database = new HeldDatabase(source.BeginCopy()) { Holder = "copy" };
+        using var limit = new CancellationTokenSource(Timeout.InfiniteTimeSpan, time);
+        var unread = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
+        Task copying = PeerTransport.WriteCopyAsync(database, unread.Writer.AsStream(), limit, limit.Token);
+
+        time.Advance(PreCopy.Patience);
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => copying);
     }
 
     /// <summary>Also checks that the sender holds no extra read transaction on its database while it sends data.</summary>
@@ -59,7 +78,7 @@ public sealed class PreCopyTests
         Write(0, 300, 0);
         using var records = new MemoryStream();
         byte parts = 0;
-        await PreCopy.WriteAllAsync(source, long.MaxValue, part =>
+        await PreCopy.WriteAllAsync(source, state => new HeldDatabase(state) { Holder = "copy" }, part =>
         {
             Assert.Equal(1, source.OpenReads);
             records.Write(part.Span);
@@ -87,9 +106,12 @@ public sealed class PreCopyTests
     /// Copies a database in chunks, and overwrites all values in the source database after each chunk. The first overwrite fills
     /// each value with the byte 1, the second with the byte 2, and so on.
     /// </summary>
-    private static async Task CopyUnderWritesAsync(IFileSystem files, long capacity, Stream records)
+    private static async Task CopyUnderWritesAsync(IFileSystem files, long limit, Stream records)
     {
         using var source = Backend.Open(files, "/source", new BoltOptions { InitialMapSize = 1 << 25 });
+        var time = new FakeTimeProvider();
+        OldStates states = new Keyspace(source, new Lessor(source, time, 1)).OldStates;
+        (states.Time, states.PageLimit) = (time, () => limit);
         byte round = 0;
         ValueTask Overwrite(ReadOnlyMemory<byte> part)
         {
@@ -101,10 +123,11 @@ public sealed class PreCopyTests
             }
 
             source.Commit();
+            time.Advance(OldStates.Interval);
             return default;
         }
 
         await Overwrite(default);
-        await PreCopy.WriteAllAsync(source, capacity, Overwrite);
+        await PreCopy.WriteAllAsync(source, state => states.Hold(state, "copy", isForPeer: true), Overwrite);
     }
 }

@@ -203,7 +203,7 @@ public sealed class BoltShrinkerTests
         using BoltReadTransaction reader = opened.BeginRead();
         long used = 2;
         reader.VisitPages((_, pages) => used += (long)pages);
-        Assert.Equal(used, (opened.SizeInUse / opened.PageSize) - opened.FreePages.PendingCount);
+        Assert.Equal(used, (opened.SizeInUse / opened.PageSize) - opened.Pending.Count);
     }
 
     [Fact]
@@ -232,7 +232,7 @@ public sealed class BoltShrinkerTests
             var used = new System.Collections.BitArray((int)reader.HighWater) { [0] = true, [1] = true };
             reader.VisitPages((first, pages) =>
                 Enumerable.Range((int)first, (int)pages).ToList().ForEach(page => used[page] = true));
-            Assert.Equal(used.Cast<bool>(), opened.FreePages.FindUsed(reader.HighWater).Cast<bool>());
+            Assert.Equal(used.Cast<bool>(), opened.FreePages.FindUsed(reader.HighWater, opened.Pending).Cast<bool>());
         }
 
         static void Change(BoltWriteBucket bucket, Random random)

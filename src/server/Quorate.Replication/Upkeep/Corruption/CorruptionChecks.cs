@@ -26,7 +26,18 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
     public async Task CheckInitiallyAsync(CancellationToken cancellation)
     {
         Log(LogLevel.Info, "starting initial corruption check");
-        KeyHash own = await member.Keyspace.HashKvAsync(0, member.Options.Time, cancellation).ConfigureAwait(false);
+        KeyHash own;
+        try
+        {
+            own = await member.Keyspace.HashKvAsync(0, member.Options.Time, cancellation).ConfigureAwait(false);
+        }
+        catch (EtcdException error)
+        {
+            // The member has moved so far on, as by a snapshot, that the state was not worth keeping.
+            Log(LogLevel.Warn, "skipped initial corruption check", ("error", error.Message));
+            return;
+        }
+
         int mismatches = 0;
         foreach (ClusterMember peer in Others())
         {

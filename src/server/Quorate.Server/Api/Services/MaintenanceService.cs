@@ -5,6 +5,7 @@ using Grpc.Core;
 using Quorate.Diagnostics.Text;
 using Quorate.Fairness;
 using Quorate.Mvcc;
+using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Replication;
 using Quorate.Server.Logging;
@@ -126,7 +127,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         RunAsync(context, learnerMay: false, async () =>
     {
         await services.CheckAdminAsync(context).ConfigureAwait(false);
-        using BoltReadTransaction copy = await services.Member.SnapshotAsync(context.CancellationToken).ConfigureAwait(false);
+        using HeldDatabase copy = await HoldAsync("hash", context).ConfigureAwait(false);
         long start = Stopwatch.GetTimestamp();
         var response = new HashResponse { Header = services.Header() };
         response.Hash = await WholeHashAsync(copy, context).ConfigureAwait(false);
@@ -169,10 +170,9 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         services.CheckCall(context, learnerMay: true);
         await services.CheckAdminAsync(context).ConfigureAwait(false);
         long start = Stopwatch.GetTimestamp();
-        using var database = new SnapshotSource(
-            await services.Member.SnapshotAsync(context.CancellationToken).ConfigureAwait(false));
+        using HeldDatabase database = await HoldAsync("snapshot for a client", context).ConfigureAwait(false);
         using var client = new SlowClient(context.CancellationToken);
-        using IDisposable sending = services.Member.Keyspace.SlowReads.Add(database, client.End);
+        database.Failed += client.End;
         string version = services.Member.Options.CompatVersion >= new Version(3, 6) ? StorageVersion.Of(services.Member) : "";
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         ulong remaining = (ulong)database.Size;
@@ -181,9 +181,9 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         services.Log(LogLevel.Info, "sending database snapshot to client", what);
         var pace = new BackgroundPace(services.Member.Keyspace, services.Member.Options.Time);
         Job job = services.AccountOf(context).StartJob();
-        while (database.Read() is { } blob)
+        foreach (byte[] blob in database.ReadParts(32 * 1024))
         {
-            await pace.CountAsync(blob.Length, client.Token).ConfigureAwait(false);
+            await pace.CountAsync(blob.Length, context.CancellationToken).ConfigureAwait(false);
             await job.TurnAsync();
             hash.AppendData(blob);
             remaining -= (ulong)blob.Length;
@@ -277,30 +277,45 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         await services.ProposeAsync<object>(new InternalRaftRequest { DowngradeInfoSet = request }, null, context)
             .ConfigureAwait(false);
 
-    private async Task<uint> WholeHashAsync(BoltReadTransaction copy, ServerCallContext context)
+    private async Task<uint> WholeHashAsync(HeldDatabase copy, ServerCallContext context)
     {
         Job job = services.AccountOf(context).StartJob();
+        using IEnumerator<uint> steps = copy.Read(HashSteps).GetEnumerator();
+        Func<BoltReadTransaction, bool> step = _ => steps.MoveNext();
+        uint hash = 0;
+        while (copy.Read(step))
+        {
+            hash = steps.Current;
+            await job.TurnAsync();
+            context.CancellationToken.ThrowIfCancellationRequested();
+        }
+
+        return hash;
+    }
+
+    private async Task<HeldDatabase> HoldAsync(string holder, ServerCallContext context) => services.Member.Keyspace.OldStates
+        .Hold(await services.Member.SnapshotAsync(context.CancellationToken).ConfigureAwait(false), holder);
+
+    /// <summary>Yields the hash so far after each bucket name and each pair.</summary>
+    private static IEnumerable<uint> HashSteps(BoltReadTransaction copy)
+    {
         uint hash = 0;
         foreach (byte[] name in copy.BucketNames())
         {
-            hash = Crc32C.Update(hash, name);
+            yield return hash = Crc32C.Update(hash, name);
             bool isMeta = name.AsSpan().SequenceEqual(Buckets.Meta);
             BoltCursor cursor = copy.Bucket(name)!.Cursor();
             for (bool more = cursor.First(); more; more = cursor.Next())
             {
-                await job.TurnAsync();
-                context.CancellationToken.ThrowIfCancellationRequested();
                 if (isMeta && (cursor.Key.SequenceEqual(MetaKeys.ConsistentIndex) || cursor.Key.SequenceEqual(MetaKeys.Term)
                     || cursor.Key.SequenceEqual(MetaKeys.StorageVersion)))
                 {
                     continue;
                 }
 
-                hash = Crc32C.Update(Crc32C.Update(hash, cursor.Key), cursor.Value);
+                yield return hash = Crc32C.Update(Crc32C.Update(hash, cursor.Key), cursor.Value);
             }
         }
-
-        return hash;
     }
 
     private async Task<T> InspectAsync<T>(ServerCallContext context, bool learnerMay, Func<Task<T>> call)

@@ -37,7 +37,7 @@ internal sealed class SlowClient(CancellationToken call) : IDisposable
         catch (Exception error) when (_ended.IsCancellationRequested && !call.IsCancellationRequested)
         {
             throw new RpcException(
-                new Status(StatusCode.ResourceExhausted, "etcdserver: the client receives the response too slowly", error));
+                new Status(StatusCode.Unavailable, "etcdserver: the client receives the response too slowly", error));
         }
     }
 

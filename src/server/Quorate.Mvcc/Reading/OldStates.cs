@@ -1,0 +1,163 @@
+using Grpc.Core;
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Indexing;
+using Quorate.Storage.Bolt;
+
+namespace Quorate.Mvcc.Reading;
+
+/// <summary>
+/// The one rule for all that hold a state of the store: responses, watchers, hashes and snapshots. Four times a second, each
+/// moves to the newest state if it can. The others may stay for any time, as long as the pages and the memory that only they
+/// keep are within the limits. Beyond these, holds are ended: stalled ones first, then the oldest. It is thread-safe.
+/// </summary>
+internal sealed class OldStates(Func<StoreReading> beginRead)
+{
+    /// <summary>The time without progress after which a holder is worth only a sixteenth of the limits.</summary>
+    public static readonly TimeSpan AbandonedAfter = TimeSpan.FromSeconds(30);
+
+    public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+
+    private static readonly TimeSpan s_stalledAfter = TimeSpan.FromSeconds(2);
+
+    private readonly Lock _gate = new();
+    private readonly HashSet<StateHold> _holds = [];
+    private bool _isChecking;
+
+    /// <summary>Raised when a hold was ended for its cost, with the reason.</summary>
+    public event Action<StateHold, string>? Ended;
+
+    public TimeProvider Time { get; set; } = TimeProvider.System;
+
+    /// <summary>Returns how many bytes of the database old states may keep.</summary>
+    public Func<long> PageLimit { get; set; } = () => long.MaxValue;
+
+    /// <summary>Returns how many bytes of memory old states may keep.</summary>
+    public Func<long> MemoryLimit { get; set; } = () => long.MaxValue;
+
+    /// <summary>The highest <see cref="StateHold.Age"/> at the last check.</summary>
+    public TimeSpan Oldest { get; private set; }
+
+    /// <summary>Takes over a read transaction.</summary>
+    public HeldDatabase Hold(BoltReadTransaction transaction, string holder, bool isForPeer = false)
+    {
+        var hold = new HeldDatabase(transaction) { Holder = holder, IsForPeer = isForPeer };
+        hold.Register(this);
+        return hold;
+    }
+
+    public void Add(StateHold hold)
+    {
+        lock (_gate)
+        {
+            _holds.Add(hold);
+            if (_isChecking)
+            {
+                return;
+            }
+
+            _isChecking = true;
+        }
+
+        ScheduleCheck();
+    }
+
+    public void Remove(StateHold hold)
+    {
+        lock (_gate)
+        {
+            _holds.Remove(hold);
+        }
+    }
+
+    /// <summary>Returns the bytes on the disk that only these holds keep. A file that was replaced counts as a whole.</summary>
+    private static long PagesOf(List<StateHold> holds, StoreReading newest) =>
+        holds.Select(hold => hold.Pages?.Database).OfType<BoltDatabase>().Distinct()
+            .Sum(database => database == newest.Rows.Committed.Database ? database.HeldSize : database.Size);
+
+    /// <summary>Estimates the memory that only these holds keep: committed batches, and parts of the key index.</summary>
+    private static long MemoryOf(List<StateHold> holds, StoreReading newest)
+    {
+        (KeyIndexView Index, BackendView View)[] kept =
+            [.. holds.Select(hold => hold.Memory).OfType<(KeyIndexView, BackendView)>()];
+        return IndexGarbage.KeptBy(kept.Select(each => each.Index), newest.Root)
+            + kept.SelectMany(each => (Batch?[])[each.View.Committing, each.View.Current])
+                .Except([newest.Rows.Committing, newest.Rows.Current]).Sum(batch => batch?.MemorySize ?? 0);
+    }
+
+    private void ScheduleCheck() => _ = Task.Delay(Interval, Time).ContinueWith(_ => Check(), CancellationToken.None,
+        TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+
+    private void Check()
+    {
+        List<StateHold> holds;
+        lock (_gate)
+        {
+            // Take the holds before the newest state, so that none of them is newer.
+            holds = [.. _holds];
+            _isChecking = holds.Count > 0;
+        }
+
+        if (holds.Count == 0)
+        {
+            Oldest = TimeSpan.Zero;
+            return;
+        }
+
+        StoreReading newest = default;
+        try
+        {
+            newest = beginRead();
+            foreach (StateHold hold in holds)
+            {
+                hold.Age = hold.Renew(newest) ? TimeSpan.Zero : hold.Age + Interval;
+                hold.Idle += Interval;
+            }
+
+            Oldest = holds.Max(hold => hold.Age);
+            List<StateHold> old = holds.FindAll(hold => hold.Age > TimeSpan.Zero);
+            Enforce(old.FindAll(hold => hold.Memory is not null), left => MemoryOf(left, newest), MemoryLimit, "memory");
+            Enforce(old.FindAll(hold => hold.HasOldPages(newest)), left => PagesOf(left, newest), PageLimit, "the database");
+        }
+        catch (Exception error) when (error is EtcdException or Storage.StorageException)
+        {
+            // The member has stopped, or its database is damaged.
+            holds.ForEach(hold => hold.Fail(hold.IsForPeer ? new IOException(error.Message, error) : error));
+        }
+        finally
+        {
+            newest.Rows?.Release();
+            ScheduleCheck();
+        }
+    }
+
+    private void Enforce(List<StateHold> old, Func<List<StateHold>, long> costOf, Func<long> limitOf, string resource)
+    {
+        long whole = old.Count > 0 ? limitOf() : 0;
+
+        // Holders of the same state end together, because the state costs the same until the last has left.
+        foreach (var group in old
+            .GroupBy(hold => (IsAbandoned: hold.Idle > AbandonedAfter, hold.IsForPeer, IsStalled: hold.Idle > s_stalledAfter,
+                hold.Age, State: hold.Pages?.TransactionId))
+            .OrderBy(each => (!each.Key.IsAbandoned, each.Key.IsForPeer, !each.Key.IsStalled, -each.Key.Age, each.Key.State)))
+        {
+            long cost = costOf(old), limit = group.Key.IsAbandoned ? whole / 16 : whole;
+            if (cost <= limit)
+            {
+                return;
+            }
+
+            string reason = $"the receiver is too slow: old states keep {cost} bytes of {resource}, and the limit is {limit}";
+            foreach (StateHold hold in group)
+            {
+                if (hold.Fail(ErrorOf(hold, hold.IsForPeer ? reason : $"etcdserver: {reason}")))
+                {
+                    Ended?.Invoke(hold, reason);
+                }
+            }
+        }
+    }
+
+    /// <summary>After UNAVAILABLE, clients retry a read, resume a watch, and take the outcome of a write as unknown.</summary>
+    private static Exception ErrorOf(StateHold hold, string message) =>
+        hold.IsForPeer ? new IOException(message) : new EtcdException(StatusCode.Unavailable, message);
+}

@@ -1,0 +1,102 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Indexing;
+using Quorate.Storage.Bolt;
+
+namespace Quorate.Mvcc.Reading;
+
+/// <summary>
+/// Keeps a state of the store for work that may take long. <see cref="OldStates"/> can end it between any two steps, so the state
+/// may be used only inside <see cref="Enter"/>.
+/// </summary>
+internal abstract class StateHold : IDisposable
+{
+    private OldStates? _states;
+    private Exception? _failure;
+
+    /// <summary>Raised on another thread when the hold was ended from outside.</summary>
+    public event Action? Failed;
+
+    /// <summary>What holds the state, for the log.</summary>
+    public required string Holder { get; init; }
+
+    /// <summary>Whether another member needs it. Such holds are ended last, and with an <see cref="IOException"/>.</summary>
+    public bool IsForPeer { get; init; }
+
+    /// <summary>The time since the last progress. <see cref="OldStates"/> counts it up.</summary>
+    public TimeSpan Idle { get; set; }
+
+    /// <summary>For how long the state has not been the newest. <see cref="OldStates"/> counts it up.</summary>
+    public TimeSpan Age { get; set; }
+
+    /// <summary>What keeps pages of the database; null once the hold has ended.</summary>
+    public abstract BoltReadTransaction? Pages { get; }
+
+    /// <summary>What keeps memory; null if nothing does.</summary>
+    public virtual (KeyIndexView Index, BackendView View)? Memory => null;
+
+    protected Lock Gate { get; } = new();
+
+    /// <summary>What to throw if the state is used after the hold has ended.</summary>
+    protected Exception Failure => Volatile.Read(ref _failure) ?? new ObjectDisposedException(Holder);
+
+    /// <summary>Must be called before the holder waits for anything. Further calls do nothing.</summary>
+    public void Register(OldStates states)
+    {
+        if (_states is null)
+        {
+            (_states = states).Add(this);
+        }
+    }
+
+    /// <summary>Begins a short step, during which the state stays the same.</summary>
+    public Lock.Scope Enter()
+    {
+        Touch();
+        return Gate.EnterScope();
+    }
+
+    /// <summary>Records progress.</summary>
+    public virtual void Touch() => Idle = TimeSpan.Zero;
+
+    public void ThrowIfEnded() => _ = Pages ?? throw Failure;
+
+    /// <summary>Moves to the newest state if that has what the holder needs. Returns whether nothing old is left.</summary>
+    public virtual bool Renew(in StoreReading newest) => !HasOldPages(newest);
+
+    public bool HasOldPages(in StoreReading newest) => Pages is { } own
+        && (own.Database != newest.Rows.Committed.Database || own.TransactionId < newest.Rows.Committed.TransactionId);
+
+    /// <summary>Ends the hold from outside. Returns false if it had ended already.</summary>
+    public bool Fail(Exception error)
+    {
+        if (!TryEnd(error))
+        {
+            return false;
+        }
+
+        Failed?.Invoke();
+        return true;
+    }
+
+    public void Dispose() => TryEnd(null);
+
+    /// <summary>Drops every reference to the state. It is called once, under the lock.</summary>
+    protected abstract void Release();
+
+    private bool TryEnd(Exception? failure)
+    {
+        lock (Gate)
+        {
+            if (Pages is null)
+            {
+                return false;
+            }
+
+            Volatile.Write(ref _failure, failure);
+            Release();
+        }
+
+        _states?.Remove(this);
+        return true;
+    }
+}
