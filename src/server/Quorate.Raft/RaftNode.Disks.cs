@@ -17,6 +17,11 @@ public sealed partial class RaftNode
     /// <summary>For how many ticks this member's disk has had work and has not acknowledged any.</summary>
     private int _stalledTicks;
 
+    private long _ticks;
+
+    /// <summary>How many ticks the last append that needed a sync has taken.</summary>
+    private long _lastSyncTicks;
+
     /// <summary>How many ticks a vote has needed to become durable, here or elsewhere, since a leader last committed.</summary>
     private int _voteTicks;
 
@@ -26,8 +31,10 @@ public sealed partial class RaftNode
     /// <summary>The last term in which this member, as a candidate, doubled its wait in favour of a rival.</summary>
     private ulong _yieldedTerm;
 
-    /// <summary>The election timeout in ticks. A voter may have to finish another sync before that of its vote.</summary>
-    private int StretchedTimeout => _leader != 0
+    /// <summary>
+    /// The election timeout in ticks. A voter may have to finish another sync before that of its vote. A pre-vote needs no sync.
+    /// </summary>
+    private int StretchedTimeout => _leader != 0 || (Role == RaftRole.PreCandidate && !IsPlanted(Bug.OneStallStretchesElections))
         ? _electionTimeout
         : _electionTimeout + (2 * _voteTicks * _electionTimeout / _options.ElectionTick);
 
@@ -37,6 +44,7 @@ public sealed partial class RaftNode
     /// </summary>
     private bool TickDisk()
     {
+        _ticks++;
         _stalledTicks = _selfResponses.Count > 0 ? _stalledTicks + 1 : 0;
         if (_leader != 0 && _log.Matches(_log.Committed, _term))
         {
@@ -49,7 +57,9 @@ public sealed partial class RaftNode
             return false;
         }
 
-        AllowForVotes(_stalledTicks - 1);
+        // One stall is an outage, which says nothing about the next sync. Two in a row are a slow disk.
+        long repeated = IsPlanted(Bug.OneStallStretchesElections) ? _stalledTicks : Math.Min(_stalledTicks, _lastSyncTicks);
+        AllowForVotes((int)repeated - 1);
         return true;
     }
 

@@ -188,7 +188,7 @@ public sealed partial class RaftNode
                     || hardState.Vote != _handedHardState.Vote || _log.IsCommitToBeSynced,
                 MessagesAfter = Drain(ref _messagesAfter),
             };
-            _selfResponses.Enqueue(new SelfResponses(_term, hardState.Commit, Drain(ref _ownResponses)));
+            _selfResponses.Enqueue(new SelfResponses(_term, hardState.Commit, _ticks, Drain(ref _ownResponses)));
             _handedHardState = hardState;
         }
 
@@ -211,6 +211,7 @@ public sealed partial class RaftNode
     {
         SelfResponses own = _selfResponses.Dequeue();
         _stalledTicks = 0;
+        _lastSyncTicks = append.MustSync ? _ticks - own.SinceTick : _lastSyncTicks;
         _log.Appended(append.Id);
         if (append.MustSync && _log.CommitIsDurable(own.Commit) && Role == RaftRole.Leader)
         {
@@ -329,7 +330,7 @@ public sealed partial class RaftNode
     /// What the core does when this member's disk acknowledges an append: it handles the responses if the term is still the same,
     /// and records that the commit index is durable.
     /// </summary>
-    private sealed record SelfResponses(ulong Term, ulong Commit, IReadOnlyList<Message> Responses);
+    private sealed record SelfResponses(ulong Term, ulong Commit, long SinceTick, IReadOnlyList<Message> Responses);
 
     private static class Nothing<T>
     {

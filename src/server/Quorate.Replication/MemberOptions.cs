@@ -115,6 +115,10 @@ public sealed record MemberOptions
 
     public bool LeaseCheckpointPersist { get; init; }
 
+    internal TimeSpan LeaseCheckpointInterval { get; init; } = TimeSpan.FromMinutes(5);
+
+    internal bool FastLeaseKeepAlive { get; init; } = true;
+
     public int CompactionBatchLimit { get; init; } = 1000;
 
     /// <summary>The pause between two steps of a compaction.</summary>

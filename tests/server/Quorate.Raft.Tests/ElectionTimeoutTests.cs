@@ -61,23 +61,34 @@ public sealed class ElectionTimeoutTests
         Assert.Equal(TicksToNextCampaign(syncTicks: 6, rivalIndex: 1),
             TicksToNextCampaign(syncTicks: 6, rivalIndex: 1, requests: 4));
 
+    [Fact]
+    public void A_single_stalled_sync_does_not_delay_the_next_campaign() =>
+        Assert.Equal(TicksToNextCampaign(syncTicks: 0, rivalIndex: 0, syncs: 1),
+            TicksToNextCampaign(syncTicks: 80, rivalIndex: 0, syncs: 1));
+
     /// <param name="syncTicks">How long the candidate's own vote takes to reach its disk.</param>
     /// <param name="rivalIndex">The last index in the rival's log. The candidate's log is empty.</param>
     /// <param name="rivalId">The rival's node id. The candidate's id is 2.</param>
     /// <param name="requests">How many vote requests the rival sends.</param>
-    private static int TicksToNextCampaign(int syncTicks, ulong rivalIndex, ulong rivalId = 1, int requests = 1)
+    /// <param name="syncs">How many campaigns in a row have such a sync.</param>
+    private static int TicksToNextCampaign(int syncTicks, ulong rivalIndex, ulong rivalId = 1, int requests = 1, int syncs = 2)
     {
         TestNode node = CreateNode(new Random(4));
-        node.SlowDisk = true;
-        node.Raft.Campaign();
-        node.Work();
-        for (int tick = 0; tick < syncTicks; tick++)
+        for (int sync = 0; sync < syncs; sync++)
         {
-            node.Raft.Tick();
+            node.SlowDisk = true;
+            node.Raft.Campaign();
+            node.Work();
+            for (int tick = 0; tick < syncTicks; tick++)
+            {
+                node.Raft.Tick();
+            }
+
+            node.SlowDisk = false;
+            node.Persist();
         }
 
-        node.SlowDisk = false;
-        node.Persist();
+        ulong term = node.Raft.Term;
         for (int request = 0; request < requests; request++)
         {
             node.Raft.Step(new Message
@@ -85,7 +96,7 @@ public sealed class ElectionTimeoutTests
                 Type = MessageType.PreVote,
                 From = rivalId,
                 To = 2,
-                Term = 2,
+                Term = term + 1,
                 LogTerm = rivalIndex,
                 Index = rivalIndex,
             });
@@ -93,7 +104,7 @@ public sealed class ElectionTimeoutTests
         }
 
         int ticks = 0;
-        for (; node.Raft.Term == 1 && ticks < 100 * ElectionTick; ticks++)
+        for (; node.Raft.Term == term && ticks < 100 * ElectionTick; ticks++)
         {
             node.Raft.Tick();
         }

@@ -40,6 +40,7 @@ internal static class Planted
         NewMemberCountsAsSilent,
         StartIsTooHasty,
         ElectionsIgnoreSlowDisks,
+        OneStallStretchesElections,
         HandsOverToSlowDisks,
         StuckLeaderStays,
         EmptyMemberTrustsSilence,
@@ -112,6 +113,10 @@ internal static class Planted
         WatchGapAtCatchUp,
         DeposedLeaderEndsLeases,
         DeposedLeaderRenewsLeases,
+        RenewalsWaitForApplier,
+        FailoverIgnoresGoRenewals,
+        RefusedChangeRestartsLeases,
+        CheckpointUndoesRenewal,
         NegativeLeasesStay,
 
         // Outside the program: the simulator itself implements these

@@ -1,3 +1,5 @@
+using System.Text;
+using Grpc.Core;
 using Quorate.Raft;
 using Quorate.Replication.Queues;
 
@@ -14,7 +16,12 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     private readonly WorkQueue<PendingProposal> _waiting = local.Inbox.ConfigurationProposals;
     private readonly List<PendingProposal> _applied = [];
     private PendingProposal? _underWay;
+    private Message? _forwarded;
+    private Message? _refusal;
+
+    /// <summary>The copies of the change in flight that were proposed and that no leader has refused.</summary>
     private int _attempts;
+
     private ulong _transferTerm;
 
     /// <summary>
@@ -22,6 +29,13 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     /// </summary>
     public void ProposeNext()
     {
+        if (_underWay is { IsFinished: false } && _attempts == 0 && _refusal?.Index <= node.LogEntries.Applied
+            && Encoding.UTF8.GetString(_refusal.Context.Span).Split('\n', 2) is [string text, string advice])
+        {
+            var code = (StatusCode)_refusal.LogTerm;
+            calls.Fail(_underWay, new EtcdException(code, text) { Advice = advice is "" ? null : advice });
+        }
+
         if (_underWay is { IsFinished: false } || !node.TakesProposals || node.IsChangingConfiguration)
         {
             return;
@@ -38,8 +52,7 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
             if (!next.IsFinished && !EndIfRefused(next))
             {
                 next.WasProposed = true;
-                _attempts = 1;
-                _underWay = next;
+                (_underWay, _attempts, _refusal) = (next, 1, null);
                 node.TryPropose([new Entry(0, 0, next.Type, next.Data)]);
                 return;
             }
@@ -57,10 +70,46 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     {
         if (_underWay is { IsFinished: false } change && node.Role == RaftRole.Follower && node.TakesProposals
             && RaftWire.DecodeConfChange(change.Data).Type != ConfChangeType.UpdateNode
-            && !EndIfRefused(change) && _attempts++ < MaxAttempts)
+            && !EndIfRefused(change) && _refusal is null && _attempts++ < MaxAttempts)
         {
             node.TryPropose([new Entry(0, 0, change.Type, change.Data)]);
         }
+    }
+
+    public void StepForwarded(Message proposal)
+    {
+        _forwarded = proposal;
+        node.Step(proposal);
+        _forwarded = null;
+    }
+
+    /// <summary>
+    /// Returns why this leader refuses a change, and tells the member that forwarded it. Raft has no message for that, so this is
+    /// a ReadIndex response without entries, which other versions drop. Its LogTerm is the status code.
+    /// </summary>
+    public string? Check(ConfChangeV2 change)
+    {
+        EtcdException? refusal = owner.CheckChange(node, change);
+        if (refusal is not null && _forwarded is { Entries: [{ Type: EntryType.ConfChange } entry], From: var from }
+            && local.Transport.HonoursProposalTerms(from))
+        {
+            local.Transport.Send([new Message
+            {
+                Type = MessageType.ReadIndexResp, From = node.Id, To = from, Term = node.Term, Index = node.LogEntries.Applied,
+                Reject = true, RejectHint = RaftWire.DecodeConfChange(entry.Data).Id, LogTerm = (ulong)refusal.Code,
+                Context = Encoding.UTF8.GetBytes($"{refusal.Message}\n{refusal.Advice}"),
+            }]);
+        }
+
+        return refusal?.Message;
+    }
+
+    /// <summary>Returns true if the message is a leader's refusal of the change in flight.</summary>
+    public bool TryTakeRefusal(Message message)
+    {
+        bool isRefusal = message is { Type: MessageType.ReadIndexResp, Reject: true } && message.RejectHint == _underWay?.Id;
+        (_refusal, _attempts) = isRefusal ? (message, _attempts - 1) : (_refusal, _attempts);
+        return isRefusal;
     }
 
     /// <summary>Tells the core of a change that the applier has applied.</summary>

@@ -16,24 +16,18 @@ internal sealed class ForwardedProposals(MemberContext local, RaftNode node, Loc
     private readonly Queue<(Message Message, long Since)> _held = new();
     private long _heldBytes;
 
-    /// <summary>
-    /// Holds a proposal that another member has forwarded until the core accepts it, or drops it if too many are held. Returns
-    /// false if the core accepts it now.
-    /// </summary>
-    public bool TryHold(Message message)
+    /// <summary>Passes a forwarded proposal to the core, holds it, or drops it if too many are held.</summary>
+    public void Propose(Message message)
     {
         if (!MustWait(message.Entries))
         {
-            return false;
+            changes.StepForwarded(message);
         }
-
-        if (_held.Count < MaxHeld && _heldBytes < local.Options.MaxEntryBytes / 4)
+        else if (_held.Count < MaxHeld && _heldBytes < local.Options.MaxEntryBytes / 4)
         {
             _heldBytes += SizeOf(message);
             _held.Enqueue((message, _time.GetTimestamp()));
         }
-
-        return true;
     }
 
     /// <summary>Passes on what the core accepts now, and drops what has waited for two election timeouts.</summary>
@@ -52,21 +46,12 @@ internal sealed class ForwardedProposals(MemberContext local, RaftNode node, Loc
             _heldBytes -= SizeOf(message);
             if (!mustWait)
             {
-                node.Step(message);
+                changes.StepForwarded(message);
             }
         }
     }
 
-    private static long SizeOf(Message message)
-    {
-        long size = 0;
-        foreach (Entry entry in message.Entries)
-        {
-            size += entry.Data.Length;
-        }
-
-        return size;
-    }
+    private static long SizeOf(Message message) => message.Entries.Sum(entry => (long)entry.Data.Length);
 
     private bool MustWait(IReadOnlyList<Entry> entries)
     {

@@ -63,7 +63,11 @@ internal sealed class Leadership(MemberContext local, RaftNode node, ILoopOwner 
         if (node.Role == RaftRole.Leader && node.Term == term)
         {
             _leaderEntryApplied = true;
-            leases.Promote(local.Options.ElectionTimeout);
+
+            // A Go leader confirms renewals without a quorum until it steps down, for up to two election timeouts. It counts on
+            // the election to take one of them, but an early election takes no time.
+            bool mayFollowGo = node.ConfState.Voters.Any(id => id != node.Id && !local.Transport.HonoursProposalTerms(id));
+            leases.Promote((mayFollowGo && !IsPlanted(Bug.FailoverIgnoresGoRenewals) ? 2 : 1) * local.Options.ElectionTimeout);
             NoteConfiguration();
             owner.BeginLeading();
             local.AnnounceLeader();

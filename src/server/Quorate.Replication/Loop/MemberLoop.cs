@@ -64,7 +64,7 @@ internal sealed class MemberLoop : Worker
         _state.Committed = node.LogEntries.Committed;
         node.SnapshotSource = _snapshots.Describe;
         node.MaySendSnapshot = _snapshots.MaySend;
-        node.ConfChangeRefusal = change => owner.CheckChange(node, change)?.Message;
+        node.ConfChangeRefusal = _changes.Check;
     }
 
     /// <summary>The core. Tests and the simulator read it between two steps of a member without threads.</summary>
@@ -159,7 +159,11 @@ internal sealed class MemberLoop : Worker
     {
         for (int count = 0; count < MaxMessagesInStep && _inbox.Messages.TryDequeue(out Message? message); count++)
         {
-            if (message.Type == MessageType.Prop ? !_forwarded.TryHold(message) : HasRoomFor(message))
+            if (message.Type == MessageType.Prop)
+            {
+                _forwarded.Propose(message);
+            }
+            else if (!_changes.TryTakeRefusal(message) && HasRoomFor(message))
             {
                 _node.Step(message);
             }
@@ -291,14 +295,15 @@ internal sealed class MemberLoop : Worker
 
     private void HandleLeaderEntry(ulong term)
     {
-        _reads.Retry(now: true);
-        if (_calls.NoteLeaderEntry(term))
+        // Later empty entries of a term stand for refused configuration changes.
+        if (_calls.NoteLeaderEntry(term) || IsPlanted(Bug.RefusedChangeRestartsLeases))
         {
+            _reads.Retry(now: true);
             _proposals.RepeatLost(term);
+            _leadership.HandleLeaderEntry(term);
         }
 
         _changes.ProposeAgain();
-        _leadership.HandleLeaderEntry(term);
     }
 
     /// <summary>Ends all waiting calls with an error, after the loop has ended.</summary>

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Loop;
@@ -82,6 +83,13 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
             read.Confirmed = now;
         }
 
+        if (node.Role == RaftRole.Leader && state.Index > waiters.Applied && done.Exists(read => read.OnlyLease is not null))
+        {
+            HashSet<long> revoked = FindUnappliedRevocations();
+            waiters.Add(0, done.FindAll(read => read.OnlyLease is { } lease && !revoked.Contains(lease)));
+            done.RemoveAll(read => read.IsFinished);
+        }
+
         waiters.Add(state.Index, done);
     }
 
@@ -130,6 +138,23 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
                 finished.Add(read);
             }
         }
+    }
+
+    /// <summary>Another member may have acknowledged these already. A request begins with the tag of its kind.</summary>
+    private HashSet<long> FindUnappliedRevocations()
+    {
+        const byte RevokeTag = (InternalRaftRequest.LeaseRevokeFieldNumber << 3) | 2;
+        HashSet<long> revoked = [];
+        for (ulong index = node.LogEntries.Applied + 1; index <= node.LogEntries.Committed; index++)
+        {
+            ReadOnlyMemory<byte> data = node.LogEntries[index].Data;
+            if (data.Span is [RevokeTag, ..] && EntryPayload.Parse(data)?.LeaseRevoke is { } revoke)
+            {
+                revoked.Add(revoke.ID);
+            }
+        }
+
+        return revoked;
     }
 
     private void Ask()

@@ -8,7 +8,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Renews and reads leases on the leader; other members forward the requests to it (spec 02 §11, 04 §4.6).</summary>
-internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer proposer, ReadBarrier reads)
+internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseCheckpoints checkpoints, ReadBarrier reads)
 {
     private const string RenewPath = "/leases";
     private const string LookUpPath = "/leases/internal";
@@ -19,83 +19,27 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
     private readonly TimeProvider _time = local.Options.Time;
     private readonly LeaderLocator _leader = new(local);
 
-    public async Task<long> RenewAsync(long id, CancellationToken cancellation)
-    {
-        long started = _time.GetTimestamp();
-        while (true)
-        {
-            if (await _leader.WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
-            {
-                CancellationToken nextLeader = local.NextLeader;
-                try
-                {
-                    return await RenewLocalAsync(id, cancellation).ConfigureAwait(false) ?? 0;
-                }
-                catch (NotPrimaryException) when (MayRepeat(started))
-                {
-                    await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
-                    continue;
-                }
-                catch (NotPrimaryException error)
-                {
-                    throw new EtcdException(StatusCode.Unknown, error.Message);
-                }
-            }
+    public async Task<long> RenewAsync(long id, CancellationToken cancellation) => await OnLeaderAsync(
+        () => RenewLocalAsync(id, cancellation), RenewPath, () => new LeaseKeepAliveRequest { ID = id }.ToByteArray(),
+        body => LeaseKeepAliveResponse.Parser.ParseFrom(body) is var response && response.ID == id ? response.TTL : null,
+        cancellation).ConfigureAwait(false) ?? 0;
 
-            byte[] request = new LeaseKeepAliveRequest { ID = id }.ToByteArray();
-            if (await AskLeaderAsync(leader, RenewPath, request, started, cancellation).ConfigureAwait(false)
-                is not { IsAnswered: true } answer)
-            {
-                continue;
-            }
-
-            return answer.Body is { } body && LeaseKeepAliveResponse.Parser.ParseFrom(body) is { } response && response.ID == id
-                ? response.TTL : 0;
-        }
-    }
-
-    public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation)
-    {
-        long started = _time.GetTimestamp();
-        while (true)
-        {
-            if (await _leader.WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
-            {
-                CancellationToken nextLeader = local.NextLeader;
-                try
-                {
-                    return await LocalTimeToLiveAsync(id, withKeys, cancellation).ConfigureAwait(false);
-                }
-                catch (Exception error) when (MayRepeat(started)
-                    && error is NotPrimaryException or EtcdException { Kind: EtcdErrorKind.LeaderChanged })
-                {
-                    await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
-                    continue;
-                }
-            }
-
-            byte[] request = LeaseInternal.EncodeRequest(id, withKeys);
-            if (await AskLeaderAsync(leader, LookUpPath, request, started, cancellation).ConfigureAwait(false)
-                is not { IsAnswered: true } answer)
-            {
-                continue;
-            }
-
-            return answer.Body is { } body ? LeaseInternal.DecodeResponse(body) : Unknown(id);
-        }
-    }
+    public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
+        await OnLeaderAsync(() => LocalTimeToLiveAsync(id, withKeys, cancellation), LookUpPath,
+            () => LeaseInternal.EncodeRequest(id, withKeys), body => LeaseInternal.DecodeResponse(body), cancellation)
+            .ConfigureAwait(false) ?? Unknown(id);
 
     public async Task<long?> RenewLocalAsync(long id, CancellationToken cancellation)
     {
-        if (!local.IsLeader)
-        {
-            throw new NotPrimaryException();
-        }
+        ulong term = local.IsLeader ? local.State.Term : throw new NotPrimaryException();
 
+        // Renew on arrival too, so that the lease does not expire during the wait. An unknown one may have an unapplied grant.
+        bool isKnown = !IsPlanted(Bug.RenewalsWaitForApplier) && leases.IsPrimary && leases.Renew(id, out _) is not null;
         try
         {
-            // A former leader must not renew a lease that the new leader may have ended.
-            await (IsPlanted(Bug.DeposedLeaderRenewsLeases) ? default : reads.WaitBrieflyAsync(cancellation))
+            // A former leader must not confirm a lease that the new leader may have ended.
+            long? only = isKnown && _options.FastLeaseKeepAlive ? id : null;
+            await (IsPlanted(Bug.DeposedLeaderRenewsLeases) ? default : reads.WaitBrieflyAsync(only, cancellation))
                 .ConfigureAwait(false);
         }
         catch (EtcdException error) when (error.Kind != EtcdErrorKind.TimedOutWaitingForApply)
@@ -103,25 +47,16 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
             throw new NotPrimaryException();
         }
 
-        if (leases.HasCheckpoint(id))
-        {
-            // Otherwise the next leader would end the lease after the remaining time that the checkpoint recorded earlier.
-            await ForgetCheckpointAsync(id).ConfigureAwait(false);
-            if (leases.HasCheckpoint(id))
-            {
-                throw new NotPrimaryException();
-            }
-        }
-
-        long? ttl = leases.Renew(id, out bool isExpired);
-        while (ttl is null && isExpired && leases.Exists(id))
+        long? ttl;
+        while ((ttl = leases.Renew(id, out bool isExpired)) is null && isExpired)
         {
             // The lease has expired, and it is too late to renew it: answer when it is revoked.
             await _time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
-            ttl = leases.Renew(id, out isExpired);
         }
 
-        return ttl;
+        return ttl is null || await checkpoints.TryClearAsync(id, ttl.Value, term).ConfigureAwait(false)
+            ? ttl
+            : throw new NotPrimaryException();
     }
 
     public async Task<LeaseTimeToLiveResponse> LocalTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation)
@@ -131,7 +66,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
             throw new NotPrimaryException();
         }
 
-        await reads.WaitBrieflyAsync(cancellation).ConfigureAwait(false);
+        await reads.WaitBrieflyAsync(null, cancellation).ConfigureAwait(false);
         if (!leases.IsPrimary)
         {
             throw EtcdErrors.LeaderChanged;
@@ -153,55 +88,55 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, Proposer
 
     private static LeaseTimeToLiveResponse Unknown(long id) => new() { ID = id, TTL = -1 };
 
-    /// <summary>Whether a call may be repeated that found this member deposed, or not yet in charge of the leases.</summary>
-    private bool MayRepeat(long started) =>
-        _time.GetElapsedTime(started) < _options.RequestTimeout && !local.Ending.IsCancellationRequested;
-
-    /// <summary>Deletes the stored remaining time of a lease, before the lease is renewed.</summary>
-    private Task ForgetCheckpointAsync(long lease)
+    /// <summary>Runs a call here or on the leader, and retries it while leaders change. Null is an unknown lease.</summary>
+    private async Task<T?> OnLeaderAsync<T>(Func<Task<T>> runHere, string path, Func<byte[]> encode, Func<byte[], T> decode,
+        CancellationToken cancellation)
     {
-        var request = new LeaseCheckpointRequest();
-        request.Checkpoints.Add(new LeaseCheckpoint { ID = lease });
-        return proposer.TryProposeAsync(new InternalRaftRequest { LeaseCheckpoint = request });
-    }
-
-    /// <summary>Gives up when another leader is known, because a host that has fallen silent would keep it waiting.</summary>
-    private async Task<(bool IsAnswered, byte[]? Body)> AskLeaderAsync(ClusterMember leader, string path, byte[] request,
-        long started, CancellationToken cancellation)
-    {
-        TimeSpan left = _options.RequestTimeout - _time.GetElapsedTime(started);
-        if (left <= TimeSpan.Zero)
+        long started = _time.GetTimestamp();
+        TimeSpan left = _options.RequestTimeout;
+        while (left > TimeSpan.Zero)
         {
-            throw EtcdErrors.TimedOut;
-        }
-
-        CancellationToken nextLeader = local.NextLeader;
-        if (local.LeaderId != leader.Id)
-        {
-            return (false, null);
-        }
-
-        using var limit = new CancellationTokenSource(left, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellation, local.Ending, nextLeader);
-        try
-        {
-            return (true, await local.Transport.PostLeaseAsync(leader, path, request, either.Token).ConfigureAwait(false));
-        }
-        catch (Exception error) when (!cancellation.IsCancellationRequested
-            && error is HttpRequestException or IOException or EtcdException or OperationCanceledException)
-        {
-            if (local.Ending.IsCancellationRequested)
+            ClusterMember? leader = await _leader.WaitForLeaderAsync(started, cancellation).ConfigureAwait(false);
+            CancellationToken nextLeader = local.NextLeader;
+            left = _options.RequestTimeout - _time.GetElapsedTime(started);
+            try
             {
-                throw EtcdErrors.ServerStopped;
+                if (leader is null)
+                {
+                    return await runHere().ConfigureAwait(false);
+                }
+
+                if (local.LeaderId != leader.Id || left <= TimeSpan.Zero)
+                {
+                    continue;
+                }
+
+                // Give up when another leader is known, because a host that has fallen silent would keep the call waiting.
+                using var limit = new CancellationTokenSource(left, _time);
+                using var any =
+                    CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellation, local.Ending, nextLeader);
+                byte[]? body = await local.Transport.PostLeaseAsync(leader, path, encode(), any.Token).ConfigureAwait(false);
+                return body is null ? default : decode(body);
+            }
+            catch (Exception error) when (leader is null
+                ? error is NotPrimaryException or EtcdException { Kind: EtcdErrorKind.LeaderChanged }
+                : error is HttpRequestException or IOException or EtcdException or OperationCanceledException)
+            {
+                cancellation.ThrowIfCancellationRequested();
+                if (local.Ending.IsCancellationRequested)
+                {
+                    throw EtcdErrors.ServerStopped;
+                }
+
+                if (leader is null && _time.GetElapsedTime(started) >= _options.RequestTimeout)
+                {
+                    throw error as EtcdException ?? new EtcdException(StatusCode.Unknown, error.Message);
+                }
             }
 
-            if (limit.IsCancellationRequested)
-            {
-                throw EtcdErrors.TimedOut;
-            }
+            await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
         }
 
-        await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
-        return (false, null);
+        throw EtcdErrors.TimedOut;
     }
 }

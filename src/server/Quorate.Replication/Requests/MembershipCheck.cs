@@ -92,7 +92,7 @@ internal sealed class MembershipCheck(MemberContext local)
 
         if (single.Type == ConfChangeType.AddLearnerNode && PromotionCheck.CheckNoneDisputed(view) is { } dispute)
         {
-            // If another member has forwarded the change, its caller gets only a timeout.
+            // If a Go member has forwarded the change, its caller gets only a timeout.
             _log.Warn("rejecting a further learner", ("error", dispute.Message), ("remedy", dispute.Advice));
             return dispute;
         }

@@ -49,17 +49,18 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
             .ConfigureAwait(false);
     }
 
-    /// <summary>Proposes a request of the member itself. A failure is only logged: the caller tries again.</summary>
+    /// <summary>Proposes a request of the member itself. Logs a failure and returns false: the caller tries again.</summary>
     /// <param name="onlyInTerm">
     /// If not 0, the request is valid only while this member leads in this term. After a change of leader it is not forwarded,
     /// because the new leader makes its own decision.
     /// </param>
-    public async Task TryProposeAsync(InternalRaftRequest request, ulong onlyInTerm = 0)
+    public async Task<bool> TryProposeAsync(InternalRaftRequest request, ulong onlyInTerm = 0)
     {
         try
         {
             ProposalKind kind = request.LeaseRevoke is null ? ProposalKind.Own : ProposalKind.Expiry;
             await Propose(request, kind, onlyInTerm, null, null, local.Ending).ConfigureAwait(false);
+            return true;
         }
         catch (Exception error) when (error is EtcdException or AuthException or OperationCanceledException)
         {
@@ -67,6 +68,8 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
             {
                 _log.Warn("failed to propose", _log.Local, ("error", error.Message));
             }
+
+            return false;
         }
     }
 

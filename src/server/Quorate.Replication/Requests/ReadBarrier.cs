@@ -19,10 +19,11 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     private readonly Inbox _inbox = local.Inbox;
 
     /// <summary>Completes when everything that was acknowledged before the call is applied on this member.</summary>
-    public ValueTask WaitAsync(CancellationToken cancellation) => WaitAsync(null, cancellation);
+    public ValueTask WaitAsync(CancellationToken cancellation) => WaitAsync(null, null, cancellation);
 
     /// <summary>The same, but throws <see cref="EtcdErrors.TimedOutWaitingForApply"/> if applying takes over a second.</summary>
-    public ValueTask WaitBrieflyAsync(CancellationToken cancellation) => WaitAsync(s_applyLimit, cancellation);
+    public ValueTask WaitBrieflyAsync(long? onlyLease, CancellationToken cancellation) =>
+        WaitAsync(s_applyLimit, onlyLease, cancellation);
 
     public Task WaitAppliedAsync(ulong index, CancellationToken cancellation) => WaitAppliedAsync(index, null, cancellation);
 
@@ -32,7 +33,7 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     /// </summary>
     public Task CatchUpAsync(CancellationToken cancellation) => WaitAppliedAsync(_state.Committed, s_applyLimit, cancellation);
 
-    private ValueTask WaitAsync(TimeSpan? applyLimit, CancellationToken cancellation)
+    private ValueTask WaitAsync(TimeSpan? applyLimit, long? onlyLease, CancellationToken cancellation)
     {
         if (_state.CanReadLocally)
         {
@@ -45,6 +46,7 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
         }
 
         var read = new PendingRead { Started = _time.GetTimestamp(), Cancellation = cancellation, ApplyLimit = applyLimit };
+        read.OnlyLease = onlyLease;
         batcher.Add(read);
         _inbox.Wake();
         _lifetime.FailIfEnded(read);

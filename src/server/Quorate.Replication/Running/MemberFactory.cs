@@ -86,7 +86,8 @@ internal static class MemberFactory
         var reads = new ReadBarrier(local, batcher);
         var proposer = new Proposer(local, ids, new ProposalRules(stores), reads, stores.Leases);
 
-        var tasks = new TickTasks(local, applier, proposer, reads);
+        var checkpoints = new LeaseCheckpoints(local, stores.Leases, proposer);
+        var tasks = new TickTasks(local, applier, proposer, reads, checkpoints);
         var admission = new Admission(local, start, applier);
         var removal = new Removal(local);
         var alarm = new NoSpaceAlarm(local, stores.Alarms, proposer);
@@ -103,7 +104,7 @@ internal static class MemberFactory
             Reads = reads,
             MembershipRequests = new MembershipRequests(local, proposer, reads),
             Leadership = new LeadershipTransfer(local),
-            Leases = new LeaseRequests(local, stores.Leases, proposer, reads),
+            Leases = new LeaseRequests(local, stores.Leases, checkpoints, reads),
             Maintenance = new DatabaseMaintenance(local, stores.Backend, applier, committer),
             TickTasks = tasks,
             Admission = admission,

@@ -5,13 +5,10 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep;
 
-/// <summary>On the leader, revokes expired leases, and records the remaining time of the others in checkpoints.</summary>
+/// <summary>On the leader, revokes expired leases.</summary>
 internal sealed class LeaseExpiry(MemberContext local, ReplicatedState stores, Proposer proposer, ReadBarrier reads)
 {
-    public static readonly TimeSpan CheckpointInterval = TimeSpan.FromMinutes(5);
-
     private const int ExpiriesAtOnce = 500;
-    private const int MaxCheckpoints = 1000;
 
     private static readonly TimeSpan s_expireAgain = TimeSpan.FromSeconds(3);
 
@@ -24,18 +21,6 @@ internal sealed class LeaseExpiry(MemberContext local, ReplicatedState stores, P
         if (_revoking.IsCompleted)
         {
             _revoking = RevokeAllAsync(local.State.Term);
-        }
-    }
-
-    /// <summary>Proposes only in this term. In a later one, a checkpoint would undo the renewals since it was made.</summary>
-    public void Checkpoint()
-    {
-        foreach ((long Id, long Remaining)[] part in stores.Leases.DequeueCheckpoints(CheckpointInterval).Chunk(MaxCheckpoints))
-        {
-            var request = new LeaseCheckpointRequest();
-            request.Checkpoints.AddRange(part.Select(lease =>
-                new LeaseCheckpoint { ID = lease.Id, RemainingTTL = lease.Remaining }));
-            _ = proposer.TryProposeAsync(new InternalRaftRequest { LeaseCheckpoint = request }, local.State.Term);
         }
     }
 

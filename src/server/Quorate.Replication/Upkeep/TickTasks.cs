@@ -9,7 +9,8 @@ namespace Quorate.Replication.Upkeep;
 /// Starts the member's periodic tasks from the ticks of its loop. Nothing here blocks the loop. Tasks with their own timers are
 /// in <see cref="Server.Operations.BackgroundTasks"/>.
 /// </summary>
-internal sealed class TickTasks(MemberContext local, Applier applier, Proposer proposer, ReadBarrier reads)
+internal sealed class TickTasks(MemberContext local, Applier applier, Proposer proposer, ReadBarrier reads,
+    LeaseCheckpoints checkpoints)
 {
     private static readonly TimeSpan s_expireInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_versionInterval = TimeSpan.FromSeconds(4);
@@ -76,9 +77,9 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
             _leases.RevokeExpired();
         }
 
-        if (_options.LeaseCheckpoint && IsDue(ref _lastCheckpoint, LeaseExpiry.CheckpointInterval))
+        if (_options.LeaseCheckpoint && IsDue(ref _lastCheckpoint, _options.LeaseCheckpointInterval))
         {
-            _leases.Checkpoint();
+            checkpoints.Propose(local.State.Term);
         }
 
         if (local.Cluster.DowngradeTarget is not null && IsDue(ref _lastDowngradeCheck, _options.DowngradeCheckInterval))

@@ -46,6 +46,7 @@ internal static class ComponentOptions
         BackendBatchInterval = options.Member.BackendBatchInterval.PositiveOrFallback,
         BackendBatchLimit = int.CreateSaturating(options.Member.BackendBatchLimit.PositiveOrFallback),
         UnsafeNoSync = options.Unsafe.NoFsync.Value,
+        FastLeaseKeepAlive = options.Gates.FastLeaseKeepAlive,
         LeaseCheckpoint = options.Gates.LeaseCheckpoint,
         LeaseCheckpointPersist = options.Gates.LeaseCheckpointPersist,
         PriorityRequest = options.Gates.PriorityRequest,

@@ -51,6 +51,9 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// <summary>Transforms each Raft snapshot that this member receives.</summary>
     public Func<Snapshot, Snapshot> AdjustSnapshot { get; set; } = snapshot => snapshot;
 
+    /// <summary>A peer that this member alone sees as disconnected.</summary>
+    public VirtualMember? Unreachable { get; set; }
+
     public List<string> Lines { get; } = [];
 
     public List<Message> Sent { get; } = [];
@@ -172,6 +175,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     public DateTimeOffset? ActiveSince(ulong id) =>
         _peers.TryGetValue(id, out DateTimeOffset since) && cluster.Find(id) is { IsConnected: true } peer && IsConnected
+            && peer != Unreachable
             ? new[] { since, _connectedSince, peer._connectedSince }.Max()
             : null;
 

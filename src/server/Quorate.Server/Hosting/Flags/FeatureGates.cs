@@ -17,7 +17,7 @@ public sealed class FeatureGates
     private static readonly Dictionary<string, (bool IsBeta, string Help)> s_known = new()
     {
         [nameof(CompactHashCheck)] = (false, "Raise the CORRUPT alarm if the members' compaction hashes differ."),
-        ["FastLeaseKeepAlive"] = (true, NoEffect),
+        [nameof(FastLeaseKeepAlive)] = (true, "Confirm a lease renewal without waiting for unrelated entries to be applied."),
         [nameof(InitialCorruptCheck)] = (false, "After a restart, compare the data with other members before serving clients."),
         [nameof(LeaseCheckpoint)] = (false, "Replicate the remaining TTL of long leases, so a new leader does not reset it."),
         [nameof(LeaseCheckpointPersist)] = (false,
@@ -56,6 +56,8 @@ public sealed class FeatureGates
     ];
 
     internal bool CompactHashCheck => IsEnabled(nameof(CompactHashCheck));
+
+    internal bool FastLeaseKeepAlive => IsEnabled(nameof(FastLeaseKeepAlive));
 
     internal bool InitialCorruptCheck => IsEnabled(nameof(InitialCorruptCheck));
 
