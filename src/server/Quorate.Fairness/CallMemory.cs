@@ -7,7 +7,7 @@ namespace Quorate.Fairness;
 internal class CallMemory(Charges charges)
 {
     /// <summary>A call that expects to need at most this many bytes never waits.</summary>
-    public const int SmallSize = 4096;
+    public const int SmallSize = 2048;
 
     /// <summary>How often a request is in memory while it waits for the log: parsed, and as an entry.</summary>
     public const int RequestCopies = 2;

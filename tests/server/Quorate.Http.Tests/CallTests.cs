@@ -18,7 +18,7 @@ public sealed class CallTests : CallTestBase
         await BeginAsync();
         int[] sent = new int[Calls];
         long[] windows = [.. Enumerable.Repeat((long)ReceiveWindows.StreamWindow, Calls)];
-        long window = ReceiveWindows.ConnectionWindow;
+        long window = ResponseScheduler.DefaultWindow;
         HashSet<uint> ended = [];
         for (uint call = 0; call < Calls; call++)
         {
@@ -140,7 +140,7 @@ public sealed class CallTests : CallTestBase
         byte[] message = Message(new PutRequest { Value = ByteString.CopyFrom(new byte[Piece - 8]) });
         Assert.Equal(Piece, message.Length);
         await BeginAsync();
-        for (uint stream = 1; stream < 2 * ReceiveWindows.ConnectionWindow / ReceiveWindows.StreamWindow; stream += 2)
+        for (uint stream = 1; stream < 128; stream += 2)
         {
             await OpenAsync(stream, Deaf);
             for (int sent = 0; sent < ReceiveWindows.StreamWindow; sent += Piece)

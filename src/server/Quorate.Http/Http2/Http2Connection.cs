@@ -27,6 +27,7 @@ internal sealed class Http2Connection
     private readonly KeepAliveTimer _keepAlive;
     private readonly FrameReader _reader;
     private readonly StreamTable _streams;
+    private readonly ReceiveWindows _windows;
     private readonly ResponseScheduler _scheduler;
     private readonly FrameSender _sender;
     private bool _hasSettings;
@@ -42,8 +43,8 @@ internal sealed class Http2Connection
         _scheduler = new ResponseScheduler(_writer, _streams);
         _sender = new FrameSender(_gate, _writer, _scheduler, channel, context, Accounts.Own);
         Responses = new ResponseWriter(_gate, _writer, _streams, _scheduler, _sender);
-        var windows = new ReceiveWindows(_writer, _streams);
-        Requests = new RequestReceiver(this, _gate, _writer, _streams, windows, _scheduler, _sender);
+        _windows = new ReceiveWindows(_writer, _streams, Accounts.Own.Budget.Limit);
+        Requests = new RequestReceiver(this, _gate, _writer, _streams, _windows, _scheduler, _sender);
     }
 
     public Http2Server Server { get; }
@@ -187,7 +188,18 @@ internal sealed class Http2Connection
         }
     }
 
-    private void CountWaiting(int change) => Requests.CountWaiting(change);
+    private void CountWaiting(int change)
+    {
+        lock (_gate)
+        {
+            if (!_windows.CountWaiting(change))
+            {
+                return;
+            }
+        }
+
+        _sender.Send();
+    }
 
     private void SendSettings()
     {
@@ -200,7 +212,7 @@ internal sealed class Http2Connection
         lock (_gate)
         {
             _writer.WriteSettings(settings);
-            _writer.WriteWindowUpdate(0, ReceiveWindows.ConnectionWindow - ResponseScheduler.DefaultWindow);
+            _writer.WriteWindowUpdate(0, _windows.ConnectionWindow - ResponseScheduler.DefaultWindow);
         }
 
         _sender.Send();

@@ -6,7 +6,8 @@ namespace Quorate.Http.Http2;
 /// streams start with a narrow window, so that the rest of a burst stays with the client. The caller must hold the connection's
 /// lock.
 /// </summary>
-internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams)
+/// <param name="budget">The limit of the memory budget in bytes.</param>
+internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, long budget)
 {
     /// <summary>The initial window of each stream in bytes. A request of this size needs no round trip.</summary>
     public const int StreamWindow = 64 * 1024;
@@ -16,14 +17,17 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams)
     /// </summary>
     public const int NarrowWindow = CountedBuffer.SmallSize;
 
-    /// <summary>The size of the window of the whole connection in bytes.</summary>
-    public const int ConnectionWindow = 4 << 20;
-
-    private const int ManyWaiting = 4;
+    private const int ManyWaiting = 2;
 
     private long _unacknowledged;
     private int _waiting;
     private int _initial = StreamWindow;
+
+    /// <summary>
+    /// The window of the whole connection in bytes. A client can send this much before it learns of the narrow window, and the
+    /// budget should hold that for a hundred clients at once.
+    /// </summary>
+    public int ConnectionWindow { get; } = (int)Math.Clamp(budget / 256, 256 << 10, 4 << 20);
 
     /// <summary>Counts received bytes. Returns true if that has written a WINDOW_UPDATE for the connection.</summary>
     /// <param name="stream">Null for data that belongs to no open stream.</param>
@@ -36,7 +40,7 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams)
         }
 
         _unacknowledged += count;
-        if (_unacknowledged < ConnectionWindow / 4)
+        if (_unacknowledged < ConnectionWindow / 2)
         {
             return false;
         }

@@ -4,7 +4,7 @@ namespace Quorate.Http.Http2;
 
 /// <summary>
 /// Handles the frames that belong to a request: it opens streams, starts their calls, passes on their bodies, and rejects
-/// violations of the protocol (RFC 9113 §5.1, §8.1). The reading thread calls it, except where noted. It takes the
+/// violations of the protocol (RFC 9113 §5.1, §8.1). The reading thread calls it, except for <see cref="Refill"/>. It takes the
 /// connection's lock for shared state, and never holds it while the method of a call runs.
 /// </summary>
 internal sealed class RequestReceiver(
@@ -133,20 +133,6 @@ internal sealed class RequestReceiver(
         lock (gate)
         {
             if (!windows.Refill(stream, count))
-            {
-                return;
-            }
-        }
-
-        sender.Send();
-    }
-
-    /// <summary>Changes the number of calls that wait for admission. Any thread may call this.</summary>
-    public void CountWaiting(int change)
-    {
-        lock (gate)
-        {
-            if (!windows.CountWaiting(change))
             {
                 return;
             }
