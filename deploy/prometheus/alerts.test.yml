@@ -90,6 +90,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="etcd", instance="m1"}', values: 1x80}
+      - {series: 'up{job="etcd-backup", instance="b"}', values: 1x80}
       - {series: 'quorate_memory_budget_waits_total{job="etcd", instance="m1"}', values: 0 900x18 900+10x20 1100x39}
       - {series: 'quorate_memory_budget_limit_bytes{job="etcd", instance="m1"}', values: 100x80}
       - {series: 'quorate_memory_budget_used_bytes{job="etcd", instance="m1"}', values: 10x59 65x20}

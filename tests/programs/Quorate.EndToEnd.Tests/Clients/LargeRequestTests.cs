@@ -6,7 +6,7 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Clients;
 
 /// <summary>
-/// Sends gRPC requests larger than the HTTP/2 flow-control window of 1 MiB. Large JSON requests are tested in
+/// Sends gRPC requests larger than the HTTP/2 flow-control window. Large JSON requests are tested in
 /// <see cref="ReverseProxyTests"/>.
 /// </summary>
 [Long]

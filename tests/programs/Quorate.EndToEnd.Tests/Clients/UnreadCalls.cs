@@ -79,7 +79,7 @@ internal sealed class UnreadCalls : IAsyncDisposable
         _ending.Dispose();
     }
 
-    private static byte[] Encode(IMessage request, Form form)
+    public static byte[] Encode(IMessage request, Form form)
     {
         if (form is not (Form.Grpc or Form.Gzip))
         {

@@ -9,6 +9,7 @@ internal sealed class MemoryLimit
     private const long Bytes = 512 << 20;
 
     private readonly string _group;
+    private string? _limitFile;
 
     public MemoryLimit(string name)
     {
@@ -30,6 +31,11 @@ internal sealed class MemoryLimit
     /// <summary>A shell command that applies the limit to its shell and to the programs that the shell starts.</summary>
     public string EnterCommand { get; }
 
+    /// <summary>False if there is no cgroup.</summary>
+    public bool IsResizable => _limitFile is not null;
+
+    public void Resize(long bytes) => File.WriteAllText(_limitFile!, $"{bytes}");
+
     /// <summary>Deletes the cgroup. Returns false while it still has processes.</summary>
     public bool TryDelete()
     {
@@ -50,6 +56,7 @@ internal sealed class MemoryLimit
         {
             Directory.CreateDirectory(_group);
             File.WriteAllText($"{_group}/{limitFile}", $"{Bytes}");
+            _limitFile = $"{_group}/{limitFile}";
             return true;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
