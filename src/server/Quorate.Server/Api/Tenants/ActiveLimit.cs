@@ -5,7 +5,7 @@ namespace Quorate.Server.Api.Tenants;
 
 /// <summary>
 /// A limit in force on this member, with its use. It lives as long as the limit exists, also when its maximum changes. The lock
-/// of <see cref="TenantLimits"/> guards <see cref="HasRoomFor"/>, <see cref="Reserve"/> and <see cref="Release"/>.
+/// of <see cref="TenantLimits"/> guards <see cref="InFlight"/> and the methods that take a claim.
 /// </summary>
 internal abstract class ActiveLimit(LimitRole role)
 {
@@ -18,7 +18,9 @@ internal abstract class ActiveLimit(LimitRole role)
 
     public long Refusals => Volatile.Read(ref _refusals);
 
-    /// <summary>What the requests need that this member has admitted, but not yet applied.</summary>
+    public WritesInFlight InFlight { get; } = new();
+
+    /// <summary>What the requests need that this member has admitted, but not yet answered.</summary>
     protected long Reserved { get; private set; }
 
     /// <summary>The end of the text of a refusal, such as "may have 10 leases".</summary>
@@ -34,6 +36,12 @@ internal abstract class ActiveLimit(LimitRole role)
     public virtual bool IsUnknown => false;
 
     public virtual bool HasRoomFor(Claim claim, InternalRaftRequest request) => Used + Reserved + claim.Cost <= Role.Max;
+
+    /// <summary>
+    /// Whether only reservations are in the way of a claim. They may be too high: a write that is applied, but not yet answered,
+    /// is also part of <see cref="Used"/>, and a transaction may put nothing.
+    /// </summary>
+    public bool MayGetRoomFor(Claim claim) => Reserved > 0 && Used + claim.Cost <= Role.Max;
 
     public virtual void Reserve(Claim claim) => Reserved += claim.Cost;
 

@@ -80,7 +80,7 @@ internal sealed class TenantLimits
         }
 
         var claims = new Claim[limits.Count];
-        if (limits.Exists(static limit => limit.IsUnknown) || TryReserve(request, limits, claims) is not null)
+        if (limits.Exists(static limit => limit.IsUnknown) || TryReserve(request, limits, claims, out _) is not null)
         {
             // The use of a prefix may not be measured yet, or a compaction may have made room.
             foreach (ActiveLimit limit in limits)
@@ -88,9 +88,9 @@ internal sealed class TenantLimits
                 await limit.RefreshAsync().WaitAsync(cancellation).ConfigureAwait(false);
             }
 
-            if (TryReserve(request, limits, claims) is { } exceeded)
+            while (TryReserve(request, limits, claims, out Task? answered) is { } exceeded)
             {
-                throw exceeded.Refuse();
+                await (answered ?? throw exceeded.Refuse()).WaitAsync(cancellation).ConfigureAwait(false);
             }
         }
 
@@ -114,6 +114,21 @@ internal sealed class TenantLimits
 
             throw;
         }
+        finally
+        {
+            Array.ForEach(claims, EndFlight);
+        }
+    }
+
+    private void EndFlight(Claim claim)
+    {
+        TaskCompletionSource? answered;
+        lock (_lock)
+        {
+            answered = claim.Limit.InFlight.Remove();
+        }
+
+        answered?.SetResult();
     }
 
     private bool IsPermitted(InternalRaftRequest request)
@@ -130,8 +145,10 @@ internal sealed class TenantLimits
     }
 
     /// <summary>Reserves room in all limits and returns null, or reserves nothing and returns a limit without room.</summary>
-    private ActiveLimit? TryReserve(InternalRaftRequest request, List<ActiveLimit> limits, Claim[] claims)
+    /// <param name="answered">The writes after which that limit may have room; null if the refusal is final.</param>
+    private ActiveLimit? TryReserve(InternalRaftRequest request, List<ActiveLimit> limits, Claim[] claims, out Task? answered)
     {
+        answered = null;
         for (int index = 0; index < claims.Length; index++)
         {
             claims[index] = limits[index].ClaimOf(request);
@@ -143,6 +160,9 @@ internal sealed class TenantLimits
             {
                 if (claim.Cost > 0 && !claim.Limit.HasRoomFor(claim, request))
                 {
+                    TaskCreationOptions options = _member.Options.HasThreads
+                        ? TaskCreationOptions.RunContinuationsAsynchronously : TaskCreationOptions.None;
+                    answered = claim.Limit.MayGetRoomFor(claim) ? claim.Limit.InFlight.WhenAnswered(options) : null;
                     return claim.Limit;
                 }
             }
@@ -150,6 +170,7 @@ internal sealed class TenantLimits
             foreach (Claim claim in claims)
             {
                 claim.Limit.Reserve(claim);
+                claim.Limit.InFlight.Add();
             }
         }
 

@@ -61,6 +61,22 @@ public sealed class TenantLimitsTests
         Assert.Equal(3, _machine.Running.Keyspace.KeyCount);
     }
 
+    [Theory]
+    [InlineData("bytes=4000:/a/")]
+    [InlineData("leases=4:u")]
+    public void A_write_that_is_applied_but_not_yet_answered_counts_only_once(string limit)
+    {
+        Set(limit);
+        Task<object> Write(int number) => Begin(limit[0] == 'b' ? Put($"/a/{number}") : Grant(number));
+        List<Task<object>> writes = [Write(1), Write(2), Write(3)];
+
+        // The applier makes this change after the three writes, and before it answers them.
+        _machine.Running.Auth.Changed += () => writes.AddRange([Write(4), Write(5)]);
+        _ = Begin(new InternalRaftRequest { AuthRoleAdd = new AuthRoleAddRequest { Name = "other" } });
+        _cluster.Until(() => writes.Count == 5 && writes.TrueForAll(write => write.IsCompleted));
+        Assert.Equal(4, writes.Count(write => write.IsCompletedSuccessfully));
+    }
+
     [Fact]
     public void A_cancelled_put_counts_towards_a_tenants_maximum_key_count_while_it_may_still_be_applied()
     {
