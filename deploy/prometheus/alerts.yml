@@ -36,7 +36,7 @@ groups:
           description: 'They count the voters that they are connected to, scraped or not. "etcdctl member status" says what to do.'
 
       - alert: EtcdMembersNeedAttention
-        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|even_voters|alarm"}) > 0
+        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|even_voters|alarm|not_compacted"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -144,6 +144,14 @@ groups:
         annotations:
           summary: 'etcd member {{ $labels.instance }} is short of memory for its clients'
           description: 'Calls wait, and new streams may soon be refused. Give the member more memory, or raise --memory-bytes.'
+
+      - alert: EtcdDiskLow
+        expr: quorate_disk_free_bytes{job="etcd"} < 256 * 1024 * 1024
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The disk of etcd member {{ $labels.instance }} has only {{ $value | humanize1024 }}B free'
+          description: 'When it is full, writes stop, or this member does. Free some space, or compact the history.'
 
       - alert: EtcdRequestsFail
         expr: >-

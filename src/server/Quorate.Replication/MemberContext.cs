@@ -4,6 +4,7 @@ using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
+using Quorate.Storage.Files;
 
 namespace Quorate.Replication;
 
@@ -23,6 +24,10 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
     public MemberLog Log => log;
 
     public required IPeerTransport Transport { get; init; }
+
+    public DiskSpace Disk => options.Disk!;
+
+    public DateTimeOffset Started { get; } = options.Time.GetUtcNow();
 
     /// <summary>Whether the member started from an existing log.</summary>
     public required bool IsRestart { get; init; }

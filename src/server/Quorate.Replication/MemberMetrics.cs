@@ -65,6 +65,9 @@ public sealed partial class MemberMetrics
             () => member.Keyspace.CompactedRows);
         _registry.Gauge("etcd_server_quota_backend_bytes", "Bytes that the database may have.",
             () => member.Options.QuotaBackendBytes < 0 ? member.Options.QuotaBackendBytes : member.Quota);
+        _registry.Gauge("quorate_quota_used_bytes", "Bytes that count towards the quota.", () => member.Backend.QuotaSize);
+        _registry.Gauge("quorate_disk_free_bytes", "Free bytes on the fuller one of the disks of the database and the log.",
+            () => member.Options.Disk?.Free ?? double.NaN);
         _registry.Gauge("etcd_server_id", "The id of this member, as label, with the value 1.", "server_id", $"{member.Id:x}");
         _registry.Gauge("etcd_server_version", "Which version is running, as label, with the value 1.", "server_version",
             member.AdvertisedVersion);

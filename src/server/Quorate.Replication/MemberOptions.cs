@@ -164,6 +164,9 @@ public sealed record MemberOptions
 
     public IFileSystem Files { get; init; } = LocalFileSystem.Instance;
 
+    /// <summary>The space on the disk. It is null except in the options that a started member has.</summary>
+    internal DiskSpace? Disk => (Files as ReservingFileSystem)?.Space;
+
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>The clock by which leases expire; null for <see cref="Time"/>. Tests can advance it separately.</summary>
@@ -226,4 +229,7 @@ public sealed record MemberOptions
 
     /// <summary>How long the output of the log has not accepted the present line; null if the log cannot stall.</summary>
     public Func<TimeSpan>? LogStepDuration { get; init; }
+
+    internal NumberFile NumberFileOf(string name) => new(Files, $"{DataDirectory}/member/{name}",
+        error => Log?.Invoke(LogLevel.Warn, "failed to access a file", [("error", error.Message)]));
 }

@@ -28,6 +28,9 @@ public sealed class SimulatedDisk(int seed)
     /// </summary>
     public long Capacity { get; set; } = long.MaxValue;
 
+    /// <summary>If set, the file system reports this many free bytes, whatever it really has.</summary>
+    public long? ReportedFree { get; set; }
+
     /// <summary>Makes syncs report success without persisting anything, to prove that the crash tests can fail.</summary>
     public bool LiesAboutSync { get; set; }
 
@@ -214,7 +217,10 @@ public sealed class SimulatedDisk(int seed)
     {
         if (Capacity != long.MaxValue && bytes > 0 && bytes > Free)
         {
-            throw new SimulatedFaultException($"write {path}: no space left on device");
+            throw new SimulatedFaultException($"write {path}: no space left on device")
+            {
+                HResult = OperatingSystem.IsWindows() ? unchecked((int)0x80070070) : 28,
+            };
         }
     }
 

@@ -165,7 +165,7 @@ public sealed class SimulatedFileSystem : IFileSystem
         _disk.Synced();
     }
 
-    public long FreeSpace(string path) => _disk.Free;
+    public long FreeSpace(string path) => _disk.ReportedFree ?? _disk.Free;
 
     private SimulatedDirectory Directory(string path) =>
         _disk.Root.FindDirectory(path) ?? throw new DirectoryNotFoundException($"{path}: no such directory");

@@ -94,6 +94,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             Version = status?.Version,
             QuorateVersion = own?.QuorateVersion,
             QuorateCommit = own?.QuorateCommit,
+            NeedsCompaction = own is { NeedsCompaction: true },
+            IsDiskLow = own is { IsDiskLow: true },
         };
     }
 
@@ -213,6 +215,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
                 // Only one release has this service and does not report its version.
                 QuorateVersion = told.QuorateVersion.Length > 0 ? told.QuorateVersion : "0.3.0",
                 QuorateCommit = told.QuorateCommit.Length > 0 ? told.QuorateCommit : null,
+                NeedsCompaction = told.NeedsCompaction,
+                IsDiskLow = told.IsDiskLow,
             };
         }
         catch (EtcdException error)
@@ -229,6 +233,10 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         public bool IsBehind { get; init; }
 
         public bool HasDiverged { get; init; }
+
+        public bool NeedsCompaction { get; init; }
+
+        public bool IsDiskLow { get; init; }
 
         public string? QuorateVersion { get; init; }
 

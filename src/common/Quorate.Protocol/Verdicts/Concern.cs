@@ -7,7 +7,8 @@ namespace Quorate;
 public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, string? Command = null)
 {
     /// <summary>Whether something has failed. The other concerns are advice, and may be intended.</summary>
-    public bool IsFault => Kind is not (ConcernKind.LearnerWaits or ConcernKind.EvenVoters or ConcernKind.QuotasDiffer);
+    public bool IsFault => Kind is not (ConcernKind.LearnerWaits or ConcernKind.EvenVoters or ConcernKind.QuotasDiffer
+        or ConcernKind.NotCompacted or ConcernKind.DiskLow);
 
     /// <summary>The kind as metrics and JSON name it, such as "member_down".</summary>
     public string KindName => NameOf(Kind);
@@ -25,6 +26,8 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         ConcernKind.EvenVoters => "even_voters",
         ConcernKind.QuotasDiffer => "quotas_differ",
         ConcernKind.Diverged => "diverged",
+        ConcernKind.NotCompacted => "not_compacted",
+        ConcernKind.DiskLow => "disk_low",
         _ => throw new ArgumentOutOfRangeException(nameof(kind)),
     };
 }

@@ -14,9 +14,19 @@ internal static class ConcernFinder
         foreach (string alarm in alarms.Distinct())
         {
             found.Add(new Concern(ConcernKind.Alarm, 0, alarm == "NOSPACE"
-                ? "The alarm NOSPACE stops writes. Compact and defragment, or raise the quota, and then end it"
+                ? "The alarm NOSPACE stops writes. Compact and defragment, free disk space, or raise the quota. "
+                    + "If the alarm then stays, end it"
                 : $"The alarm {alarm} stops the cluster. Replace the member that `etcdctl alarm list` names, and then end it",
                 "etcdctl alarm disarm"));
+        }
+
+        found.AddRange(cluster.Members.Where(member => member.IsDiskLow).Select(member => new Concern(ConcernKind.DiskLow,
+            member.Id, $"The disk of {member.Label} is nearly full. Free some space, or compact the history")));
+        if (cluster.Members.Any(member => member.NeedsCompaction))
+        {
+            found.Add(new Concern(ConcernKind.NotCompacted, 0, "The database has reached half of its quota, and nobody compacts "
+                + "its history. Restart the members one by one with --auto-compaction-retention=1h, or compact it now",
+                "etcdctl compact REVISION"));
         }
 
         // The remaining advice changes the membership, which needs a leader.

@@ -29,4 +29,10 @@ public enum ConcernKind
 
     /// <summary>A member serves no clients, because its keys differ from those of a majority.</summary>
     Diverged,
+
+    /// <summary>The database has reached half of its quota, most of its revisions are history, and nobody compacts.</summary>
+    NotCompacted,
+
+    /// <summary>The disk of a member has less than 256 MiB of free space.</summary>
+    DiskLow,
 }

@@ -39,4 +39,10 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
 
     /// <summary>Its name; its id in hexadecimal while it has none.</summary>
     public string Label => Name.Length > 0 ? Name : Id.ToString("x");
+
+    /// <summary>Whether it reports <see cref="ConcernKind.NotCompacted"/>.</summary>
+    internal bool NeedsCompaction { get; init; }
+
+    /// <summary>Whether it reports <see cref="ConcernKind.DiskLow"/>.</summary>
+    internal bool IsDiskLow { get; init; }
 }

@@ -22,6 +22,9 @@ public sealed partial class Backend
         lock (_commitLock)
         {
             _database.Recheck();
+
+            // Otherwise what a compaction has freed would count as used until the next write, which an alarm may prevent.
+            _database.ReleasePages();
             if (_files.FileExists(Path))
             {
                 return false;

@@ -43,8 +43,11 @@ public sealed partial class Backend : IDisposable
         _shrinker = new BoltShrinker(database);
         _options = options;
         _indexFiles = indexFiles;
-        using (BoltWriteTransaction transaction = database.BeginWrite())
+
+        // On a full disk, a member may have no room for a commit until it has opened its log.
+        if (!ReservingFileSystem.IsLow(files) || !HasAllBuckets(database))
         {
+            using BoltWriteTransaction transaction = database.BeginWrite();
             foreach (byte[] name in Buckets.All)
             {
                 transaction.Bucket(name);
@@ -122,7 +125,9 @@ public sealed partial class Backend : IDisposable
         BoltDatabase? database = null;
         try
         {
-            database = BoltDatabase.Open(files, path, options with { HasStoredIndex = stored is null ? null : stored.TryOpen });
+            // With a stored index, the free pages are found only later, and the file grows until then.
+            bool mayGrow = stored is not null && files is not ReservingFileSystem { Space.IsNearlyFull: true };
+            database = BoltDatabase.Open(files, path, options with { HasStoredIndex = mayGrow ? stored!.TryOpen : null });
             stored?.DeleteOthers();
             return backend = new Backend(files, database, options, stored);
         }
@@ -428,6 +433,12 @@ public sealed partial class Backend : IDisposable
         BackendView old = _view;
         Volatile.Write(ref _view, view);
         old.Release();
+    }
+
+    private static bool HasAllBuckets(BoltDatabase database)
+    {
+        using BoltReadTransaction state = database.BeginRead();
+        return Buckets.All.All(name => state.Bucket(name) is not null);
     }
 
     private static void Write(Batch batch, BoltWriteTransaction transaction)

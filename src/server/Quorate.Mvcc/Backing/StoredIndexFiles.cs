@@ -29,9 +29,6 @@ namespace Quorate.Mvcc.Backing;
 /// </remarks>
 internal sealed class StoredIndexFiles(IFileSystem files, string path)
 {
-    /// <summary>The disk space in bytes that must remain for the log and the database. Each step checks it.</summary>
-    private const long Reserve = 256L << 20;
-
     private const int BytesOfRow = 64;
 
     private UInt128 _id;
@@ -213,7 +210,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     private bool Write(Draft draft)
     {
         string directory = Path.GetDirectoryName(path)!;
-        if (files.FreeSpace(directory) is < Reserve and long left)
+        if (files.FreeSpace(directory) is < DiskSpace.LowMark and long left)
         {
             throw new IOException($"{PathOf(draft.Place)}: only {left} bytes are free on the disk");
         }

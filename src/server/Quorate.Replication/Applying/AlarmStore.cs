@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
+using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 
 namespace Quorate.Replication.Applying;
@@ -10,12 +11,20 @@ namespace Quorate.Replication.Applying;
 /// </summary>
 internal sealed class AlarmStore
 {
-    private readonly Backend _backend;
-    private AlarmMember[] _alarms = [];
+    /// <summary>The user in the log entries of alarms that a member raises by itself. It has no effect on the alarm.</summary>
+    public const string AutomaticUser = "quorate-member";
 
-    public AlarmStore(Backend backend)
+    private readonly Backend _backend;
+    private readonly ulong _id;
+    private readonly NumberFile? _automatic;
+    private AlarmMember[] _alarms = [];
+    private volatile bool _isAutomatic;
+
+    /// <param name="automatic">Stores <see cref="IsAutomatic"/>, for which etcd's database has no place.</param>
+    public AlarmStore(Backend backend, ulong id = 0, NumberFile? automatic = null)
     {
-        _backend = backend;
+        (_backend, _id, _automatic) = (backend, id, automatic);
+        _isAutomatic = automatic?.Read() is [1];
         Reload();
     }
 
@@ -26,12 +35,30 @@ internal sealed class AlarmStore
 
     public bool HasCorrupt { get; private set; }
 
+    /// <summary>Whether this member has raised the NOSPACE alarm with its id, and nobody else has.</summary>
+    public bool IsAutomatic => _isAutomatic;
+
+    public void SetAutomatic(bool value)
+    {
+        if (value != _isAutomatic)
+        {
+            _automatic?.Write([value ? 1 : 0]);
+            _isAutomatic = value;
+        }
+    }
+
     public void Reload() => Set([.. _backend.ReadAll(Buckets.Alarm).Select(pair => AlarmMember.Parser.ParseFrom(pair.Key))]);
 
-    public AlarmResponse Apply(AlarmRequest request)
+    public AlarmResponse Apply(AlarmRequest request, string? user)
     {
         var response = new AlarmResponse();
         var alarm = new AlarmMember { MemberID = request.MemberID, Alarm = request.Alarm };
+        if (request is { Alarm: AlarmType.Nospace, Action: not AlarmRequest.Types.AlarmAction.Get } && request.MemberID == _id)
+        {
+            SetAutomatic(request.Action == AlarmRequest.Types.AlarmAction.Activate && user == AutomaticUser
+                && (_isAutomatic || !All.Contains(alarm)));
+        }
+
         switch (request.Action)
         {
             case AlarmRequest.Types.AlarmAction.Get:

@@ -14,10 +14,7 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
     /// <summary>The size of rows at which a batch is committed.</summary>
     private const int BatchBytes = 4 << 20;
 
-    /// <summary>The number of uncommitted batches at which the applier waits.</summary>
-    private const int ManyBatches = 10;
-
-    /// <summary>The last of those batches are kept for callers who write little, and for other members.</summary>
+    /// <summary>The last uncommitted batches are kept for callers who write little, and for other members.</summary>
     private const int SpareBatches = 2;
 
     private readonly MemberOptions _options = local.Options;
@@ -35,6 +32,9 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
     public TimeSpan? DueIn => backend.PendingOperations > 0 && committer.IsIdle
         ? _options.BackendBatchInterval - _time.GetElapsedTime(_lastFreeze)
         : null;
+
+    /// <summary>The number of uncommitted batches at which the applier waits. The disk's reserve must hold them.</summary>
+    private int ManyBatches => local.Disk.IsLow ? 4 : 10;
 
     /// <summary>Like <see cref="Applier.Capture"/>, on the applier's thread.</summary>
     public void Capture(Action<CapturedState> use) => _captures.Add(use);

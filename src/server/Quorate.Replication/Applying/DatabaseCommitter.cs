@@ -156,6 +156,7 @@ internal sealed class DatabaseCommitter : Worker
         if (_options.Time.GetElapsedTime(_lastCheck) >= s_checkInterval)
         {
             _lastCheck = _options.Time.GetTimestamp();
+            UpdateDiskSpace();
             if (_backend.Recheck())
             {
                 _log.Error("somebody removed the database's file; it was written anew", ("path", _backend.Path));
@@ -251,8 +252,12 @@ internal sealed class DatabaseCommitter : Worker
 
             Volatile.Write(ref _request, null);
             Applier?.Wake();
+            UpdateDiskSpace();
         }
     }
+
+    private void UpdateDiskSpace() =>
+        _options.Disk?.Update(_backend.Size, _backend.HasUncheckedPages ? 0 : _backend.Size - _backend.SizeInUse);
 
     private void ReportPurging()
     {

@@ -15,7 +15,7 @@ namespace Quorate.Replication.Applying;
 /// </summary>
 internal sealed class ReplicatedState
 {
-    public ReplicatedState(Backend backend, ClusterStore cluster, MemberOptions options, MemberLog log)
+    public ReplicatedState(Backend backend, ClusterStore cluster, MemberOptions options, MemberLog log, ulong id)
     {
         bool StoresCheckpoints(ClusterView view) => options.LeaseCheckpointPersist || view.IsAtLeast(6);
 
@@ -34,7 +34,7 @@ internal sealed class ReplicatedState
         Watches = new WatchHub(Keyspace);
         var authOptions = new AuthOptions(options.AuthToken, TimeSpan.FromSeconds(options.AuthTokenTtl), options.BcryptCost);
         Auth = new AuthStore(backend, authOptions, options.Time) { OrdersByEnd = () => cluster.View.IsAtLeast(7) };
-        Alarms = new AlarmStore(backend);
+        Alarms = new AlarmStore(backend, id, options.NumberFileOf("alarm"));
         Requests = new RequestApplier(backend, Keyspace, Leases, Auth, Alarms, cluster, log)
         {
             OwnVersion = options.CompatVersion,

@@ -108,7 +108,7 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
 
         if (request.Alarm is { } alarm)
         {
-            AlarmResponse response = alarms.Apply(alarm);
+            AlarmResponse response = alarms.Apply(alarm, request.Header?.Username);
             response.Header = Header();
             return response;
         }

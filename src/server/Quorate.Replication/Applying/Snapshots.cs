@@ -16,6 +16,7 @@ internal sealed class Snapshots(MemberContext local, ReplicatedState stores, Boo
     private readonly TimeProvider _time = local.Options.Time;
     private readonly MemberLog _log = local.Log;
     private readonly SnapshotFiles _files = start.Snapshots;
+    private readonly WriteAheadLog _wal = start.Wal;
     private ulong _snapshotIndex = start.SnapshotIndex;
     private long _bytesSinceSnapshot;
     private bool _mustSnapshot;
@@ -30,6 +31,7 @@ internal sealed class Snapshots(MemberContext local, ReplicatedState stores, Boo
         _bytesSinceSnapshot += bytes;
         bool isDue = applied > _snapshotIndex + _options.SnapshotCount
             || _bytesSinceSnapshot >= _options.SnapshotBytes
+            || (local.Disk.IsLow && _wal.SecondSegmentIndex is var second && applied > second && _snapshotIndex <= second)
             || (_mustSnapshot && applied > _snapshotIndex);
         if (!isDue)
         {

@@ -19,6 +19,9 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// <summary>Whether the reporting member serves no clients, because its keys differ from those of a majority.</summary>
     internal bool HasDiverged { get; init; }
 
+    /// <summary>Whether the reporting member says that its disk has little free space.</summary>
+    internal bool IsDiskLow { get; init; }
+
     /// <summary>The storage quota of the reporting member in bytes; null if it does not say.</summary>
     internal ulong? Quota { get; init; }
 

@@ -20,7 +20,11 @@ internal sealed class LoopOwner(MemberContext local, TickTasks tasks, Admission 
 
     public EtcdException? CheckChange(RaftNode node, ConfChangeV2 change) => _membership.CheckProposed(node, change);
 
-    public void HandleTick(RaftNode node) => tasks.Tick(node);
+    public void HandleTick(RaftNode node)
+    {
+        tasks.Tick(node);
+        alarm.Tick();
+    }
 
     public void HandleLeaderChange(ulong leader) => LeaderChanged?.Invoke(leader);
 

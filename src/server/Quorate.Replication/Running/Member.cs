@@ -135,7 +135,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public string SnapshotDirectory => Options.SnapshotDirectory;
 
-    ClusterVerdict IMember.Verdict => LocalVerdict.Of(_local, Alarms);
+    ClusterVerdict IMember.Verdict => LocalVerdict.Of(_local, _parts.ReplicatedState);
 
     History? IPeerHandler.History => History;
 

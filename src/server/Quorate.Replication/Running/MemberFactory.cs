@@ -10,6 +10,7 @@ using Quorate.Replication.Upkeep;
 using Quorate.Replication.Upkeep.Corruption;
 using Quorate.Server.Replication;
 using Quorate.Storage;
+using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Running;
 
@@ -20,6 +21,11 @@ internal static class MemberFactory
         CancellationToken cancellation)
     {
         var log = new MemberLog(options.Log);
+        var disk = new DiskSpace(options.Files, options.SnapshotDirectory, options.LogDirectory)
+        {
+            KeepsOldLog = options.MaxWals == 0,
+        };
+        options = options with { Files = new ReservingFileSystem(options.Files, disk) };
         try
         {
             return await OpenAsync(options, transport, log, cancellation).ConfigureAwait(false);
@@ -56,6 +62,7 @@ internal static class MemberFactory
             MemberParts parts = CreateParts(local, start);
             parts.DivergenceCheck.Recall();
             Subscribe(parts);
+            start.Wal.PurgeIfSpaceIsLow();
             return (parts, start);
         }
         catch (Exception error)
@@ -72,7 +79,7 @@ internal static class MemberFactory
     {
         MemberOptions options = local.Options;
         var ids = new RequestIds(local.Id, options.Time.GetUtcNow());
-        var stores = new ReplicatedState(start.Backend, start.Cluster, options, local.Log);
+        var stores = new ReplicatedState(start.Backend, start.Cluster, options, local.Log, local.Id);
         RaftNode node = CreateNode(local, start);
         var writer = new WalWriter(start.Wal, start.Snapshots, local.Transport, options.Time, local.Log)
         {
@@ -90,7 +97,7 @@ internal static class MemberFactory
         var tasks = new TickTasks(local, applier, proposer, reads, checkpoints);
         var admission = new Admission(local, start, applier);
         var removal = new Removal(local);
-        var alarm = new NoSpaceAlarm(local, stores.Alarms, proposer);
+        var alarm = new NoSpaceAlarm(local, applier, proposer);
         var owner = new LoopOwner(local, tasks, admission, removal, alarm);
         var loop = new MemberLoop(local, node, owner, batcher, writer, applier);
         return new MemberParts
@@ -146,6 +153,7 @@ internal static class MemberFactory
     {
         MemberLifetime lifetime = parts.Local.Lifetime;
         lifetime.Close = parts.CloseAsync;
+        parts.Local.Disk.Filled += parts.NoSpaceAlarm.CheckDisk;
         parts.ReplicatedState.Cluster.Changed += parts.Peers.Update;
         foreach (Worker worker in parts.Workers.All)
         {

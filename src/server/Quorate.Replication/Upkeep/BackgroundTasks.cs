@@ -4,6 +4,7 @@ using Quorate.Server.Logging;
 using Quorate.Server.Operations.Compaction;
 using Quorate.Server.Operations.Corruption;
 using Quorate.Server.Replication;
+using Quorate.Storage.Files;
 
 namespace Quorate.Server.Operations;
 
@@ -22,6 +23,7 @@ public sealed class BackgroundTasks : IAsyncDisposable
     private readonly List<Task> _tasks = [];
     private readonly HashSet<string> _stalled = [];
     private int _passedMarks;
+    private bool _wasDiskLow;
 
     public BackgroundTasks(IMember member, IPeerTransport transport, OperationsOptions options)
     {
@@ -30,7 +32,8 @@ public sealed class BackgroundTasks : IAsyncDisposable
         var target = new MemberCompaction(member);
         if (options.Retention.Period > TimeSpan.Zero)
         {
-            _tasks.Add(new PeriodicCompaction(target, options.Retention.Period, time).RunAsync(_ending.Token));
+            NumberFile samples = member.Options.NumberFileOf("compaction");
+            _tasks.Add(new PeriodicCompaction(target, options.Retention.Period, time) { File = samples }.RunAsync(_ending.Token));
         }
         else if (options.Retention.Revisions > 0)
         {
@@ -92,7 +95,12 @@ public sealed class BackgroundTasks : IAsyncDisposable
                 ("quota-size-bytes", quota));
         }
 
-        _passedMarks = passed;
+        if (_member.Options.Disk is { IsLow: true } disk && !_wasDiskLow)
+        {
+            Log(LogLevel.Warn, "free disk space is low; keeping a short log", ("free-bytes", disk.Free));
+        }
+
+        (_passedMarks, _wasDiskLow) = (passed, _member.Options.Disk is { IsLow: true });
         return Task.CompletedTask;
     }
 

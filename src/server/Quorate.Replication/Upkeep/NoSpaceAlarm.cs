@@ -2,37 +2,103 @@ using Quorate.Diagnostics.Text;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Requests;
+using Quorate.Server.Membership;
+using static Quorate.Protocol.AlarmRequest.Types;
 
 namespace Quorate.Replication.Upkeep;
 
-/// <summary>Raises the NOSPACE alarm for this member (spec 03 §5.2). Any thread may use it.</summary>
-internal sealed class NoSpaceAlarm(MemberContext local, AlarmStore alarms, Proposer proposer)
+/// <summary>
+/// Raises this member's NOSPACE alarm at its quota (spec 03 §5.2) or on a full disk, and disarms it when there is room again.
+/// </summary>
+internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Proposer proposer)
 {
-    private int _isRaising;
+    /// <summary>The alarm ends when the data has been below this share of the quota for <see cref="s_settling"/>.</summary>
+    private const double ClearShare = 0.9;
 
-    /// <summary>Proposes the alarm, unless it is already raised or being raised. Does not wait.</summary>
-    public void Raise()
+    private static readonly TimeSpan s_settling = TimeSpan.FromSeconds(5);
+
+    private readonly AlarmStore _alarms = applier.ReplicatedState.Alarms;
+    private readonly TimeProvider _time = local.Options.Time;
+    private long _lastNeeded = local.Options.Time.GetTimestamp();
+    private int _isProposing;
+    private int _isAsking;
+    private volatile bool _othersHaveRoom;
+
+    private bool IsRaised => _alarms.All.Any(alarm => alarm.MemberID == local.Id && alarm.Alarm == AlarmType.Nospace);
+
+    /// <summary>Proposes the alarm, unless it is already raised or being raised. Any thread may call it.</summary>
+    public void Raise() => Raise("message exceeded backend quota; raising alarm");
+
+    /// <summary>
+    /// Raises the alarm if the disk is full, unless a quorum of other voters has room: then it is better to lose this member than
+    /// the writes of the cluster. Any thread may call it.
+    /// </summary>
+    public void CheckDisk()
     {
-        if (alarms.All.Any(alarm => alarm.MemberID == local.Id && alarm.Alarm == AlarmType.Nospace)
-            || Interlocked.Exchange(ref _isRaising, 1) != 0)
+        if (!local.Disk.HasRoom && Interlocked.Exchange(ref _isAsking, 1) == 0)
         {
-            return;
+            _ = CheckDiskAsync();
         }
-
-        local.Log.Warn("message exceeded backend quota; raising alarm", ("quota-size-bytes", local.QuotaBytes),
-            ("quota-size", ByteSize.Format(local.QuotaBytes)), ("error", EtcdErrors.NoSpace.Message));
-        _ = RaiseAsync();
     }
 
-    private async Task RaiseAsync()
+    /// <summary>Called on the member loop at every tick.</summary>
+    public void Tick()
     {
-        var request = new AlarmRequest
+        CheckDisk();
+        if (!_alarms.IsAutomatic || !IsRaised || !local.IsReady || !(local.Disk.HasRoom || _othersHaveRoom)
+            || (local.QuotaBytes > 0 && applier.ReplicatedState.Backend.QuotaSize >= ClearShare * local.QuotaBytes))
         {
-            Action = AlarmRequest.Types.AlarmAction.Activate,
-            MemberID = local.Id,
-            Alarm = AlarmType.Nospace,
-        };
-        await proposer.TryProposeAsync(new InternalRaftRequest { Alarm = request }).ConfigureAwait(false);
-        Volatile.Write(ref _isRaising, 0);
+            _lastNeeded = _time.GetTimestamp();
+        }
+        else if (_time.GetElapsedTime(_lastNeeded) >= s_settling && Interlocked.Exchange(ref _isProposing, 1) == 0)
+        {
+            local.Log.Info("there is room again; disarming the NOSPACE alarm", local.Log.Local);
+            _lastNeeded = _time.GetTimestamp();
+            _ = ProposeAsync(AlarmAction.Deactivate);
+        }
+    }
+
+    private async Task CheckDiskAsync()
+    {
+        try
+        {
+            ClusterMember[] voters = [.. local.Cluster.Sorted.Where(member => !member.IsLearner)];
+            RemoteCluster?[] peers = await Task.WhenAll(voters
+                .Where(voter => voter.Id != local.Id && local.Transport.ActiveSince(voter.Id) is not null)
+                .Select(voter => local.Transport.GetClusterAsync(voter.PeerUrls, local.Options.ElectionTimeout, local.Ending)))
+                .ConfigureAwait(false);
+            _othersHaveRoom = local.IsLearner || 2 * peers.Count(peer => peer is not { IsDiskLow: true }) > voters.Length;
+            if (local.Disk.IsFull && !_othersHaveRoom && local.LeaderId != 0)
+            {
+                Raise("the disk is full; raising alarm");
+            }
+        }
+        finally
+        {
+            Volatile.Write(ref _isAsking, 0);
+        }
+    }
+
+    private void Raise(string reason)
+    {
+        if (!IsRaised && Interlocked.Exchange(ref _isProposing, 1) == 0)
+        {
+            local.Log.Warn(reason, ("quota-size-bytes", local.QuotaBytes), ("quota-size", ByteSize.Format(local.QuotaBytes)),
+                ("error", EtcdErrors.NoSpace.Message));
+
+            // The alarm may come back in a snapshot, which does not say who raised it.
+            applier.Call(() => _alarms.SetAutomatic(_alarms.IsAutomatic || !IsRaised));
+            _ = ProposeAsync(AlarmAction.Activate);
+        }
+    }
+
+    private async Task ProposeAsync(AlarmAction action)
+    {
+        await proposer.TryProposeAsync(new InternalRaftRequest
+        {
+            Header = new RequestHeader { Username = AlarmStore.AutomaticUser },
+            Alarm = new AlarmRequest { Action = action, MemberID = local.Id, Alarm = AlarmType.Nospace },
+        }).ConfigureAwait(false);
+        Volatile.Write(ref _isProposing, 0);
     }
 }

@@ -89,6 +89,10 @@ internal static class DataDirectory
             File.WriteAllBytes(probe, []);
             File.Delete(probe);
         }
+        catch (IOException error) when (step.Length > 0 && FileErrors.IsDiskFull(error))
+        {
+            // The member frees space when it opens its files.
+        }
         catch (UnauthorizedAccessException error)
         {
             throw new IOException($"cannot access {what} directory: {step}permission denied", error);

@@ -14,7 +14,7 @@ internal static class DefaultQuota
 
     /// <summary>
     /// A quarter of a file system of this size in bytes, within the limits above. The rest is for the log and a received
-    /// snapshot: a member at its quota only refuses writes, but one with a full disk stops.
+    /// snapshot.
     /// </summary>
     public static long ForDisk(long size) => Math.Clamp(size / 4, Least, Most);
 

@@ -39,6 +39,11 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
             context.Response.Headers[PeerHeaders.Diverged] = "1";
         }
 
+        if (member.Options.Disk is { IsNearlyFull: true })
+        {
+            context.Response.Headers[PeerHeaders.DiskLow] = "1";
+        }
+
         long quota = Replication.Quota.Of(member.Options.QuotaBackendBytes);
         context.Response.Headers[PeerHeaders.Quota] = quota.ToString(CultureInfo.InvariantCulture);
 

@@ -24,6 +24,9 @@ internal static class PeerHeaders
     /// <summary>In a list of members: the storage quota of its sender, in bytes.</summary>
     public const string Quota = "X-Quorate-Quota";
 
+    /// <summary>In a list of members: present if the disk of its sender has little free space.</summary>
+    public const string DiskLow = "X-Quorate-Disk-Low";
+
     /// <summary>In a list of members: present if its sender has diverged from the cluster.</summary>
     public const string Diverged = "X-Quorate-Diverged";
 

@@ -122,6 +122,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
             History = PeerHeaders.HistoryOf(response),
             RunsGo = !response.Headers.Contains(PeerHeaders.AppliedIndex),
             HasDiverged = response.Headers.Contains(PeerHeaders.Diverged),
+            IsDiskLow = response.Headers.Contains(PeerHeaders.DiskLow),
             Quota = PeerHeaders.NumberOf(response, PeerHeaders.Quota, NumberStyles.None),
             StandingOfAsker = Enum.TryParse(standing, out Standing known) ? known : null,
         };

@@ -270,6 +270,12 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
             // The receiver does not have the file of this copy.
             EndSession();
         }
+        else if (response.StatusCode == HttpStatusCode.InsufficientStorage)
+        {
+            EndSession();
+            _pause = s_recent;
+            throw new IOException((await response.Content.ReadAsStringAsync(limit.Token).ConfigureAwait(false)).Trim());
+        }
 
         return response.StatusCode;
     }

@@ -69,6 +69,11 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
             return;
         }
 
+        if (context.Request.Path != PeerEndpoints.FinishPath && !await HasRoomAsync(context, first: null))
+        {
+            return;
+        }
+
         MemberMetrics metrics = transport.Metrics;
         long start = Stopwatch.GetTimestamp();
         (string, object?)[] what =
@@ -83,6 +88,7 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
         {
             await SaveDatabaseAsync(context, message.Snapshot.Metadata.Index);
             isSaved = true;
+            transport.Staged?.Space.End(null);
             metrics.SnapshotReceiveTimes(message.From).ObserveSince(start);
             metrics.ReceivedDatabaseSave.ObserveSince(start);
             transport.Log.Info("received and saved database snapshot",
@@ -90,6 +96,7 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
         }
         catch (Exception error) when (error is IOException or FormatException)
         {
+            transport.Staged?.Space.End(error);
             await ErrorAsync(context, 500, $"failed to save KV snapshot ({error.Message})");
             return;
         }
@@ -149,7 +156,6 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
             return;
         }
 
-        transport.Staged?.Discard();
         using var database = new IncomingDatabase(member.Options.Files, handler.SnapshotDirectory,
             $"tmp{RandomNumberGenerator.GetInt32(int.MaxValue)}");
         await DatabaseReceiver.StoreAsync(context.Request.Body, database.File, context.RequestAborted,
@@ -161,6 +167,11 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
     {
         try
         {
+            if (IsForThisMember(context) && PartOf(context) is { Number: 0 } first && !await HasRoomAsync(context, first))
+            {
+                return;
+            }
+
             if (await StagePagesAsync(context, index: null))
             {
                 context.Response.StatusCode = 204;
@@ -172,19 +183,34 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
         }
         catch (Exception error) when (error is IOException or FormatException)
         {
+            transport.Staged?.Space.End(error);
             transport.Log.Warn("failed to receive a part of the database", ("error", error.Message));
             await ErrorAsync(context, error is FormatException ? 400 : 500, error.Message);
         }
     }
 
-    private async Task<bool> StagePagesAsync(HttpContext context, ulong? index)
+    private async Task<bool> StagePagesAsync(HttpContext context, ulong? index) =>
+        IsForThisMember(context) && transport.Staged is { } staged
+        && await staged.StoreAsync(SenderOf(context), PartOf(context), context.Request.Body, index, context.RequestAborted);
+
+    private bool IsForThisMember(HttpContext context) =>
+        context.Request.Headers[PeerHeaders.RaftTo] == member.Id.ToString("x") && !handler.IsRemoved(SenderOf(context));
+
+    private static PreCopyPart PartOf(HttpContext context) =>
+        PreCopyPart.Parse(context.Request.Headers[PreCopyPart.Header].ToString());
+
+    /// <summary>Responds with the reason and returns false if a new database does not fit on the disk.</summary>
+    /// <param name="first">The first request of a copy in parts; null for a database in one piece.</param>
+    private async Task<bool> HasRoomAsync(HttpContext context, PreCopyPart? first)
     {
-        IHeaderDictionary headers = context.Request.Headers;
-        ulong sender = SenderOf(context);
-        return headers[PeerHeaders.RaftTo] == member.Id.ToString("x") && !handler.IsRemoved(sender)
-            && transport.Staged is { } staged
-            && await staged.StoreAsync(sender, PreCopyPart.Parse(headers[PreCopyPart.Header].ToString()), context.Request.Body,
-                index, context.RequestAborted);
+        if (transport.Staged?.FindLackOfRoom(first) is not { } reason)
+        {
+            return true;
+        }
+
+        transport.Log.Warn("refused a database snapshot", ("error", reason));
+        await ErrorAsync(context, StatusCodes.Status507InsufficientStorage, reason);
+        return false;
     }
 
     /// <summary>

@@ -25,10 +25,27 @@ internal sealed class StagedDatabase : IDisposable
     public StagedDatabase(PeerTransport transport, IFileSystem files, string directory)
     {
         (_transport, _files, _directory) = (transport, files, directory);
+        Space = new SnapshotSpace(files, directory, transport.Time);
         _expiry = transport.Time.CreateTimer(_ => Discard(), null, PreCopy.Lifetime, Timeout.InfiniteTimeSpan);
     }
 
-    public string? Progress => _progress?.Text;
+    public SnapshotSpace Space { get; }
+
+    public string? Progress => _progress?.Text ?? Space.Refusal;
+
+    /// <summary>Deletes the file of an earlier copy, and returns why a new database does not fit; null if it may.</summary>
+    /// <param name="first">The first request of a copy in parts; null for a database in one piece.</param>
+    public string? FindLackOfRoom(PreCopyPart? first)
+    {
+        if (first is not null && (first.Copy == _last?.Copy || _files.FileExists($"{_directory}/{NameOf(first)}")))
+        {
+            // The network has delayed this request, and it begins nothing.
+            return null;
+        }
+
+        Discard();
+        return Space.TryBegin(first?.Total ?? 0) ? null : Space.Refusal;
+    }
 
     /// <summary>Stores the pages of a request durably. Returns false if the request does not continue the file.</summary>
     /// <param name="index">For the last request, the index of the snapshot whose database the file becomes.</param>
@@ -36,7 +53,7 @@ internal sealed class StagedDatabase : IDisposable
     /// <exception cref="FormatException">The body is malformed.</exception>
     public async Task<bool> StoreAsync(ulong sender, PreCopyPart part, Stream body, ulong? index, CancellationToken cancellation)
     {
-        string name = $"{SnapshotFiles.StagedPrefix}{part.Copy:x}";
+        string name = NameOf(part);
         using IFile? file = Open(sender, part, $"{_directory}/{name}");
         if (file is null)
         {
@@ -89,6 +106,8 @@ internal sealed class StagedDatabase : IDisposable
     }
 
     public void Dispose() => _expiry.Dispose();
+
+    private static string NameOf(PreCopyPart part) => $"{SnapshotFiles.StagedPrefix}{part.Copy:x}";
 
     private IFile? Open(ulong sender, PreCopyPart part, string path)
     {

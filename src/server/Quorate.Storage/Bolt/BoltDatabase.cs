@@ -141,10 +141,17 @@ public sealed unsafe partial class BoltDatabase : IDisposable
                 }
             }
 
-            long surplus = _fileLength - ((long)highWater * PageSize) - _options.GrowthStep;
-            return surplus > (_isTruncating ? 0 : _options.GrowthStep) ? surplus : 0;
+            long surplus = _fileLength - ((long)highWater * PageSize) - GrowthStep;
+            return surplus > (_isTruncating ? 0 : GrowthStep) ? surplus : 0;
         }
     }
+
+    /// <summary>Whether the older meta page keeps much of the file from being cut off, until the next commit.</summary>
+    internal bool HasJustShrunk => _previousHighWater > _meta.HighWater + (ulong)(2 * GrowthStep / PageSize);
+
+    internal bool IsDiskFull => _files is ReservingFileSystem { Space.NeedsSpace: true };
+
+    private long GrowthStep => ReservingFileSystem.IsLow(_files) ? 256 * 1024 : _options.GrowthStep;
 
     internal byte* Mapping => _mapping.Pointer;
 
@@ -226,6 +233,13 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
 
         _isWriting = true;
+        ReleasePages();
+        return new BoltWriteTransaction(this, _meta);
+    }
+
+    /// <summary>Frees the pages that no reader needs any longer. Only the writing thread may call it.</summary>
+    internal void ReleasePages()
+    {
         ulong oldest = OpenStates().FirstOrDefault(_meta.Transaction);
         while (_oldMappings.TryPeek(out var old) && old.Until <= oldest)
         {
@@ -233,7 +247,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
 
         _free.Add(Pending.TakeReleased());
-        return new BoltWriteTransaction(this, _meta);
+        Publish();
     }
 
     /// <summary>Closes the database as soon as its last reader has ended. Nothing may be written after this call.</summary>
@@ -369,7 +383,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         long offset = (long)first * PageSize;
         if (offset + pages.Length > _fileLength)
         {
-            long length = offset + pages.Length + _options.GrowthStep;
+            long length = offset + pages.Length + GrowthStep;
             _file.SetLength(length);
             _fileLength = length;
             _seals.Grow(length / PageSize);

@@ -45,14 +45,14 @@ public sealed class BoltShrinker(BoltDatabase database)
 
     /// <summary>
     /// Whether enough space is free to make shrinking worthwhile: an eighth of the file and at least 4 MiB, and more than the
-    /// last attempt was unable to free.
+    /// last attempt was unable to free. On a full disk, it need not be an eighth.
     /// </summary>
     public bool IsWorthwhile()
     {
         long free = FreePages;
         _unreclaimable = Math.Min(_unreclaimable, free);
-        return _moves.Count > 0 || database.Surplus > 0
-            || free > Math.Max(_unreclaimable + Slack, database.Size / database.PageSize / FreeShare);
+        return _moves.Count > 0 || database.Surplus > 0 || database.HasJustShrunk
+            || free > Math.Max(_unreclaimable + Slack, database.IsDiskFull ? 0 : database.Size / database.PageSize / FreeShare);
     }
 
     private long FreePages => (long)database.FreePages.Count;

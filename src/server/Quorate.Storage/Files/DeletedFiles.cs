@@ -43,12 +43,25 @@ internal static class DeletedFiles
 
             SafeFileHandle orphan = file!;
             file = null;
+            Interlocked.Increment(ref s_waiting);
             return Task.Factory.StartNew(() => Free(orphan), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         }
         finally
         {
             file?.Dispose();
         }
+    }
+
+    /// <summary>Gives the deleted files a moment to return space. Returns false at once if there are none.</summary>
+    public static bool WaitBriefly()
+    {
+        if (Volatile.Read(ref s_waiting) == 0)
+        {
+            return false;
+        }
+
+        Thread.Sleep(10);
+        return true;
     }
 
     private static SafeFileHandle? OpenIfLarge(string path)
@@ -68,7 +81,6 @@ internal static class DeletedFiles
 
     private static void Free(SafeFileHandle file)
     {
-        Interlocked.Increment(ref s_waiting);
         try
         {
             bool? isShared;

@@ -5,11 +5,12 @@ namespace Quorate.Storage.Wal;
 /// <summary>Repairs the end of a log after a crash or a failed sync, before anything is appended.</summary>
 internal static class WalRepair
 {
-    /// <summary>Cuts a segment off at an incomplete last record, after keeping a copy of the whole segment.</summary>
+    /// <summary>Cuts a segment off at an incomplete last record, after keeping a copy of it if there is room.</summary>
     public static void RemoveTornRecord(IFileSystem files, IFile segment, long offset)
     {
-        using (IFile copy = files.Open(segment.Path + ".broken", OpenMode.Create))
+        if (!ReservingFileSystem.IsLow(files))
         {
+            using IFile copy = files.Open(segment.Path + ".broken", OpenMode.Create);
             copy.SetLength(0);
             var chunk = new byte[1024 * 1024];
             for (long position = 0; ;)

@@ -34,7 +34,7 @@ public sealed partial class WriteAheadLog
                 // to it.
                 long length = Math.Max(current.Length, segmentLimit);
                 current.SetLength(last.Offset);
-                current.Preallocate(length);
+                current.Preallocate(LimitOf(files, length));
                 if (!unsafeNoSync)
                 {
                     if (!WalRepair.RewriteLastBatch(current, last))

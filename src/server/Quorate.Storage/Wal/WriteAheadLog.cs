@@ -14,6 +14,9 @@ public sealed partial class WriteAheadLog : IDisposable
     /// <summary>The default size of a segment in bytes.</summary>
     public const long SegmentSize = 64_000_000;
 
+    /// <summary>The size of a segment in bytes while free space is low.</summary>
+    private const long SmallSegmentSize = 4_000_000;
+
     /// <summary>Zeros are written ahead for this many batches.</summary>
     private const int BatchesAhead = 32;
 
@@ -34,6 +37,7 @@ public sealed partial class WriteAheadLog : IDisposable
     private long _filled;
     private HardState _state;
     private ulong _lastIndex;
+    private ulong _secondSegment;
 
     private WriteAheadLog(IFileSystem files, string directory, byte[] metadata, List<(WalSegmentName, IFile)> segments,
         long offset, uint checksum)
@@ -44,6 +48,7 @@ public sealed partial class WriteAheadLog : IDisposable
         _segments = segments;
         _offset = offset;
         _buffer.Checksum = checksum;
+        PublishSegments();
     }
 
     /// <summary>Disables syncs: a crash of the machine may lose acknowledged writes.</summary>
@@ -58,7 +63,12 @@ public sealed partial class WriteAheadLog : IDisposable
     /// <summary>The number of locked segments.</summary>
     public int SegmentCount => _segments.Count;
 
+    /// <summary>A snapshot after this index makes the oldest locked segment needless. Any thread may read it.</summary>
+    internal ulong SecondSegmentIndex => Volatile.Read(ref _secondSegment);
+
     private IFile Current => _segments[^1].File;
+
+    private long Limit => LimitOf(_files, SegmentLimit);
 
     /// <summary>
     /// Whether a directory contains a log. This alone decides whether a member starts for the first time or restarts
@@ -81,7 +91,7 @@ public sealed partial class WriteAheadLog : IDisposable
         {
             // Clear the file first: remains from an earlier crash could be mistaken for records.
             first.SetLength(0);
-            first.Preallocate(segmentLimit);
+            first.Preallocate(LimitOf(files, segmentLimit));
             var buffer = new WalBuffer();
             buffer.AddChecksum();
             buffer.Add(WalRecordType.Metadata, metadata);
@@ -122,7 +132,9 @@ public sealed partial class WriteAheadLog : IDisposable
     {
         Flush();
         SyncCurrent();
-        if (_offset >= SegmentLimit)
+
+        // When free space becomes low, a large segment ends early, and so returns what it has preallocated.
+        if (_offset >= Limit || (Limit < SegmentLimit && Current.Length > Limit))
         {
             Cut();
         }
@@ -156,6 +168,8 @@ public sealed partial class WriteAheadLog : IDisposable
         }
 
         _segments.RemoveRange(0, count);
+        PublishSegments();
+        PurgeIfSpaceIsLow();
     }
 
     public void Dispose()
@@ -199,7 +213,7 @@ public sealed partial class WriteAheadLog : IDisposable
     /// </summary>
     private int ZerosAfter(int batch) => _offset + batch <= _filled || batch > MaxAhead / 8 || UnsafeNoSync
         ? 0
-        : (int)Math.Clamp(SegmentLimit - _offset - batch, 0, Math.Min(BatchesAhead * batch, MaxAhead));
+        : (int)Math.Clamp(Limit - _offset - batch, 0, Math.Min(BatchesAhead * batch, MaxAhead));
 
     private void SyncCurrent()
     {
@@ -217,13 +231,14 @@ public sealed partial class WriteAheadLog : IDisposable
     {
         Current.SetLength(_offset);
         SyncCurrent();
+        PurgeIfSpaceIsLow();
         var name = new WalSegmentName(_segments[^1].Name.Sequence + 1, _lastIndex + 1);
         string temporary = $"{_directory}/{name.Sequence % 2}.tmp";
         using (IFile next = _files.Open(temporary, OpenMode.Create))
         {
             // Clear the file first: remains from an earlier crash could be mistaken for records.
             next.SetLength(0);
-            next.Preallocate(SegmentLimit);
+            next.Preallocate(Limit);
             _buffer.AddChecksum();
             _buffer.Add(WalRecordType.Metadata, _metadata);
             if (!_state.IsEmpty)
@@ -240,7 +255,30 @@ public sealed partial class WriteAheadLog : IDisposable
         _files.Move(temporary, $"{_directory}/{name}");
         _files.SyncDirectory(_directory);
         _segments.Add((name, OpenLocked(_files, $"{_directory}/{name}")));
+        PublishSegments();
     }
+
+    private void PublishSegments() =>
+        Volatile.Write(ref _secondSegment, _segments.Count > 1 ? _segments[1].Name.Index : ulong.MaxValue);
+
+    /// <summary>Deletes all segments that a restart does not need, if free space is low.</summary>
+    internal void PurgeIfSpaceIsLow()
+    {
+        try
+        {
+            if (_files is ReservingFileSystem { Space: { IsLow: true, KeepsOldLog: false } })
+            {
+                Purge(_files, _directory, keep: _segments.Count);
+            }
+        }
+        catch (IOException)
+        {
+            // The regular purge may have been quicker. It also reports lasting failures.
+        }
+    }
+
+    private static long LimitOf(IFileSystem files, long limit) =>
+        ReservingFileSystem.IsLow(files) ? Math.Min(limit, SmallSegmentSize) : limit;
 
     private static IFile OpenLocked(IFileSystem files, string path)
     {

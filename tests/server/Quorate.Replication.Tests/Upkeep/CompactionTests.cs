@@ -2,6 +2,8 @@ using Microsoft.Extensions.Time.Testing;
 using Quorate.Protocol;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations.Compaction;
+using Quorate.Simulation.Disks;
+using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Tests.Upkeep;
 
@@ -93,6 +95,35 @@ public sealed class CompactionTests
         await compaction.TickAsync(CancellationToken.None);
         Assert.Equal([40L, 90L], target.Compactions.Select(compaction => compaction.Revision));
         Assert.Equal(TimeSpan.FromMinutes(5), RevisionCompaction.Interval);
+    }
+
+    /// <summary>One revision is written each minute. A clock that jumps a year ahead costs less than one interval.</summary>
+    [Theory]
+    [InlineData(0, 60)]
+    [InlineData(365, 59)]
+    public async Task Periodic_compaction_runs_although_the_member_restarts_every_four_minutes(int jumpDays, int minute)
+    {
+        var target = new Target();
+        var time = new FakeTimeProvider();
+        var file = new NumberFile(new SimulatedDisk(1).Mount(), "/samples", error => throw error);
+        await Task.Run(() =>
+        {
+            for (int start = 0; start < 15; start++)
+            {
+                time.Advance(TimeSpan.FromDays(start == 1 ? jumpDays : 0));
+                using var stopped = new CancellationTokenSource();
+                _ = new PeriodicCompaction(target, TimeSpan.FromHours(1), time) { File = file }.RunAsync(stopped.Token);
+                for (int passed = 0; passed < 4; passed++)
+                {
+                    target.Now = target.Revision++;
+                    time.Advance(TimeSpan.FromMinutes(1));
+                }
+
+                stopped.Cancel();
+            }
+        }, TestContext.Current.CancellationToken);
+
+        Assert.Equal([((double)minute, 1L)], target.Compactions);
     }
 
     /// <summary>Advances the clock one interval at a time, and adds one revision in each interval.</summary>

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Quorate.Server.Logging;
+using Quorate.Storage.Files;
 
 namespace Quorate.Server.Operations.Compaction;
 
@@ -14,30 +15,38 @@ public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period
 
     private static readonly TimeSpan s_longest = TimeSpan.FromHours(1);
 
+    /// <summary>The time for an election before the first tick after a restart.</summary>
+    private static readonly TimeSpan s_leastWait = TimeSpan.FromSeconds(5);
+
     private readonly Queue<long> _samples = new();
     private readonly TimeSpan _base = period < s_longest ? period : s_longest;
     private long _lastCompacted = -1;
-    private long _lastSuccess = time.GetTimestamp();
-    private bool _hasCompacted;
+    private long? _lastSuccess;
 
     /// <summary>The time between two samples.</summary>
     public TimeSpan Interval => _base / SamplesPerInterval;
 
+    /// <summary>Keeps the interval, the time of the last sample and the samples across restarts.</summary>
+    internal NumberFile? File { get; init; }
+
+    private int MaxSamples => (int)(period / Interval) + 1;
+
     public async Task RunAsync(CancellationToken cancellation)
     {
-        Sample();
+        await Task.Delay(Resume(), time, cancellation).ConfigureAwait(false);
         using var timer = new PeriodicTimer(Interval, time);
-        while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false))
+        do
         {
             await TickAsync(cancellation).ConfigureAwait(false);
         }
+        while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false));
     }
 
     /// <summary>Takes a sample, and compacts if it is time to. Called once per interval.</summary>
     public async Task TickAsync(CancellationToken cancellation)
     {
         Sample();
-        if (target.IsPaused || time.GetElapsedTime(_lastSuccess) < (_hasCompacted ? _base : period))
+        if (target.IsPaused || _samples.Count < MaxSamples || (_lastSuccess is { } last && time.GetElapsedTime(last) < _base))
         {
             return;
         }
@@ -68,16 +77,38 @@ public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period
 
         _lastCompacted = revision;
         _lastSuccess = time.GetTimestamp();
-        _hasCompacted = true;
         target.Log(LogLevel.Info, "completed auto periodic compaction", [.. fields, ("took", time.GetElapsedTime(start))]);
+    }
+
+    /// <summary>
+    /// Loads the stored samples or takes the first one, and returns the time until the next. A restart counts as one interval at
+    /// most, so a wrong clock cannot cost more history than that.
+    /// </summary>
+    private TimeSpan Resume()
+    {
+        if (File?.Read() is not [long interval, long sampled, .. { Length: > 0 } samples] || interval != Interval.Ticks
+            || samples[0] > target.Revision)
+        {
+            Sample();
+            return Interval;
+        }
+
+        Array.ForEach(samples, _samples.Enqueue);
+        return TimeSpan.FromTicks(Math.Min(Math.Max(sampled + interval - time.GetUtcNow().Ticks, s_leastWait.Ticks), interval));
     }
 
     private void Sample()
     {
         _samples.Enqueue(target.Revision);
-        if (_samples.Count > (int)(period / Interval) + 1)
+        while (_samples.Count > MaxSamples)
         {
             _samples.Dequeue();
+        }
+
+        // A period of seconds passes between any two restarts, and is not worth the writes.
+        if (Interval >= s_leastWait)
+        {
+            File?.Write([Interval.Ticks, time.GetUtcNow().Ticks, .. _samples]);
         }
     }
 }

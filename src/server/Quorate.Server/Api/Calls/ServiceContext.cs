@@ -278,6 +278,12 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
             member.RaiseNoSpace();
             throw EtcdErrors.NoSpace;
         }
+
+        // The applier would refuse the request too, but only after it has taken space in the log.
+        if (cost > 0 && member.Options.Disk is { HasRoom: false } && member.Alarms.Any(each => each.Alarm == AlarmType.Nospace))
+        {
+            throw EtcdErrors.NoSpace;
+        }
     }
 
     internal void CountEndless(int change) => Interlocked.Add(ref _endlessCalls, change);

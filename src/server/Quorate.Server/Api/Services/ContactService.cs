@@ -10,13 +10,16 @@ internal sealed class ContactService(ServiceContext services) : Contacts.Contact
     {
         services.CheckCall(context, learnerMay: true);
         await services.CheckCallerAsync(context).ConfigureAwait(false);
+        IReadOnlyList<MemberObservation> members = services.Member.Verdict.Members;
         var response = new ContactListResponse
         {
             Header = services.Header(0),
             QuorateVersion = QuorateBuild.Current.Version,
             QuorateCommit = QuorateBuild.Current.Commit ?? "",
+            NeedsCompaction = members.Any(each => each.NeedsCompaction),
+            IsDiskLow = members.Any(each => each.IsDiskLow),
         };
-        foreach (MemberObservation peer in services.Member.Verdict.Members.Where(each => each.Id != services.Member.Id))
+        foreach (MemberObservation peer in members.Where(each => each.Id != services.Member.Id))
         {
             response.Contacts.Add(new Contact
             {
