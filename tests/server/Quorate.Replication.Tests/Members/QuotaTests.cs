@@ -7,7 +7,7 @@ namespace Quorate.Replication.Tests.Members;
 public sealed class QuotaTests
 {
     [Fact]
-    public void The_database_file_may_grow_to_twice_the_quota_while_a_read_transaction_is_open()
+    public void The_database_file_may_grow_to_twice_the_quota_while_read_transactions_are_open()
     {
         const int Quota = 1_000_000;
         var cluster = new VirtualCluster("a");
@@ -15,7 +15,7 @@ public sealed class QuotaTests
         machine.Adjust = options => options with { QuotaBackendBytes = Quota };
         machine.Start();
         cluster.Until(() => machine.Running.IsReady);
-        using BoltReadTransaction copy = machine.Running.Backend.BeginCopy();
+        List<BoltReadTransaction> copies = [];
         EtcdException error = Assert.Throws<EtcdException>(() =>
         {
             for (int count = 0; count < 30; count++)
@@ -24,10 +24,12 @@ public sealed class QuotaTests
                 var compaction = new CompactionRequest { Revision = machine.Running.Keyspace.Revision };
                 cluster.Wait(machine.Running.ProposeAsync(new() { Compaction = compaction }, CancellationToken.None).AsTask());
                 cluster.RunFor(TimeSpan.FromSeconds(1));
+                copies.Add(machine.Running.Backend.BeginCopy());
             }
         });
 
         Assert.Equal(EtcdErrors.NoSpace.Message, error.Message);
         Assert.InRange(machine.Running.Backend.Size, 1.75 * Quota, 2.5 * Quota);
+        copies.ForEach(copy => copy.Dispose());
     }
 }
