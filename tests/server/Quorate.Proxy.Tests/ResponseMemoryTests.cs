@@ -38,13 +38,13 @@ public sealed class ResponseMemoryTests
         Account account = _accounts.Create();
         using ResponseMemory first = new(account, Cancellation), second = new(account, Cancellation);
         using var third = new ResponseMemory(account, Cancellation);
-        await ReadPrefixAsync(first, 20 << 20);
-        Task waiting = ReadPrefixAsync(second, 20 << 20);
+        await ReadPrefixAsync(first, 15 << 20);
+        Task waiting = ReadPrefixAsync(second, 15 << 20);
         await ReadPrefixAsync(third, 100);
         Assert.False(waiting.IsCompleted);
         first.Release();
         await waiting;
-        Assert.Equal(20 << 20, _accounts.Budget.Used);
+        Assert.Equal(Budget * 2 / 5, _accounts.Budget.Used);
     }
 
     [Fact]

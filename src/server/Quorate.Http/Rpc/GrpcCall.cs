@@ -16,7 +16,6 @@ internal sealed class GrpcCall : ClientCall
     private readonly CallObserver _observer;
     private readonly CallHead _head;
     private HttpContext? _http;
-    private IDisposable? _prepaid;
     private Dictionary<object, object>? _state;
     private Metadata? _headers;
 
@@ -42,6 +41,12 @@ internal sealed class GrpcCall : ClientCall
     /// <summary>The number of keys found and the size of the response in bytes, for the log.</summary>
     public (long Keys, long Size) Outcome { get; set; }
 
+    /// <summary>What the handler has reserved for the response. It is disposed when the call ends.</summary>
+    public IDisposable? ResponseMemory { get; set; }
+
+    /// <summary>Whether a unary handler has sent the message itself, so that only the status is left to send.</summary>
+    public bool HasSentMessage { get; set; }
+
     /// <summary>The trace span of the call; null if it is not traced.</summary>
     public Activity? Span { get; private set; }
 
@@ -65,16 +70,6 @@ internal sealed class GrpcCall : ClientCall
         return _head.Timeout <= TimeSpan.Zero
             ? new Status(StatusCode.DeadlineExceeded, "context deadline exceeded")
             : Status.DefaultSuccess;
-    }
-
-    /// <summary>
-    /// Keeps the memory that the handler has reserved for the response until the encoded response is counted in its place, so
-    /// that nobody else takes it in between. It replaces an earlier reservation.
-    /// </summary>
-    public void Prepay(IDisposable? memory)
-    {
-        _prepaid?.Dispose();
-        _prepaid = memory;
     }
 
     /// <summary>Sends a small successful response if the buffers have room for it now. Otherwise returns false.</summary>
@@ -112,7 +107,7 @@ internal sealed class GrpcCall : ClientCall
         _observer.Ended(this, status);
         Span?.Dispose();
         Stream.ReleaseAll();
-        Prepay(null);
+        ResponseMemory?.Dispose();
         Dispose();
     }
 
@@ -192,7 +187,6 @@ internal sealed class GrpcCall : ClientCall
 
     private async Task SendAsync(IBody frame, bool isLast, CancellationToken cancellation)
     {
-        Prepay(null);
         using Reservation? held = Stream.Hold(frame);
         using CompressedBody? compressed =
             _head.IsCompressed ? await CompressedBody.TryCreateAsync(frame, this).ConfigureAwait(false) : null;

@@ -25,6 +25,12 @@ internal class MessageMethod<TRequest, TResponse>(string path, MessageReader<TRe
     /// <summary>Writes the response. Returns null if that is finished, or a task if the rest must wait for the client.</summary>
     protected virtual Task? Answer(GrpcCall call, TResponse response)
     {
+        if (call.HasSentMessage)
+        {
+            call.Stream.End();
+            return null;
+        }
+
         var message = (IMessage)response;
         int size = message.CalculateSize();
         Observer.Sent(size);

@@ -22,6 +22,7 @@ internal sealed class GatedStream(Stream body, ResponseMemory memory, int maxMes
                 .ConfigureAwait(false);
             _unread = _prefix.AsMemory(0, count);
             _left = count == _prefix.Length ? BinaryPrimitives.ReadUInt32BigEndian(_prefix.AsSpan(1)) : 0;
+            memory.HasResponded |= _left > Math.Min(ResponseMemory.SmallSize, maxMessageSize);
 
             // gRPC refuses a message above its limit by the prefix. Members compress nothing for the proxy.
             if (_left > ResponseMemory.SmallSize && _left <= maxMessageSize && _prefix[0] == 0)

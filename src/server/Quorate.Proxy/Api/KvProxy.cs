@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Http.Rpc;
 using Quorate.Protocol;
 
 namespace Quorate.Proxy.Api;
@@ -15,13 +16,24 @@ internal sealed class KvProxy(Upstream upstream, RangeCache cache) : KV.KVBase
         string caller = Upstream.CallerOf(context);
         if (request.Serializable && cache.Find(caller, request) is { } known && known.Header.Revision >= _order.Minimum)
         {
+            // Each client gets an encoded copy.
+            if (context is GrpcCall call)
+            {
+                call.Progressed += call.Stream.TouchTicket;
+                await call.AdmitAsync(known.CalculateSize()).ConfigureAwait(false);
+            }
+
             return known;
         }
 
         long mark = cache.Mark;
         RangeResponse response = await CallAsync(context, (calls, options) => new KV.KVClient(calls).RangeAsync(request, options),
             static answer => answer.Header, isRead: true, request.Serializable).ConfigureAwait(false);
-        cache.Add(caller, request, response, mark);
+        if (context is not GrpcCall { HasSentMessage: true })
+        {
+            cache.Add(caller, request, response, mark);
+        }
+
         return response;
     }
 

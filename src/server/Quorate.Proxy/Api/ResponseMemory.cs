@@ -1,35 +1,40 @@
-using System.Diagnostics;
 using Grpc.Core;
 using Quorate.Fairness;
+using Quorate.Http.Http2;
+using Quorate.Http.Rpc;
 
 namespace Quorate.Proxy.Api;
 
 /// <summary>
-/// Counts the response that one call receives from a member in the memory budget. A large response is received only when the
-/// budget has room for it. Until then HTTP/2's flow control keeps it at the member. It is thread-safe.
+/// Receives the large responses of one call from a member, within the memory budget. If the proxy need not look into one, it
+/// passes through to the client as bytes. Otherwise it is received whole when the budget has room. In both cases HTTP/2's flow
+/// control keeps the rest at the member.
 /// </summary>
 internal sealed class ResponseMemory : IDisposable
 {
     /// <summary>Responses up to this size in bytes are not counted.</summary>
     public const int SmallSize = 16 * 1024;
 
-    /// <summary>The number of bytes that a member may send on a stream that the proxy does not read.</summary>
-    private const int Window = 64 * 1024;
+    /// <summary>In bytes: what a member may send on a stream that the proxy does not read, and the piece in transit.</summary>
+    public const int Window = (64 * 1024) + Piece;
 
-    private static readonly TimeSpan s_maxWait = TimeSpan.FromMinutes(1);
+    private const int Piece = 32 * 1024;
+
     private static readonly AsyncLocal<ResponseMemory?> s_current = new();
-    private static int s_waiting;
 
     private readonly Reservation _reservation;
     private readonly CancellationTokenSource _ending;
+    private readonly GrpcCall? _call;
     private byte[]? _received;
 
-    public ResponseMemory(Account account, CancellationToken cancellation)
+    /// <param name="call">The call that gets the responses; null for a watch, which can be reopened at any time.</param>
+    public ResponseMemory(Account account, CancellationToken cancellation, GrpcCall? call = null)
     {
-        (Account, Headroom) = (account, account.Budget.Limit / 8);
+        (Account, _call) = (account, call);
         _ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Token = _ending.Token;
         _reservation = account.Reserve(Evict);
+        call?.Progressed += Touch;
     }
 
     /// <summary>Counts the responses to the calls that this asynchronous flow makes; null if they are not counted.</summary>
@@ -44,23 +49,45 @@ internal sealed class ResponseMemory : IDisposable
     /// <summary>The token for the call to the member. It is also cancelled when the budget takes the memory back.</summary>
     public CancellationToken Token { get; }
 
+    /// <summary>Whether responses may reach the client unchanged.</summary>
+    public bool MayRelay { get; init; }
+
+    /// <summary>Whether the member has begun a large response, and so has applied the request.</summary>
+    public bool HasResponded { get; set; }
+
+    /// <summary>Whether the current response goes to the client as bytes. The caller then receives an empty message.</summary>
+    public bool IsRelayed { get; private set; }
+
     /// <summary>Whether the call was cancelled for lack of memory.</summary>
     public bool WasEvicted { get; private set; }
 
-    /// <summary>The number of bytes that a response must leave free in the budget, for the windows of those that wait.</summary>
-    private long Headroom { get; init; }
-
-    /// <summary>
-    /// Events need more memory when they are queued and sent. So those that wait for this must not take it all.
-    /// </summary>
-    public static ResponseMemory ForWatch(Account account, CancellationToken cancellation) =>
-        new(account, cancellation) { Headroom = account.Budget.Limit / 4 };
-
-    /// <summary>Reads a message when there is room for it, and keeps it for <see cref="TakeReceived"/>.</summary>
-    /// <inheritdoc cref="AdmitAsync"/>
+    /// <summary>Reads a message of a size in bytes. It is either relayed, or kept for <see cref="TakeReceived"/>.</summary>
+    /// <exception cref="RpcException">The response is too large for the budget.</exception>
+    /// <exception cref="OperationCanceledException">The call was cancelled or evicted.</exception>
     public async Task ReceiveAsync(Stream body, int size, CancellationToken cancellation)
     {
-        await AdmitAsync(size).ConfigureAwait(false);
+        // A whole response is in memory twice, as bytes and as a message. But it can be cached, and retried at another member.
+        long limit = Account.Budget.Limit, bytes = 2L * size;
+        Release();
+        _call?.Stream.IsResumable = true;
+        if (size > RangeCache.MaxResultSize || !_reservation.TryAddSpare(bytes))
+        {
+            if (MayRelay && _call is not null)
+            {
+                await RelayAsync(body, size, _call, cancellation).ConfigureAwait(false);
+                return;
+            }
+
+            if (bytes > limit)
+            {
+                throw new RpcException(new Status(StatusCode.ResourceExhausted,
+                    $"etcdserver: the member's response of {size} bytes is too large for the proxy's memory"));
+            }
+
+            // Two fifths of the budget are enough to keep out a second huge response.
+            await ReserveAsync(Math.Min(bytes, limit * 2 / 5), cancellation).ConfigureAwait(false);
+        }
+
         byte[] message = GC.AllocateUninitializedArray<byte>(size);
         for (int length = 0; length < size; Touch())
         {
@@ -76,68 +103,47 @@ internal sealed class ResponseMemory : IDisposable
     /// <summary>Returns the message that was received last, once; null if there is none.</summary>
     public byte[]? TakeReceived() => Interlocked.Exchange(ref _received, null);
 
-    /// <summary>Waits until there is room for a response of this size in bytes, in place of the previous one.</summary>
-    /// <exception cref="RpcException">The response is too large for the budget.</exception>
-    /// <exception cref="OperationCanceledException">The call was cancelled or evicted.</exception>
-    public async Task AdmitAsync(long size)
+    /// <summary>
+    /// Counts what the member can send while the proxy does not read, until the result is disposed. It leaves room for the events
+    /// that are being sent. Without room, a watch is evicted, which its client does not notice.
+    /// </summary>
+    public Reservation HoldWindow()
     {
-        long limit = Account.Budget.Limit;
-        if (size > limit - (limit / 4) - Headroom)
+        Reservation window = Account.ReserveQueued(Evict);
+        if (!window.TryAdd(Window, headroom: Account.Budget.QueueLimit * 2 / 3))
         {
-            throw new RpcException(new Status(StatusCode.ResourceExhausted,
-                $"etcdserver: the member's response of {size} bytes is too large for the proxy's memory; "
-                + "the request may have been done"));
+            Evict();
         }
 
-        // The response is in memory twice: as bytes and as a message. Half of the budget is enough to keep out a second one.
-        long bytes = Math.Clamp(2 * size, Window, Math.Max(Window, Math.Max(size, limit / 2)));
-        Release();
-        if (_reservation.TryAdd(bytes, Headroom))
+        return window;
+    }
+
+    /// <summary>Waits until there is room for this many bytes, unless the current response is counted already.</summary>
+    public async Task ReserveAsync(long bytes, CancellationToken cancellation)
+    {
+        if (_reservation.Bytes > 0 || TryAdd())
         {
             return;
         }
 
-        try
+        // The admission of a call covers its window.
+        using Reservation? window = _call is null ? HoldWindow() : null;
+        do
         {
-            // The windows of those that wait must not take the memory that they wait for.
-            bool mayWait = Interlocked.Increment(ref s_waiting) <= limit / 8 / Window && _reservation.TryAdd(Window);
-            for (long start = Stopwatch.GetTimestamp(); mayWait && Stopwatch.GetElapsedTime(start) < s_maxWait;)
-            {
-                await Account.Budget.WaitAsync(Token).ConfigureAwait(false);
-                if (_reservation.TryAdd(bytes - Window, Headroom))
-                {
-                    return;
-                }
-
-                Touch();
-            }
+            window?.Touch();
+            Touch();
+            await Account.Budget.WaitAsync(Token).ConfigureAwait(false);
+            cancellation.ThrowIfCancellationRequested();
         }
-        finally
-        {
-            Interlocked.Decrement(ref s_waiting);
-        }
+        while (!TryAdd());
 
-        Evict();
-        throw new OperationCanceledException(Token);
+        bool TryAdd() => _reservation.TryAdd(bytes, headroom: Account.Budget.Limit / 4);
     }
-
-    /// <summary>
-    /// Counts what the member can send while the proxy waits for its client. Evicts the call if memory is short.
-    /// </summary>
-    public void HoldWindow()
-    {
-        if (_reservation.Bytes == 0 && !_reservation.TryAdd(Window, Headroom))
-        {
-            Evict();
-        }
-    }
-
-    /// <summary>Records that a part of the response has arrived or was passed on.</summary>
-    public void Touch() => _reservation.Touch();
 
     /// <summary>Gives the memory back, because the response has been passed on.</summary>
     public void Release()
     {
+        IsRelayed = false;
         if (_reservation.Bytes > 0)
         {
             _reservation.Remove(_reservation.Bytes);
@@ -150,11 +156,36 @@ internal sealed class ResponseMemory : IDisposable
         _ending.Dispose();
     }
 
+    private async Task RelayAsync(Stream body, int size, GrpcCall call, CancellationToken cancellation)
+    {
+        await ReserveAsync(Window, cancellation).ConfigureAwait(false);
+        IsRelayed = true;
+        byte[] piece = new byte[Piece];
+        MessagePrefix.Write(piece, size);
+        for (int start = MessagePrefix.Length; size > 0; start = 0)
+        {
+            int count = await body.ReadAtLeastAsync(piece.AsMemory(start, Math.Min(size, Piece - start)), 1,
+                cancellationToken: cancellation).ConfigureAwait(false);
+            await call.Job.TurnAsync();
+            await call.Stream.SendAsync(new ArrayBody(piece.AsMemory(0, start + count)), Token).ConfigureAwait(false);
+            size -= count;
+        }
+
+        _received = [];
+    }
+
+    private void Touch()
+    {
+        _reservation.Touch();
+        _call?.Stream.TouchTicket();
+    }
+
     private void Evict()
     {
         try
         {
             WasEvicted = true;
+            _call?.Stream.BreakOff();
             _ = _ending.CancelAsync();
         }
         catch (ObjectDisposedException)

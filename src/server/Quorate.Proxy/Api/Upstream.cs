@@ -5,6 +5,9 @@ using Quorate.Client.Connections;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
+using Quorate.Protocol;
+using Quorate.Protocol.Elections;
+using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Proxy.Api;
 
@@ -12,33 +15,45 @@ namespace Quorate.Proxy.Api;
 /// Forwards calls to the members, with the client's own authentication token and deadline. Their responses count in the memory
 /// budget.
 /// </summary>
-internal sealed class Upstream(EtcdClient client, Accounts accounts)
+/// <param name="mayRelay">Whether responses may pass through as bytes, because nothing in them is changed or checked.</param>
+internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRelay = false)
 {
-    private const string LostResponseText =
-        "etcdserver: the proxy has no memory for the response; the request may have been done";
-
     private static readonly string[] s_forwarded = ["token", "authorization", "hasleader", "client-api-version"];
 
     public EtcdClient Client => client;
 
     /// <param name="isRead">Whether the call has no side effects, so that it can be repeated at another member.</param>
+    /// <returns>The response; an empty message if <see cref="GrpcCall.HasSentMessage"/> is set.</returns>
     public async Task<T> CallAsync<T>(ServerCallContext context, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
         bool isRead = false)
     {
+        var grpc = context as GrpcCall;
+        if (grpc is not null && (isRead || ReturnsPairs(grpc.Request)))
+        {
+            await grpc.AdmitAsync(ResponseMemory.Window).ConfigureAwait(false);
+        }
+
         TimeSpan? limit = context.Deadline == DateTime.MaxValue ? null : context.Deadline - DateTime.UtcNow;
         Metadata headers = HeadersOf(context);
-        ResponseMemory memory = ResponseMemory.Current = new ResponseMemory(AccountOf(context), context.CancellationToken);
+        ResponseMemory memory = ResponseMemory.Current = MemoryFor(context);
+        grpc?.ResponseMemory?.Dispose();
+        grpc?.ResponseMemory = memory;
         try
         {
-            (context as GrpcCall)?.Prepay(memory);
-            T response = await client.CallAsync((calls, options) => call(calls, options.WithHeaders(headers)), isRead,
-                memory.Token, limit).ConfigureAwait(false);
-            (context as GrpcCall)?.HasWritten |= !isRead;
+            // No retry can follow a part of a response.
+            T response = await client.CallAsync((calls, options) => memory.IsRelayed
+                ? throw new InvalidOperationException("the member's response broke off")
+                : call(calls, options.WithHeaders(headers)), isRead, memory.Token, limit).ConfigureAwait(false);
+            grpc?.HasWritten |= !isRead;
+            grpc?.HasSentMessage = memory.IsRelayed;
             return response;
         }
-        catch (Exception) when (memory.WasEvicted)
+        catch (Exception error) when (!context.CancellationToken.IsCancellationRequested
+            && (memory.WasEvicted || memory.IsRelayed || (memory.HasResponded && !isRead)))
         {
-            throw isRead ? Shortage.Error() : new RpcException(new Status(StatusCode.ResourceExhausted, LostResponseText));
+            string cause = memory.WasEvicted ? "the proxy's memory for responses is used up" : error.Message;
+            throw new RpcException(
+                new Status(StatusCode.Unavailable, $"{(isRead ? "grpc-proxy" : MemoryBudget.AppliedText)}: {cause}"));
         }
         catch (EtcdException error)
         {
@@ -52,8 +67,13 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts)
         Func<CallInvoker, CallOptions, AsyncServerStreamingCall<T>> call, Action<T>? observe = null)
     {
         Metadata headers = HeadersOf(context);
-        using ResponseMemory memory = ResponseMemory.Current = new ResponseMemory(AccountOf(context), context.CancellationToken);
-        (context as ClientCall)?.Progressed += memory.Touch;
+        using ResponseMemory memory = ResponseMemory.Current = MemoryFor(context);
+        if (context is GrpcCall grpc && typeof(T) != typeof(LeaderResponse))
+        {
+            // Observers of an election wait for ever, and get small responses.
+            await grpc.AdmitAsync(ResponseMemory.Window).ConfigureAwait(false);
+        }
+
         try
         {
             using AsyncServerStreamingCall<T> stream = await client.OpenAsync((calls, options) =>
@@ -61,13 +81,11 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts)
             while (await stream.ResponseStream.MoveNext(memory.Token).ConfigureAwait(false))
             {
                 observe?.Invoke(stream.ResponseStream.Current);
-
-                // While the client is slow, the encoded response is counted, and so is what the member sends meanwhile.
-                memory.Release();
-                Task writing = responses.WriteAsync(stream.ResponseStream.Current);
+                Task writing = memory.IsRelayed ? Task.CompletedTask : responses.WriteAsync(stream.ResponseStream.Current);
                 if (!writing.IsCompleted)
                 {
-                    memory.HoldWindow();
+                    // Count what the member sends while the client is slow.
+                    await memory.ReserveAsync(ResponseMemory.Window, memory.Token).ConfigureAwait(false);
                 }
 
                 await writing.ConfigureAwait(false);
@@ -87,6 +105,13 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts)
 
     /// <summary>Returns the account that a call is charged to. The proxy cannot verify tokens, so users have none.</summary>
     public Account AccountOf(ServerCallContext context) => (context as ClientCall)?.Account ?? accounts.Create();
+
+    /// <summary>Whether the response to a write may be large. Then the call must wait for admission before it is sent.</summary>
+    private static bool ReturnsPairs(object? write) =>
+        write is TxnRequest or PutRequest { PrevKv: true } or DeleteRangeRequest { PrevKv: true };
+
+    private ResponseMemory MemoryFor(ServerCallContext context) =>
+        new(AccountOf(context), context.CancellationToken, context as GrpcCall) { MayRelay = mayRelay };
 
     private static RpcException ToClient(Status status, string? advice) => new(status,
         advice is null ? Metadata.Empty : new Metadata { { EtcdException.AdviceTrailer, Encoding.UTF8.GetBytes(advice) } });

@@ -119,7 +119,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     /// <param name="log">The log for calls; null to log none.</param>
     private GrpcMethodTable MakeMethods(EtcdLog? log)
     {
-        var upstream = new Upstream(Keys, _accounts);
+        var upstream = new Upstream(Keys, _accounts, mayRelay: Keys == _client && !_client.Options.NeverReadsBackwards);
         var cache = new RangeCache(_metrics, _accounts.Create(), TimeProvider.System);
         var leader = new LeaderGuard(_client);
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, _maxRequestBytes, log));

@@ -30,7 +30,7 @@ internal sealed class SharedWatch
     public SharedWatch(ClientStream first, WatchCreateRequest request, ProxyMetrics metrics, Action<SharedWatch> ended)
     {
         (_metrics, _ended, _delivered) = (metrics, ended, request.StartRevision - 1);
-        _memory = ResponseMemory.ForWatch(first.Account, _ending.Token);
+        _memory = new ResponseMemory(first.Account, _ending.Token);
         _reader = new WatchReader(first.Client, request, _memory.Token, first.Headers);
     }
 

@@ -125,7 +125,7 @@ internal sealed class Watcher
                 await sending.WaitAsync(_ending.Token).ConfigureAwait(false);
             }
 
-            using (ResponseMemory memory = ResponseMemory.Current = ResponseMemory.ForWatch(_stream.Account, _ending.Token))
+            using (ResponseMemory memory = ResponseMemory.Current = new ResponseMemory(_stream.Account, _ending.Token))
             {
                 try
                 {
@@ -179,7 +179,7 @@ internal sealed class Watcher
                 {
                     if (Select(response) is { } own && !_stream.Answers.TryAdd(own, _request.Fragment))
                     {
-                        memory.HoldWindow();
+                        using IDisposable window = memory.HoldWindow();
                         await _stream.Answers.AddAsync(own, _request.Fragment, memory.Token).ConfigureAwait(false);
                     }
 

@@ -1,0 +1,153 @@
+using System.Net;
+using Google.Protobuf;
+using Grpc.Core;
+using Grpc.Net.Client;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Time.Testing;
+using Quorate.Client;
+using Quorate.Client.Tests;
+using Quorate.Fairness;
+using Quorate.Http.Callers;
+using Quorate.Http.Http2;
+using Quorate.Http.Rpc;
+using Quorate.Protocol;
+using Quorate.Protocol.KeyValues;
+using Quorate.Proxy.Api;
+using Quorate.Proxy.Hosting;
+using Quorate.Proxy.Metrics;
+
+namespace Quorate.Proxy.Tests;
+
+/// <summary>Tests large and many responses on their way through a proxy with a small memory budget.</summary>
+public sealed class RelayTests : IAsyncDisposable
+{
+    private const int Budget = 2 << 20;
+    private const int Huge = 3 << 20;
+
+    private readonly Member _member = new();
+    private readonly Stack<IAsyncDisposable> _running = [];
+    private GrpcChannel? _channel;
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Responses_larger_than_the_budget_pass_through_intact_and_are_not_cached()
+    {
+        KV.KVClient keys = await StartAsync(mayRelay: true);
+        var request = new RangeRequest { Limit = Huge, Serializable = true };
+
+        Assert.Equal(ListOf(Huge), await keys.RangeAsync(request, cancellationToken: Cancellation));
+        Assert.Equal(ListOf(Huge), await keys.RangeAsync(request, cancellationToken: Cancellation));
+        Assert.Equal(ListOf(Huge).Kvs, (await keys.DeleteRangeAsync(new(), cancellationToken: Cancellation)).PrevKvs);
+        using AsyncServerStreamingCall<RangeStreamResponse> stream = keys.RangeStream(request, cancellationToken: Cancellation);
+        Assert.Equal([ListOf(Huge), ListOf(1), ListOf(Huge)],
+            await stream.ResponseStream.ReadAllAsync(Cancellation).Select(part => part.RangeResponse).ToListAsync(Cancellation));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_burst_of_lists_waits_for_memory_instead_of_failing(bool mayRelay)
+    {
+        KV.KVClient keys = await StartAsync(mayRelay);
+        RangeResponse[] lists = await Task.WhenAll(Enumerable.Range(0, 60).Select(_ =>
+            keys.RangeAsync(new RangeRequest { Limit = 200_000 }, cancellationToken: Cancellation).ResponseAsync));
+
+        Assert.Equal(Enumerable.Repeat(ListOf(200_000), 60), lists);
+    }
+
+    [Fact]
+    public async Task A_write_whose_response_the_proxy_cannot_hold_has_an_unknown_outcome()
+    {
+        KV.KVClient keys = await StartAsync(mayRelay: false);
+        RpcException error = await Assert.ThrowsAsync<RpcException>(() =>
+            keys.DeleteRangeAsync(new(), cancellationToken: Cancellation).ResponseAsync);
+
+        Assert.Equal(StatusCode.Unavailable, error.StatusCode);
+    }
+
+    [Fact]
+    public async Task A_read_is_not_retried_once_its_response_has_reached_the_client()
+    {
+        KV.KVClient keys = await StartAsync(mayRelay: true);
+        _member.Status = new Status(StatusCode.Unavailable, "the member stops");
+        RpcException error = await Assert.ThrowsAsync<RpcException>(() =>
+            keys.RangeAsync(new RangeRequest { Limit = Huge }, cancellationToken: Cancellation).ResponseAsync);
+
+        Assert.Equal((StatusCode.Unavailable, 1), (error.StatusCode, _member.Ranges));
+        Assert.Equal("grpc-proxy: the member's response broke off", error.Status.Detail);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _channel?.Dispose();
+        foreach (IAsyncDisposable part in _running)
+        {
+            await part.DisposeAsync();
+        }
+    }
+
+    private static RangeResponse ListOf(long size)
+    {
+        byte[] value = new byte[size];
+        new Random(1).NextBytes(value);
+        return new RangeResponse { Header = new(), Kvs = { new KeyValue { Value = UnsafeByteOperations.UnsafeWrap(value) } } };
+    }
+
+    private async Task<KV.KVClient> StartAsync(bool mayRelay)
+    {
+        FakeServer member = await FakeServer.StartAsync(_member);
+        var client = new EtcdClient(new EtcdClientOptions
+        {
+            Endpoints = [member.Endpoint],
+            WrapHandler = handler => new ResponseGate(handler, int.MaxValue),
+            Interceptor = new LargeMessages(),
+        });
+        var accounts = new Accounts(Budget);
+        var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, Budget, log: null));
+        var cache = new RangeCache(new ProxyMetrics(), accounts.Create(), new FakeTimeProvider());
+        KV.BindService(methods, new KvProxy(new Upstream(client, accounts, mayRelay), cache));
+        var server = new Http2Server(_ => Task.CompletedTask, new GrpcDispatcher(methods.Methods).Find, new Http2Limits(),
+            new AccountFinder(accounts));
+
+        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
+        builder.Logging.ClearProviders();
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.Listen(IPAddress.Loopback, 0, port => port.Use(_ => server.RunAsync)));
+        WebApplication proxy = builder.Build();
+        Array.ForEach<IAsyncDisposable>([member, client, proxy], _running.Push);
+        await proxy.StartAsync(Cancellation);
+        return new KV.KVClient(_channel = GrpcChannel.ForAddress(proxy.Urls.Single(),
+            new GrpcChannelOptions { HttpHandler = new SocketsHttpHandler { UseProxy = false }, DisposeHttpClient = true }));
+    }
+
+    /// <summary>Takes the limit of a request as the size of the response.</summary>
+    private sealed class Member : KV.KVBase
+    {
+        /// <summary>The status that follows the message of a range.</summary>
+        public Status Status { get; set; }
+
+        public int Ranges { get; private set; }
+
+        public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
+        {
+            Ranges++;
+            context.Status = Status;
+            return Task.FromResult(ListOf(request.Limit));
+        }
+
+        public override Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context) =>
+            Task.FromResult(new DeleteRangeResponse { PrevKvs = { ListOf(Huge).Kvs } });
+
+        public override async Task RangeStream(RangeRequest request, IServerStreamWriter<RangeStreamResponse> responseStream,
+            ServerCallContext context)
+        {
+            foreach (long size in (long[])[request.Limit, 1, request.Limit])
+            {
+                await responseStream.WriteAsync(new() { RangeResponse = ListOf(size) }, context.CancellationToken);
+            }
+        }
+    }
+}
