@@ -77,9 +77,17 @@ internal sealed class ReplicatedState
     private static long RoomOf(Backend backend, MemberOptions options)
     {
         const long MinRoom = 8 << 20;
-        double byQuota = 2.0 * Math.Max(Quota.Of(options.QuotaBackendBytes), backend.DataSize);
-        double byDisk = (double)backend.Size + options.Files.FreeSpace(Path.GetDirectoryName(backend.Path)!);
-        return (long)Math.Min(byQuota - backend.DataSize, Math.Max(byDisk - backend.DataSize, MinRoom));
+        long data = backend.DataSize;
+        double byQuota = (2.0 * Math.Max(Quota.Of(options.QuotaBackendBytes), data)) - data;
+        try
+        {
+            double free = options.Files.FreeSpace(Path.GetDirectoryName(backend.Path)!);
+            return (long)Math.Min(byQuota, Math.Max(free + backend.Size - data, MinRoom));
+        }
+        catch (IOException)
+        {
+            return (long)byQuota;
+        }
     }
 
     private void ReplaceDatabase(string path, ulong index)

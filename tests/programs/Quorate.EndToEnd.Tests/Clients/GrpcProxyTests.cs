@@ -170,7 +170,8 @@ public sealed partial class GrpcProxyTests
         }
 
         const string Method = "\"grpc.method\":\"Put\",\"grpc.method_type\":\"unary\"", End = "\"grpc.code\":\"OK\"";
-        await Eventually.HoldsAsync(() => Task.FromResult(proxy.Program.Output.Contains(End, StringComparison.Ordinal)),
+        await Eventually.HoldsAsync(() => Task.FromResult(proxy.Program.Output.Split('\n').Any(line =>
+            line.Contains(Method, StringComparison.Ordinal) && line.Contains(End, StringComparison.Ordinal))),
             () => proxy.Program.Output);
         string[] received = [.. proxy.Program.Output.Split('\n').Where(line => line.Contains(Method, StringComparison.Ordinal))];
         Assert.Collection(received, line => Assert.Contains("\"msg\":\"started call\"", line),
