@@ -23,7 +23,7 @@ public sealed partial class Keyspace
         _backend = backend;
         _leases = leases;
         _compactions = new Compactions(backend, hash => CompactionHashed?.Invoke(hash));
-        OldStates = new OldStates(BeginRead);
+        OldStates = new OldStates(() => BeginRead().View);
         var leaseByKey = new Dictionary<byte[], long>(ByteOrder.Instance);
         _state = Load(leaseByKey);
         foreach ((byte[] key, long lease) in leaseByKey)

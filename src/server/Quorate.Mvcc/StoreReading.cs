@@ -1,5 +1,6 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
+using Quorate.Mvcc.Reading;
 
 namespace Quorate.Mvcc;
 
@@ -13,4 +14,7 @@ namespace Quorate.Mvcc;
 /// </param>
 /// <param name="Rows">The view that has the rows. The reader must release it.</param>
 internal readonly record struct StoreReading(
-    StoreState State, long Revision, long Compacted, KeyIndexView Root, BackendView Rows);
+    StoreState State, long Revision, long Compacted, KeyIndexView Root, BackendView Rows)
+{
+    public StateView View => new(Revision, Compacted, Root, Rows);
+}

@@ -10,7 +10,7 @@ namespace Quorate.Mvcc.Reading;
 /// moves to the newest state if it can. The others may stay for any time, as long as the pages and the memory that only they
 /// keep are within the limits. Beyond these, holds are ended: stalled ones first, then the oldest. It is thread-safe.
 /// </summary>
-internal sealed class OldStates(Func<StoreReading> beginRead)
+internal sealed class OldStates(Func<StateView> beginRead)
 {
     /// <summary>The time without progress after which a holder is worth only a sixteenth of the limits.</summary>
     public static readonly TimeSpan AbandonedAfter = TimeSpan.FromSeconds(30);
@@ -70,12 +70,12 @@ internal sealed class OldStates(Func<StoreReading> beginRead)
     }
 
     /// <summary>Returns the bytes on the disk that only these holds keep. A file that was replaced counts as a whole.</summary>
-    private static long PagesOf(List<StateHold> holds, StoreReading newest) =>
+    private static long PagesOf(List<StateHold> holds, StateView newest) =>
         holds.Select(hold => hold.Pages?.Database).OfType<BoltDatabase>().Distinct()
             .Sum(database => database == newest.Rows.Committed.Database ? database.HeldSize : database.Size);
 
     /// <summary>Estimates the memory that only these holds keep: committed batches, and parts of the key index.</summary>
-    private static long MemoryOf(List<StateHold> holds, StoreReading newest)
+    private static long MemoryOf(List<StateHold> holds, StateView newest)
     {
         (KeyIndexView Index, BackendView View)[] kept =
             [.. holds.Select(hold => hold.Memory).OfType<(KeyIndexView, BackendView)>()];
@@ -103,7 +103,7 @@ internal sealed class OldStates(Func<StoreReading> beginRead)
             return;
         }
 
-        StoreReading newest = default;
+        StateView newest = default;
         try
         {
             newest = beginRead();

@@ -11,7 +11,7 @@ namespace Quorate.Mvcc.Reading;
 /// What a response or a hash reads from: a view of the index and one of the database. A read that lasts moves on to the newest
 /// views, which have the same rows for its revision, until a compaction passes that revision. It takes over the reading's rows.
 /// </summary>
-internal sealed class OpenRead(OldStates states, StoreReading reading) : StateHold
+internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
 {
     /// <summary>In bytes: the objects of a read and of its encoder.</summary>
     private const int BaseSize = 1024;
@@ -117,7 +117,7 @@ internal sealed class OpenRead(OldStates states, StoreReading reading) : StateHo
 
     public RowParts PartsOf(Revision one) => RowCodec.Decode(RowFetcher.Fetch(View, one).Span);
 
-    public override bool Renew(in StoreReading newest)
+    public override bool Renew(in StateView newest)
     {
         lock (Gate)
         {

@@ -61,9 +61,9 @@ internal abstract class StateHold : IDisposable
     public void ThrowIfEnded() => _ = Pages ?? throw Failure;
 
     /// <summary>Moves to the newest state if that has what the holder needs. Returns whether nothing old is left.</summary>
-    public virtual bool Renew(in StoreReading newest) => !HasOldPages(newest);
+    public virtual bool Renew(in StateView newest) => !HasOldPages(newest);
 
-    public bool HasOldPages(in StoreReading newest) => Pages is { } own
+    public bool HasOldPages(in StateView newest) => Pages is { } own
         && (own.Database != newest.Rows.Committed.Database || own.TransactionId < newest.Rows.Committed.TransactionId);
 
     /// <summary>Ends the hold from outside. Returns false if it had ended already.</summary>

@@ -17,7 +17,7 @@ internal sealed class PreviousPairs : IDisposable
     {
         StoreReading reading = keyspace.BeginRead();
         _compacted = reading.Compacted;
-        _read = new OpenRead(keyspace.OldStates, reading) { Holder = "watch with previous values" };
+        _read = new OpenRead(keyspace.OldStates, reading.View) { Holder = "watch with previous values" };
         _read.Require(new ReadPosition(Math.Max(firstRevision - 1, _compacted)));
         _read.Register(keyspace.OldStates);
     }

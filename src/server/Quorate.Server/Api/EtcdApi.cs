@@ -11,7 +11,6 @@ using Quorate.Server.Api.Gateway;
 using Quorate.Server.Api.Rpc;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Api.Tenants;
-using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api;
