@@ -12,12 +12,12 @@ public sealed class StalledSnapshotTests
     public async Task Snapshots_that_nobody_reads_are_ended_and_logged_before_they_fill_the_quota()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
-        await using TestServer server = await TestServer.StartAsync(options => options with { QuotaBackendBytes = 4 << 20 });
+        await using TestServer server = await TestServer.StartAsync(options => options with { QuotaBackendBytes = 12 << 20 });
         var time = new FakeTimeProvider();
         server.Member.Keyspace.OldStates.Time = time;
         var put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[1 << 20]) };
         var snapshots = new List<AsyncServerStreamingCall<SnapshotResponse>>();
-        for (int round = 0; round < 12; round++)
+        for (int round = 0; round < 30; round++)
         {
             long revision = (await server.Keys.PutAsync(put, cancellationToken: cancellation)).Header.Revision;
             await server.Keys.CompactAsync(new() { Revision = revision, Physical = true }, cancellationToken: cancellation);
