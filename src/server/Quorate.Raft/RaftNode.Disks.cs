@@ -34,7 +34,7 @@ public sealed partial class RaftNode
     /// <summary>
     /// The election timeout in ticks. A voter may have to finish another sync before that of its vote. A pre-vote needs no sync.
     /// </summary>
-    private int StretchedTimeout => _leader != 0 || (Role == RaftRole.PreCandidate && !IsPlanted(Bug.OneStallStretchesElections))
+    internal int StretchedTimeout => _leader != 0 || (Role == RaftRole.PreCandidate && !IsPlanted(Bug.OneStallStretchesElections))
         ? _electionTimeout
         : _electionTimeout + (2 * _voteTicks * _electionTimeout / _options.ElectionTick);
 

@@ -321,7 +321,7 @@ public sealed class Lessor : IKeyLeases
 
     /// <summary>
     /// Returns the remaining time, in whole seconds, of each lease whose time to live exceeds <paramref name="atLeast"/>. These
-    /// values go into a checkpoint.
+    /// values go into a checkpoint. None exceeds the time to live, or the extensions of successive leaders would add up.
     /// </summary>
     public IReadOnlyList<(long Id, long Remaining)> DequeueCheckpoints(TimeSpan atLeast)
     {
@@ -331,7 +331,7 @@ public sealed class Lessor : IKeyLeases
             return !_isPrimary
                 ? []
                 : [.. _leases.Values.Where(lease => lease.Ttl > atLeast.TotalSeconds && lease.Expiry > now)
-                    .Select(lease => (lease.Id, (long)Math.Ceiling((lease.Expiry - now).TotalSeconds)))];
+                    .Select(lease => (lease.Id, Math.Min(lease.Ttl, (long)Math.Ceiling((lease.Expiry - now).TotalSeconds))))];
         }
     }
 

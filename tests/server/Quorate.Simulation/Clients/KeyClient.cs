@@ -26,10 +26,10 @@ internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random ra
 
     public Task CallAsync(IMember member) => CallAsync(member, (OperationKind)random.Next(7));
 
-    /// <summary>Sends one put to the given member.</summary>
-    public Task WriteAsync(IMember member) => CallAsync(member, OperationKind.Put);
+    /// <summary>Sends one put to the given member. Returns whether it succeeded.</summary>
+    public Task<bool> WriteAsync(IMember member) => CallAsync(member, OperationKind.Put);
 
-    private async Task CallAsync(IMember member, OperationKind kind)
+    private async Task<bool> CallAsync(IMember member, OperationKind kind)
     {
         Operation operation = Draw(member, kind);
         cluster.Operations.Add(operation);
@@ -38,11 +38,13 @@ internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random ra
             await DoAsync(member, operation);
             operation.Answered = cluster.Scheduler.Now;
             cluster.Answered++;
+            return true;
         }
         catch (Exception error) when (Caller.IsExpected(error))
         {
             operation.IsRefused = Caller.IsRefusal(error);
             cluster.Unanswered++;
+            return false;
         }
     }
 

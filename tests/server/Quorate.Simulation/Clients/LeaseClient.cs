@@ -11,6 +11,8 @@ namespace Quorate.Simulation.Clients;
 /// </summary>
 internal sealed class LeaseClient(ClusterOfMachines cluster, int number, Random random)
 {
+    public const int MaxTtl = 7;
+
     private readonly Caller _caller = new(cluster, random);
     private int _leases;
 
@@ -41,7 +43,7 @@ internal sealed class LeaseClient(ClusterOfMachines cluster, int number, Random 
             Key = $"lease-{number}-{_leases}"
         };
         LeaseGrantResponse grant = await _caller.Propose<LeaseGrantResponse>(member,
-            new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { ID = lease.Id, TTL = random.Next(2, 8) } });
+            new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { ID = lease.Id, TTL = random.Next(2, MaxTtl + 1) } });
         lease.Ttl = TimeSpan.FromSeconds(grant.TTL);
         cluster.Leases.Add(lease);
         TimeSpan asked = cluster.Scheduler.Now;
@@ -62,6 +64,11 @@ internal sealed class LeaseClient(ClusterOfMachines cluster, int number, Random 
             // the one with the lowest term.
             bool isLate = random.Next(6) == 0;
             await _caller.Sleep(isLate ? lease.Ttl * (0.8 + (1.5 * random.NextDouble())) : lease.Ttl / 3);
+            if (cluster.IsEnding)
+            {
+                return;
+            }
+
             if ((isLate ? cluster.Machines.Where(machine => machine is { IsServing: true, Member.IsLeader: true })
                 .MinBy(machine => machine.Member!.Term)?.Member : _caller.Pick()) is not { } next)
             {

@@ -23,7 +23,7 @@ public enum FaultKind
     /// <summary>All machines lose power at once.</summary>
     PowerLossOfAll,
 
-    /// <summary>A process is killed. All its writes survive, even unsynced ones.</summary>
+    /// <summary>A process is killed or stopped gracefully. All its writes survive, even unsynced ones.</summary>
     Kill,
 
     /// <summary>A process is suspended for a while.</summary>

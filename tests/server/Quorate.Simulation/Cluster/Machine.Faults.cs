@@ -1,3 +1,4 @@
+using Quorate.Mvcc.Backing;
 using Quorate.Server.Logging;
 using Quorate.Simulation.Disks;
 using Quorate.Simulation.Runs;
@@ -27,6 +28,10 @@ public sealed partial class Machine
     private CrashLoss _lossAtWrite;
     private string _running = "";
     private bool _isDamaged;
+    private bool _wasEverDamaged;
+
+    /// <summary>Is set while the member stops gracefully.</summary>
+    private Action? _afterStop;
 
     /// <summary>While this is true, the machine is not restarted.</summary>
     public bool StaysDown { get; set; }
@@ -61,6 +66,44 @@ public sealed partial class Machine
             End();
             _disk.Crash(loss);
         }
+    }
+
+    /// <summary>Stops the member as SIGTERM does: a leader hands over, and the files are closed.</summary>
+    public void StopGracefully(Action afterStop)
+    {
+        _cluster.Trace.Mark(Number, "is stopped", "✕");
+        _afterStop = afterStop;
+        Do(() => _cluster.Begin(async () =>
+        {
+            await _member!.StopAsync();
+            Post(Wake);
+        }));
+    }
+
+    /// <summary>Fails a sync of the database, and cuts the power in one of the first commits after the restart.</summary>
+    public void FailCommitThenLosePower(Random random)
+    {
+        // A commit syncs its data pages and then its meta page.
+        const int MetaSync = 2;
+        int syncs = 0, last = MetaSync + random.Next(2, 4);
+        _disk.Operating = operation =>
+        {
+            if (operation != $"sync {Data}/member/snap/db")
+            {
+                return;
+            }
+
+            if (++syncs == MetaSync)
+            {
+                // With a stored index, the first commit after a start reuses no page.
+                Backend.DeleteStoredIndex(Files, $"{Data}/member/index");
+                FailAfter(0);
+            }
+            else if (syncs == last)
+            {
+                CrashAfter(0, CrashLoss.All);
+            }
+        };
     }
 
     /// <summary>Schedules a power loss in the middle of one of the next disk operations.</summary>
@@ -157,7 +200,7 @@ public sealed partial class Machine
     public void FailCall(FailingCall call) => _disk.FailCall(call.Number, call.Failure);
 
     /// <summary>Makes the database unreadable while the machine is down.</summary>
-    public void LoseDatabase() => _isDamaged = _disk.MakeUnreadable($"{Data}/member/snap/db", 0)
+    public void LoseDatabase() => _wasEverDamaged = _isDamaged = _disk.MakeUnreadable($"{Data}/member/snap/db", 0)
         && _disk.MakeUnreadable($"{Data}/member/snap/db", 4096);
 
     /// <summary>Shifts the wall clock. Its rate and the monotonic clock do not change.</summary>
@@ -180,7 +223,7 @@ public sealed partial class Machine
 
         // Leave the end of the file's data intact, because corruption there cannot be distinguished from a torn write.
         written -= LastWrite;
-        _isDamaged = true;
+        _wasEverDamaged = _isDamaged = true;
         switch (random.Next(3))
         {
             case 0:
@@ -197,6 +240,12 @@ public sealed partial class Machine
     /// <summary>Ends all faults of the machine, and restarts it if it is down.</summary>
     public void Heal()
     {
+        if (_afterStop is not null)
+        {
+            Crash(CrashLoss.None);
+        }
+
+        _disk.Operating = null;
         _pausedUntil = _slowUntil = _sinkStuckUntil = TimeSpan.Zero;
         _slowApplier = default;
         _busyUntil.Clear();

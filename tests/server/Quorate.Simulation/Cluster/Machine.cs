@@ -81,6 +81,9 @@ public sealed partial class Machine
 
     public bool IsServing => IsUp && !IsPaused && !IsWiped && _member is { IsReady: true };
 
+    /// <summary>Whether peers take a machine for Go etcd when it leads.</summary>
+    public static bool LeadsLikeGo(int number) => number % 4 == 2;
+
     public static string UrlOf(int number) => $"http://machine-{number}:2380";
 
     public static int NumberOf(string url) => int.Parse(new Uri(url).Host["machine-".Length..], CultureInfo.InvariantCulture);
@@ -201,6 +204,10 @@ public sealed partial class Machine
             {
                 _member = started;
 
+                // The repair from a peer would hide damage that the member has caused itself.
+                Truth.Expect(_wasEverDamaged || _disk.WrittenOf($"{Data}/member/snap/db.broken") == 0,
+                    $"machine {Number} has repaired a database that no fault has damaged");
+
                 // A successful startup shows that any injected corruption is gone, unless startup left some database pages
                 // unchecked.
                 _isDamaged &= started.Backend.HasUncheckedPages;
@@ -258,6 +265,8 @@ public sealed partial class Machine
         MaxInflightMessages = _cluster.Settings.Window,
         DivergenceMode = _cluster.Settings.ComparesKeys ? DivergenceMode.Stop : DivergenceMode.Off,
         DivergenceInterval = TimeSpan.FromMilliseconds(200),
+        LeaseCheckpoint = _cluster.Settings.CheckpointsLeases,
+        LeaseCheckpointInterval = TimeSpan.FromSeconds(3),
         BcryptCost = 4,
         MaxSnapshots = 2,
         MaxWals = 2,
@@ -377,6 +386,14 @@ public sealed partial class Machine
         }
 
         _isDamaged &= member.Backend.HasUncheckedPages;
+        if (member.Stopped.IsCompleted && !member.WasRemoved && _afterStop is { } afterStop)
+        {
+            End();
+            _disk.Crash(CrashLoss.None);
+            afterStop();
+            return;
+        }
+
         if (member.Stopped.IsCompleted)
         {
             Truth.Expect(member.WasRemoved, $"machine {Number} stopped by itself");
@@ -435,6 +452,7 @@ public sealed partial class Machine
     private void End()
     {
         IsUp = false;
+        _afterStop = null;
         Incarnation++;
         _transport!.Stop();
         Clock.IsStopped = true;

@@ -67,6 +67,9 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
                 }
 
                 return true;
+            case FaultKind.Kill when machine.IsServing && random.Next(2) == 0:
+                machine.StopGracefully(() => RestartLater(machine, random));
+                return true;
             case FaultKind.Kill:
                 machine.Crash(CrashLoss.None);
                 RestartLater(machine, random);

@@ -59,6 +59,9 @@ public sealed record Settings
     /// </summary>
     public bool ComparesKeys { get; init; }
 
+    /// <summary>Whether the leader logs the remaining time of leases every few seconds.</summary>
+    public bool CheckpointsLeases { get; init; }
+
     public Version LastVersion => FirstVersion == s_newest ? s_newest : new Version(3, FirstVersion.Minor + 1);
 
     public static Settings Draw(Random random)
@@ -96,5 +99,6 @@ public sealed record Settings
         + $"pre-vote {PreVote}{(MixedPreVote ? " mixed" : "")}, "
         + $"snapshots every {SnapshotCount} keeping {CatchUpEntries}, window {Window}, "
         + $"strict {StrictReconfiguration}, drift {ClockDrift:f3}, auth {UsesAuth}, {FirstVersion} to {LastVersion}, "
+        + $"lease checkpoints {CheckpointsLeases}, "
         + $"compares keys {ComparesKeys}, faults every {FaultInterval.TotalSeconds:f1} s: {string.Join(' ', Faults.Order())}";
 }

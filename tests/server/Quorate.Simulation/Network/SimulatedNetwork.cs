@@ -31,6 +31,8 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
 
     public void Cut(int from, int to) => _cuts.Add((from, to));
 
+    public void CutBothWays(int one, int other) => _cuts.UnionWith([(one, other), (other, one)]);
+
     /// <summary>
     /// Drops all traffic to and from a machine until all faults end. Callers get no error and have to time out.
     /// </summary>
@@ -169,7 +171,8 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         Draw(from, to, message, null);
     }
 
-    private void ReportStopped(int machine, int observer) =>
+    /// <summary>Resets a connection, so that the observer takes the machine for stopped.</summary>
+    internal void ReportStopped(int machine, int observer) =>
         scheduler.After(Faults.MaxDelay + Delay(), () => _endpoints.GetValueOrDefault(observer)?.ReportStopped(machine));
 
     private bool IsBroken(int from, int to) => _brokenUntil.TryGetValue((from, to), out TimeSpan until) && until > scheduler.Now;

@@ -174,7 +174,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     /// Returns false for every fourth machine, to imitate Go etcd. Quorate sets the Raft term in a proposal that it forwards to
     /// the leader, but must omit the term if the leader is Go etcd.
     /// </summary>
-    bool IPeerTransport.HonoursProposalTerms(ulong id) => _peers.TryGetValue(id, out int to) && to % 4 != 2;
+    bool IPeerTransport.HonoursProposalTerms(ulong id) => _peers.TryGetValue(id, out int to) && !Machine.LeadsLikeGo(to);
 
     internal void ReportStopped(int peer)
     {

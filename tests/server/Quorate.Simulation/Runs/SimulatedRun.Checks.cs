@@ -23,7 +23,7 @@ public sealed partial class SimulatedRun
         {
             Machine[] members = Members();
             return members.Length > 0 && members.Length == members[0].Member?.Cluster.Members.Count
-                && members.All(machine => machine.IsServing)
+                && members.All(machine => machine is { IsServing: true, Member.Alarms.Count: 0 })
                 && members.Select(machine => machine.Member!.AppliedIndex).Distinct().Count() == 1
                 && members.Select(machine => machine.Member!.Term).Distinct().Count() == 1
                 && members.Count(machine => machine.Member!.IsLeader) == 1
@@ -109,16 +109,16 @@ public sealed partial class SimulatedRun
     }
 
     /// <summary>
-    /// Checks that no lease expired while it was being renewed, and that every lease expires in the end (invariant N18 in
+    /// Checks that no lease expired while it was being renewed, and that every lease expires on time (invariant N18 in
     /// spec 08 §20.4).
     /// </summary>
     private void CheckLeases()
     {
-        // The clients have stopped renewing, so all leases must expire.
+        // The clients stop renewing. A new leader may just have extended the leases.
+        _steady.HasStopped = true;
         TimeSpan drift = TimeSpan.FromSeconds(10 * _cluster.Settings.ClockDrift);
-        bool gone = _cluster.RunUntil(
-            () => Members().All(machine => machine.Member!.Leases.Count == 0), TimeSpan.FromSeconds(60));
-        Truth.Expect(gone, "a lease outlives its time to live");
+        ExpectExpiry(() => Members().All(machine => machine.Member!.Leases.Count == 0),
+            TimeSpan.FromSeconds(LeaseClient.MaxTtl) + (2 * ElectionTimeout));
         Dictionary<string, long> deleted = _cluster.Truth.Changes
             .Where(change => change.Value is null && change.Key.StartsWith("lease", StringComparison.Ordinal))
             .ToDictionary(change => change.Key, change => change.Revision);

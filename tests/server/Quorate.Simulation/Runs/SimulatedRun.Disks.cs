@@ -13,13 +13,16 @@ public sealed partial class SimulatedRun
 
     private void BreakDisks(Machine[] members, Machine leader)
     {
-        switch (_random.Next(3))
+        switch (_random.Next(4))
         {
             case 0:
                 SlowAllDisks(members, leader);
                 break;
             case 1:
                 StopApplier(members, leader);
+                break;
+            case 2:
+                InterruptNetworkAndStorage(members, leader);
                 break;
             default:
                 WipeMember(members[_random.Next(members.Length)]);
@@ -78,6 +81,28 @@ public sealed partial class SimulatedRun
             Truth.Expect(_cluster.RunUntil(() => !_nemesis.IsChanging, s_convergenceTimeout),
                 "a member that has lost its disk is not replaced");
         }
+    }
+
+    /// <summary>A member fails to sync its database, restarts and loses power. Random faults rarely hit both moments.</summary>
+    private void FailCommits(Machine machine)
+    {
+        for (int round = 0; round < 3; round++)
+        {
+            machine.FailCommitThenLosePower(_random);
+            for (int step = 0; step < 10; step++)
+            {
+                machine.StartIfDown();
+                if (Members().FirstOrDefault(each => each is { IsServing: true, Member.IsLeader: true }) is { } leader)
+                {
+                    BeginWrite(leader);
+                }
+
+                _cluster.Run(TimeSpan.FromMilliseconds(200));
+            }
+        }
+
+        EndFaults();
+        CheckConvergence();
     }
 
     /// <summary>Sends write requests to the given members until one request succeeds.</summary>

@@ -1,3 +1,5 @@
+using Google.Protobuf;
+using Quorate.Protocol;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
 
@@ -10,6 +12,7 @@ namespace Quorate.Simulation.Runs;
 public sealed partial class SimulatedRun
 {
     private const int Writers = 8;
+    private const int QuickRounds = 60;
 
     private void HangForLong(Machine[] members, Machine leader)
     {
@@ -22,8 +25,11 @@ public sealed partial class SimulatedRun
             new KeyClient(_cluster, 3000 + number, new Random(_random.Next())))];
         TimeSpan bound = (12 * _cluster.Settings.ElectionTimeout) + TimeSpan.FromSeconds(2),
             end = _cluster.Scheduler.Now + TimeSpan.FromMinutes(3);
-        while (_cluster.Scheduler.Now < end)
+        var caller = new Caller(_cluster, _random);
+        var ballast = new DeleteRangeRequest { Key = ByteString.CopyFrom(new byte[Settings.EntryBytes / 12]) };
+        for (int round = 0; _cluster.Scheduler.Now < end; round++)
         {
+            _ = caller.Propose<DeleteRangeResponse>(others[0].Member!, new InternalRaftRequest { DeleteRange = ballast });
             long before = _cluster.Answered;
             TimeSpan start = _cluster.Scheduler.Now;
             while (_cluster.Answered == before && _cluster.Scheduler.Now < start + bound)
@@ -45,9 +51,9 @@ public sealed partial class SimulatedRun
                     $"machine {machine.Number} holds {bytes} bytes of its log while the {what} of {hung.Number} hangs");
             }
 
-            // Write at full speed for 30 seconds, to produce far more log entries than may be kept in memory. Then write slowly
-            // until all of the server's timeouts have passed.
-            _cluster.Run(_cluster.Scheduler.Now > end - TimeSpan.FromSeconds(150) ? TimeSpan.FromSeconds(1) : TimeSpan.Zero);
+            // Write at full speed at first: with the ballast, that is five times the log that may be in memory. Then
+            // write slowly until all of the server's timeouts have passed.
+            _cluster.Run(round < QuickRounds ? TimeSpan.Zero : TimeSpan.FromSeconds(4));
         }
 
         EndFaults();

@@ -16,11 +16,21 @@ public sealed partial class SimulatedRun
         Machine[] members = Members();
         Machine leader = Leader();
         int voters = leader.Member!.Cluster.Sorted.Count(member => !member.IsLearner);
-        if (voters >= 3 && _random.Next(8) == 0)
+        if (voters >= 3 && _random.Next(3) == 0 && members.FirstOrDefault(machine =>
+            machine.Member is { IsLeader: false, IsLearner: false, Options.PreVote: false }) is { } disruptive)
+        {
+            // Only a member without pre-vote can unseat a healthy leader.
+            RestartFollower(disruptive);
+        }
+        else if (voters >= 3 && _random.Next(8) == 0)
         {
             HangForLong(members, leader);
         }
-        else if (voters >= 3 && _random.Next(4) == 0)
+        else if (voters >= 3 && _random.Next(3) == 0)
+        {
+            StrainLeases(members, leader);
+        }
+        else if (voters >= 3 && _random.Next(3) == 0)
         {
             BreakDisks(members, leader);
         }
@@ -41,6 +51,10 @@ public sealed partial class SimulatedRun
         {
             RestartAll();
         }
+        else if (_random.Next(6) == 0)
+        {
+            FailCommits(Members().MinBy(machine => machine.Member!.IsLeader)!);
+        }
     }
 
     /// <summary>
@@ -50,7 +64,7 @@ public sealed partial class SimulatedRun
     {
         TimeSpan timeout = _cluster.Settings.ElectionTimeout;
         string how;
-        switch (_random.Next(7))
+        switch (_random.Next(8))
         {
             case 0:
                 how = "is killed";
@@ -77,6 +91,11 @@ public sealed partial class SimulatedRun
                 how = "waits for its log sink";
                 leader.Hold("member", TimeSpan.FromMinutes(5));
                 break;
+            case 6:
+                how = "is stopped";
+                leader.StopGracefully(() => leader.StaysDown = true);
+                Truth.Expect(_cluster.RunUntil(() => !leader.IsUp, 5 * timeout), "a leader does not stop");
+                break;
             default:
                 how = "is gone with as many others as may be";
                 foreach (Machine machine in members.OrderBy(machine => machine != leader)
@@ -93,6 +112,7 @@ public sealed partial class SimulatedRun
         Machine[] others = [.. members.Where(machine => machine != leader && machine.IsUp)];
         ExpectWrite(others, (12 * timeout) + TimeSpan.FromSeconds(2), $"the leader {how}");
         EndFaults();
+        ExpectPromptRecovery(mayHaveSlowVotes: false);
         CheckConvergence();
     }
 
@@ -105,6 +125,11 @@ public sealed partial class SimulatedRun
         follower.Crash(CrashLoss.None);
         _cluster.Run(TimeSpan.FromMilliseconds(_random.Next(1, 3000)));
         follower.StartIfDown();
+
+        // Streams take a moment to open. Otherwise a heartbeat would nearly always arrive before the follower's first tick.
+        _cluster.Machines.ToList().ForEach(machine => _cluster.Network.Cut(machine.Number, follower.Number));
+        _cluster.Run(TimeSpan.FromMilliseconds(60));
+        _cluster.Network.HealAll();
         _cluster.Run(5 * _cluster.Settings.ElectionTimeout);
         CheckConvergence();
         ExpectToStay(leader.Id, term, "the start of a follower");

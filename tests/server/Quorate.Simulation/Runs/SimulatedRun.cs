@@ -10,6 +10,7 @@ public sealed partial class SimulatedRun
     private readonly ClusterOfMachines _cluster;
     private readonly Nemesis _nemesis;
     private readonly List<WatchClient> _watchers = [];
+    private readonly SteadyLeaseClient _steady;
     private readonly Random _random;
     private readonly FailingCall? _failing;
 
@@ -26,9 +27,11 @@ public sealed partial class SimulatedRun
         {
             FirstVersion = Settings.DrawVersion(new Random(~options.Seed)),
             ComparesKeys = options.Seed % 3 == 0,
+            CheckpointsLeases = options.Seed % 2 == 0,
         };
         _cluster = new ClusterOfMachines(settings, new Random(_random.Next()), options.Lines, options.Timeline);
         _nemesis = new Nemesis(_cluster);
+        _steady = new SteadyLeaseClient(_cluster, new Random(options.Seed));
         IReadOnlyList<PlannedFault> all = PlannedFault.Draw(settings, new Random(_random.Next()));
         Duration = options.Seconds is { } seconds ? TimeSpan.FromSeconds(seconds) : settings.Duration;
         Plan = [.. all.Where(fault => fault.At < Duration && options.Only?.Contains(fault.Number) != false)];
@@ -68,6 +71,7 @@ public sealed partial class SimulatedRun
             }
 
             Heal();
+            ExpectPromptRecovery(mayHaveSlowVotes: true);
             CheckConvergence();
             CheckAllMembersServe();
             if (!_nemesis.IsChanging && _failing is null)
@@ -132,6 +136,7 @@ public sealed partial class SimulatedRun
             _cluster.Begin(new LeaseClient(_cluster, 900 + i, new Random(_random.Next())).RunAsync);
         }
 
+        _cluster.Begin(_steady.RunAsync);
         if (_cluster.Settings.UsesAuth)
         {
             _cluster.Begin(new AuthClient(_cluster, new Random(_random.Next())).RunAsync);
