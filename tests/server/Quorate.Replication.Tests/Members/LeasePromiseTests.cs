@@ -121,6 +121,18 @@ public sealed class LeasePromiseTests
         Assert.InRange(RemainingUnder(Followers[0]), 30, 31);
     }
 
+    [Fact]
+    public void Checkpoints_do_not_add_up_the_extensions_of_successive_leaders()
+    {
+        VirtualMember first = Start(WithCheckpoints);
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        Grant(Id, ttl: 30);
+        RemainingUnder(Followers[0]);
+        _cluster.Until(() => first.Running.Leases.HasCheckpoint(Id));
+
+        Assert.Equal(30, RemainingUnder(first));
+    }
+
     private static MemberOptions WithCheckpoints(MemberOptions options) =>
         options with { LeaseCheckpoint = true, LeaseCheckpointInterval = TimeSpan.FromSeconds(10) };
 
