@@ -95,8 +95,14 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
         {
             local.Transport.Send([new Message
             {
-                Type = MessageType.ReadIndexResp, From = node.Id, To = from, Term = node.Term, Index = node.LogEntries.Applied,
-                Reject = true, RejectHint = RaftWire.DecodeConfChange(entry.Data).Id, LogTerm = (ulong)refusal.Code,
+                Type = MessageType.ReadIndexResp,
+                From = node.Id,
+                To = from,
+                Term = node.Term,
+                Index = node.LogEntries.Applied,
+                Reject = true,
+                RejectHint = RaftWire.DecodeConfChange(entry.Data).Id,
+                LogTerm = (ulong)refusal.Code,
                 Context = Encoding.UTF8.GetBytes($"{refusal.Message}\n{refusal.Advice}"),
             }]);
         }

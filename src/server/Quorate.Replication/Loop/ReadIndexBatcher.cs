@@ -93,25 +93,17 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
         waiters.Add(state.Index, done);
     }
 
-    /// <summary>Ends reads that were cancelled or have exceeded the time limit.</summary>
-    public void Expire(TimeSpan limit, List<PendingCall> finished)
+    /// <summary>Ends each read for which <paramref name="errorOf"/> returns an error. Returns true if one timed out.</summary>
+    public bool Expire(Func<PendingRead, Exception?> errorOf, List<PendingCall> finished)
     {
-        Exception? FindError(PendingRead read)
+        bool hasTimedOut = false;
+        foreach (PendingRead read in _round.Concat(_waiting))
         {
-            if (read.Cancellation.IsCancellationRequested)
+            if (!read.IsFinished && errorOf(read) is { } error && read.TryFinish(null, error))
             {
-                return new OperationCanceledException(read.Cancellation);
+                finished.Add(read);
+                hasTimedOut |= error is EtcdException { Kind: EtcdErrorKind.TimedOut };
             }
-
-            return time.GetElapsedTime(read.Started) >= limit ? EtcdErrors.TimedOut : null;
-        }
-
-        int before = finished.Count;
-        Finish(_round, finished, FindError);
-        Finish(_waiting, finished, FindError);
-        if (finished.Skip(before).Any(read => !read.Cancellation.IsCancellationRequested))
-        {
-            Log?.Warn("timed out waiting for read index response (local node might have slow network)", ("timeout", limit));
         }
 
         _round.RemoveAll(read => read.IsFinished);
@@ -119,25 +111,8 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
         {
             _asked.Clear();
         }
-    }
 
-    /// <summary>Ends all reads with an error.</summary>
-    public void Fail(Func<Exception> error, List<PendingCall> finished)
-    {
-        Finish(_round, finished, _ => error());
-        Finish(_waiting, finished, _ => error());
-        _round.Clear();
-    }
-
-    private static void Finish(IEnumerable<PendingRead> reads, List<PendingCall> finished, Func<PendingRead, Exception?> errorOf)
-    {
-        foreach (PendingRead read in reads)
-        {
-            if (!read.IsFinished && errorOf(read) is { } error && read.TryFinish(null, error))
-            {
-                finished.Add(read);
-            }
-        }
+        return hasTimedOut;
     }
 
     /// <summary>Another member may have acknowledged these already. A request begins with the tag of its kind.</summary>

@@ -70,7 +70,12 @@ internal sealed class WaitingCalls(MemberContext local, RaftNode node, ReadIndex
             }
         }
 
-        reads.Expire(local.Options.RequestTimeout, _finished);
+        if (reads.Expire(FindError, _finished))
+        {
+            local.Log.Warn("timed out waiting for read index response (local node might have slow network)",
+                ("timeout", local.Options.RequestTimeout));
+        }
+
         local.Queues.Waiters.Expire(FindError, _finished);
         Release();
     }
@@ -83,7 +88,7 @@ internal sealed class WaitingCalls(MemberContext local, RaftNode node, ReadIndex
             Fail(proposal, EtcdErrors.ServerStopped);
         }
 
-        reads.Fail(() => EtcdErrors.ServerStopped, _finished);
+        reads.Expire(_ => EtcdErrors.ServerStopped, _finished);
         local.Queues.Waiters.Expire(_ => EtcdErrors.ServerStopped, _finished);
         Release();
     }
@@ -105,7 +110,7 @@ internal sealed class WaitingCalls(MemberContext local, RaftNode node, ReadIndex
         return WasLostWithLeader(proposal) ? EtcdErrors.TimedOutDueToLeaderFailure : null;
     }
 
-    /// <summary>Returns the error with which a confirmed read must end now; null if it may wait for the applier.</summary>
+    /// <summary>Returns the error with which a read must end now; null if it may keep waiting.</summary>
     private Exception? FindError(PendingRead read)
     {
         if (read.Cancellation.IsCancellationRequested)
@@ -118,7 +123,8 @@ internal sealed class WaitingCalls(MemberContext local, RaftNode node, ReadIndex
             return EtcdErrors.TimedOut;
         }
 
-        return _time.GetElapsedTime(read.Confirmed) >= read.ApplyLimit ? EtcdErrors.TimedOutWaitingForApply : null;
+        bool isLate = read.Confirmed is { } confirmed && _time.GetElapsedTime(confirmed) >= read.ApplyLimit;
+        return isLate ? EtcdErrors.TimedOutWaitingForApply : null;
     }
 
     /// <summary>

@@ -10,5 +10,5 @@ internal sealed class PendingRead : PendingCall
     public long? OnlyLease { get; set; }
 
     /// <summary>Timestamp at which the index to wait for was known. Since then, the read waits only for the applier.</summary>
-    public long Confirmed { get; set; }
+    public long? Confirmed { get; set; }
 }

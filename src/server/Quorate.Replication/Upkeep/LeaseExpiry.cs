@@ -12,8 +12,6 @@ internal sealed class LeaseExpiry(MemberContext local, ReplicatedState stores, P
 
     private static readonly TimeSpan s_expireAgain = TimeSpan.FromSeconds(3);
 
-    private readonly MemberOptions _options = local.Options;
-    private readonly TimeProvider _time = local.Options.Time;
     private Task _revoking = Task.CompletedTask;
 
     public void RevokeExpired()
@@ -30,37 +28,27 @@ internal sealed class LeaseExpiry(MemberContext local, ReplicatedState stores, P
     /// </summary>
     private async Task RevokeAllAsync(ulong term)
     {
-        IReadOnlyList<long> expired;
-        do
+        bool isFull = true;
+        while (isFull && local.State.Term == term && stores.Leases.DequeueExpired(ExpiriesAtOnce, s_expireAgain) is [_, ..] ids)
         {
-            expired = stores.Leases.DequeueExpired(ExpiriesAtOnce, s_expireAgain);
-        }
-        while (expired.Count > 0 && await RevokeAsync(expired, term).ConfigureAwait(false) && expired.Count == ExpiriesAtOnce
-            && local.State.Term == term);
-    }
+            try
+            {
+                // After a pause of the process, a new leader may have renewed the leases. So confirm the leadership, and propose
+                // only in the term in which they were found expired (spec 08 §21, B-36).
+                await (IsPlanted(Bug.DeposedLeaderEndsLeases)
+                    ? new ValueTask(local.Options.Time.PauseAsync(local.Options.HeartbeatInterval, local.Ending))
+                    : reads.WaitAsync(local.Ending)).ConfigureAwait(false);
+            }
+            catch (Exception error) when (error is EtcdException or OperationCanceledException)
+            {
+                return;
+            }
 
-    /// <summary>
-    /// Revokes expired leases. After a pause of the process, this member may no longer be the leader, and the new leader may have
-    /// renewed the leases. So it first confirms its leadership, and proposes only in the term in which it found the leases
-    /// expired (spec 08 §21, B-36). Returns false if its leadership is not confirmed.
-    /// </summary>
-    private async Task<bool> RevokeAsync(IReadOnlyList<long> leases, ulong term)
-    {
-        try
-        {
-            await (IsPlanted(Bug.DeposedLeaderEndsLeases)
-                ? new ValueTask(_time.PauseAsync(_options.HeartbeatInterval, local.Ending))
-                : reads.WaitAsync(local.Ending)).ConfigureAwait(false);
+            local.Options.Metrics.ExpiredLeases.Add(ids.Count);
+            await Task.WhenAll(ids.Select(id => proposer.TryProposeAsync(
+                new InternalRaftRequest { LeaseRevoke = new LeaseRevokeRequest { ID = id }, Header = stores.Auth.HeaderOfRoot() },
+                IsPlanted(Bug.DeposedLeaderEndsLeases) ? 0 : term))).ConfigureAwait(false);
+            isFull = ids.Count == ExpiriesAtOnce;
         }
-        catch (Exception error) when (error is EtcdException or OperationCanceledException)
-        {
-            return false;
-        }
-
-        _options.Metrics.ExpiredLeases.Add(leases.Count);
-        await Task.WhenAll(leases.Select(lease => proposer.TryProposeAsync(
-            new InternalRaftRequest { LeaseRevoke = new LeaseRevokeRequest { ID = lease }, Header = stores.Auth.HeaderOfRoot() },
-            IsPlanted(Bug.DeposedLeaderEndsLeases) ? 0 : term))).ConfigureAwait(false);
-        return true;
     }
 }
