@@ -148,11 +148,12 @@ public sealed class ClusterErrorTests
         leader.MayRun = worker => worker != "applier";
         Task<(int, string)> write = Call(leader, Put, s_put);
         cluster.Until(() => leader.Running.CommittedIndex > leader.Running.AppliedIndex);
+        const long Unknown = 8;
         const string Text = "etcdserver: request timed out, waiting for the applied index took too long";
         DateTimeOffset start = cluster.Time.GetUtcNow();
         Check(cluster,
         [
-            (14, Text, Call(leader, KeepAlive, new LeaseKeepAliveRequest { ID = 7 })),
+            (14, Text, Call(leader, KeepAlive, new LeaseKeepAliveRequest { ID = Unknown })),
             (14, Text, Call(leader, LookUp, new LeaseTimeToLiveRequest { ID = 7 })),
             (14, Text, Call(leader, Promote, new MemberPromoteRequest { ID = 1 })),
         ]);
