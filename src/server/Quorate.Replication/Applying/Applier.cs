@@ -273,7 +273,7 @@ internal sealed class Applier : Worker
         }
 
         if (hasEffects && !(IsPlanted(Bug.IndexStaysWithoutKeys) && entry is { Type: EntryType.Normal, Data.Length: > 0 }
-            && InternalRaftRequest.Parser.ParseFrom(entry.Data.Span) is { Put: null, Txn: null, DeleteRange: null }))
+            && EntryPayload.Parse(entry.Data) is { Put: null, Txn: null, DeleteRange: null }))
         {
             _backend.SetConsistentIndex(entry.Index, entry.Term);
         }

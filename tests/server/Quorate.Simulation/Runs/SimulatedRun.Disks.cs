@@ -55,7 +55,10 @@ public sealed partial class SimulatedRun
         ExpectToStay(leader.Id!.Value, term, "slow disks on all members");
         leader.StaysDown = true;
         leader.Crash(CrashLoss.None);
-        ExpectWrite([.. members.Where(machine => machine != leader)], 60 * sync, "all disks are slow and the leader is dead");
+
+        // A write would prove nothing: one that the old leader has committed may still get its response.
+        Truth.Expect(_cluster.RunUntil(() => members.Any(machine => machine.IsUp && machine.Member!.Leases.IsPrimary), 60 * sync),
+            "no new leader commits an entry while all disks are slow");
     }
 
     /// <summary>A leader that applies no entries cannot expire leases, so another member must take over.</summary>

@@ -21,7 +21,7 @@ public sealed partial class SimulatedRun
                 && voters.FirstOrDefault(voter => Machine.LeadsLikeGo(voter.Number)) is { } go:
                 CutOffGoLeader(go, [.. members.Where(machine => machine != go)]);
                 break;
-            case 1 when _cluster.Settings.CheckpointsLeases:
+            case > 0 when _cluster.Settings.CheckpointsLeases:
                 RenewDuringCheckpoint(leader, [.. voters.Where(voter => voter != leader)]);
                 break;
             case > 0 when _cluster.Settings.StrictReconfiguration && voters.Length % 2 == 1:
