@@ -119,9 +119,8 @@ public sealed partial class RaftNode
         Dictionary<ulong, bool> isFaster = _others.ToDictionary(other => other.Id, other => IsFaster(other.Progress));
         if (_configuration.Voters.Vote(isFaster) == VoteResult.Won)
         {
-            ulong best = _others.Where(other => isFaster[other.Id]).MaxBy(other => other.Progress.Match).Id;
+            ulong best = HandOver(id => isFaster[id]);
             Log($"{Id:x} [term {_term}] hands over to {best:x}: its disk has not answered for {_stalledTicks} ticks");
-            HandleTransfer(new Message { Type = MessageType.TransferLeader, From = best });
         }
     }
 

@@ -149,6 +149,26 @@ public sealed partial class RaftNode
     /// <summary>Asks the leader to transfer its leadership to a member.</summary>
     public void TransferLeadership(ulong target) => StepLocal(new Message { Type = MessageType.TransferLeader, From = target });
 
+    /// <summary>
+    /// Chooses a successor among the fit voters, and begins the transfer. Writes wait meanwhile, so it is the one that can finish
+    /// soonest; after a failed transfer, the others get their turn. Returns 0 if there is none, or this member does not lead.
+    /// </summary>
+    internal ulong HandOver(Func<ulong, bool> isFit)
+    {
+        (ulong successor, Progress chosen) = _others
+            .Where(other => Role == RaftRole.Leader && !other.Progress.IsLearner && isFit(other.Id))
+            .OrderByDescending(other => (other.Progress.State == ProgressState.Replicate, -other.Progress.Handovers,
+                other.Progress.Match, other.Progress.RecentActive))
+            .FirstOrDefault();
+        if (successor != 0)
+        {
+            chosen.Handovers++;
+            TransferLeadership(successor);
+        }
+
+        return successor;
+    }
+
     public void ReportUnreachable(ulong member) => StepLocal(new Message { Type = MessageType.Unreachable, From = member });
 
     /// <summary>Reports whether a snapshot reached the member that it was sent to.</summary>

@@ -81,6 +81,8 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
     public TaskCreationOptions ContinuationOptions =>
         options.HasThreads ? TaskCreationOptions.RunContinuationsAsynchronously : TaskCreationOptions.None;
 
+    public bool IsConnected(ulong member) => member == id || Transport.ActiveSince(member) is not null;
+
     public void SetReady() => _ready.TrySetResult();
 
     /// <summary>Cancels <see cref="NextLeader"/>. Only the member loop may call it.</summary>

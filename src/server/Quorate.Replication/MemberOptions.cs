@@ -213,8 +213,8 @@ public sealed record MemberOptions
     internal TimeSpan DivergenceInterval { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Two comparisons of hashes are one interval apart for each this many bytes of the database. A Go member hashes them in
-    /// about 40 ms, which is 0.4 % of the default interval.
+    /// Two comparisons of hashes are at least one interval apart for each this many bytes of the database, also before the
+    /// time of one was measured.
     /// </summary>
     internal long DivergenceHashBytes { get; init; } = 25_000_000;
 

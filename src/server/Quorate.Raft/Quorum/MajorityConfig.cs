@@ -31,7 +31,7 @@ public sealed class MajorityConfig(IEnumerable<ulong> voters)
         }
 
         indexes.Sort();
-        return indexes[count - ((count / 2) + 1)];
+        return indexes[count - Majority.Of(count)];
     }
 
     public VoteResult Vote(IReadOnlyDictionary<ulong, bool> votes)
@@ -54,7 +54,7 @@ public sealed class MajorityConfig(IEnumerable<ulong> voters)
             }
         }
 
-        int majority = (_voters.Length / 2) + 1;
+        int majority = Majority.Of(_voters.Length);
         if (yes >= majority)
         {
             return VoteResult.Won;

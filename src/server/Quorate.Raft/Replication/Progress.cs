@@ -49,6 +49,9 @@ public sealed class Progress(Inflights inflights, ulong next)
         _ => true,
     };
 
+    /// <summary>How often this leader has chosen the member as its successor.</summary>
+    internal int Handovers { get; set; }
+
     /// <summary>How many ticks the member has recently needed to acknowledge entries, or has been needing so far.</summary>
     internal int Latency => Math.Max(_waitingTicks, _lastWait);
 
@@ -169,6 +172,7 @@ public sealed class Progress(Inflights inflights, ulong next)
         _hasJustAdvanced = false;
         _waitingTicks = 0;
         _lastWait = 0;
+        Handovers = 0;
         SentCommit = 0;
         FlowPaused = false;
         inflights.Clear();

@@ -44,6 +44,7 @@ internal static class Planted
         HandsOverToSlowDisks,
         StuckLeaderStays,
         EmptyMemberTrustsSilence,
+        LostEntriesAreForgotten,
         HistoriesAreNotCompared,
         StoppedLeaderNeedsNoMajority,
 

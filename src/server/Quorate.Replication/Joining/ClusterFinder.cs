@@ -1,3 +1,4 @@
+using Quorate.Raft.Quorum;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -17,7 +18,6 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     private const int PatientLooks = 16;
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan s_peerTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>For an endpoint that has failed while others answered. A dead host must not slow down each step.</summary>
     private static readonly TimeSpan s_shortTimeout = TimeSpan.FromMilliseconds(300);
@@ -131,14 +131,14 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             }
         }
 
-        return agreeing.Count > voters.Length / 2 ? agreeing
+        return agreeing.Count >= Majority.Of(voters.Length) ? agreeing
             : throw new WaitException("waiting for a majority of the voters to answer at their peer URLs",
                 string.Join("; ", faults), $"check the firewall and this member's --peer-* certificates, or {Recovery}");
     }
 
     /// <summary>Returns what answers at the peer URLs of a member; null if no running member does.</summary>
     public Task<RemoteCluster?> AskPeerAsync(ClusterMember member, CancellationToken cancellation) =>
-        transport.GetClusterAsync(member.PeerUrls, s_peerTimeout, cancellation);
+        transport.AskAsync(member.PeerUrls, cancellation);
 
     /// <summary>Returns the version of a member's cluster; null if the member does not tell it.</summary>
     public async Task<Version?> AskVersionAsync(ClusterMember member, CancellationToken cancellation)

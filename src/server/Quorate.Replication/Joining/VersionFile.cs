@@ -1,4 +1,4 @@
-using System.Text;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;
@@ -11,36 +11,15 @@ namespace Quorate.Replication.Joining;
 /// </summary>
 internal sealed class VersionFile(MemberOptions options)
 {
-    private const int MaxLength = 16;
-
-    private readonly IFileSystem _files = options.Files;
-    private readonly string _directory = $"{options.DataDirectory}/member";
     private readonly string _path = $"{options.DataDirectory}/member/joined-version";
 
     /// <summary>Null if the file is missing or has no version.</summary>
-    public Version? Read()
-    {
-        if (!_files.FileExists(_path))
-        {
-            return null;
-        }
+    public Version? Read() => options.Files.ReadLines(_path) is [string version, ..] ? EtcdVersion.ParseMinor(version) : null;
 
-        using IFile file = _files.Open(_path, OpenMode.Read);
-        var content = new byte[Math.Min(file.Length, MaxLength)];
-        return EtcdVersion.ParseMinor(Encoding.ASCII.GetString(content, 0, file.Read(0, content)).Trim());
-    }
-
-    /// <summary>Must be called before the member starts. A file that a crash leaves incomplete counts as missing.</summary>
+    /// <summary>Must be called before the member starts.</summary>
     public void Write(Version version)
     {
-        _files.CreateDurableDirectory(_directory);
-        using (IFile file = _files.Open(_path, OpenMode.Create))
-        {
-            file.SetLength(0);
-            file.Write(0, Encoding.ASCII.GetBytes($"{version.ToString(2)}\n"));
-            file.Sync();
-        }
-
-        _files.SyncDirectory(_directory);
+        options.Files.CreateDurableDirectory(DurableDirectories.ParentOf(_path));
+        options.Files.WriteLines(_path, version.ToString(2));
     }
 }

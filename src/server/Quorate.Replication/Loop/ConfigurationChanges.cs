@@ -156,18 +156,7 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
         }
 
         _transferTerm = node.Term;
-        ulong successor = node.Status().Progress
-            .Where(member => member.Key != node.Id && member.Value is { IsLearner: false, RecentActive: true })
-            .OrderByDescending(member => member.Value.Match)
-            .Select(member => member.Key)
-            .FirstOrDefault();
-        if (successor == 0)
-        {
-            return false;
-        }
-
-        node.TransferLeadership(successor);
-        return node.Transferee != 0;
+        return node.HandOver(local.IsConnected) != 0;
     }
 
     /// <summary>

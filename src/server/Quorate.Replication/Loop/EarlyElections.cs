@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Raft.Quorum;
 
 namespace Quorate.Replication.Loop;
 
@@ -59,7 +60,7 @@ internal sealed class EarlyElections(MemberContext local, RaftNode node)
         {
             _isNewCluster = false;
         }
-        else if (voters.Count(voter => voter == node.Id || local.Transport.ActiveSince(voter) is not null) > voters.Count / 2)
+        else if (voters.HasMajority(local.IsConnected))
         {
             _isNewCluster = false;
             node.Campaign();

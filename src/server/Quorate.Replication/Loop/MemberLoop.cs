@@ -145,9 +145,6 @@ internal sealed class MemberLoop : Worker
                 case LoopEventKind.SnapshotFailed:
                     _snapshots.End(next.Number, failed: true);
                     break;
-                case LoopEventKind.Transfer:
-                    _node.TransferLeadership(next.Number);
-                    break;
                 case LoopEventKind.Call:
                     ((Action<RaftNode>)next.Payload!)(_node);
                     break;

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Raft.Quorum;
 using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Loop;
@@ -160,9 +161,8 @@ internal sealed class WaitingCalls(MemberContext local, RaftNode node, ReadIndex
         bool WasConnected(ulong id) => local.Transport.ActiveSince(id) is { } since && _time.GetUtcNow() - since >= waited;
         if (leader == node.Id)
         {
-            IReadOnlyList<ulong> voters = node.ConfState.Voters;
-            int connected = voters.Count(voter => voter == node.Id || WasConnected(voter));
-            return connected <= voters.Count / 2 ? EtcdErrors.TimedOutDueToConnectionLost : EtcdErrors.TimedOut;
+            bool hadQuorum = node.ConfState.Voters.HasMajority(voter => voter == node.Id || WasConnected(voter));
+            return hadQuorum ? EtcdErrors.TimedOut : EtcdErrors.TimedOutDueToConnectionLost;
         }
 
         return WasConnected(leader) ? EtcdErrors.TimedOut : EtcdErrors.TimedOutDueToConnectionLost;

@@ -25,6 +25,8 @@ public sealed record ClusterView(
     /// </summary>
     internal IReadOnlySet<ulong> DisputedLearners { get; init; } = new HashSet<ulong>();
 
+    internal ClusterMember[] Voters => [.. Sorted.Where(member => !member.IsLearner)];
+
     public ConfState ToConfState() => new()
     {
         Voters = [.. Sorted.Where(member => !member.IsLearner).Select(member => member.Id)],

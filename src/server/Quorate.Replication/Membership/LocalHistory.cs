@@ -8,7 +8,7 @@ namespace Quorate.Replication.Membership;
 /// </summary>
 internal sealed class LocalHistory(HistoryFile file)
 {
-    private volatile History? _current = file.Read().History;
+    private volatile History? _current = file.Read();
 
     /// <summary>Null if the member has none, as in a data directory from etcd.</summary>
     public History? Current => _current;
@@ -34,7 +34,4 @@ internal sealed class LocalHistory(HistoryFile file)
             _current = history;
         }
     }
-
-    /// <summary>Forbids the member to start again.</summary>
-    public void RecordConflict(string conflict) => file.Write(_current, conflict);
 }

@@ -1,4 +1,5 @@
 using Quorate.Protocol;
+using Quorate.Raft.Quorum;
 using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Membership;
@@ -12,15 +13,15 @@ internal static class QuorumRules
     /// <param name="isConnected">Whether a voter has been connected for long enough; always true for the local member.</param>
     public static EtcdException? CheckAdd(ClusterView view, bool isLearner, Func<ulong, bool> isConnected)
     {
-        ClusterMember[] voters = Voters(view);
+        ClusterMember[] voters = view.Voters;
         int started = voters.Count(member => member.IsStarted);
-        if (!isLearner && !(started == 1 && voters.Length == 1) && started < Majority(voters.Length + 1))
+        if (!isLearner && !(started == 1 && voters.Length == 1) && started < Majority.Of(voters.Length + 1))
         {
             return EtcdErrors.NotEnoughStartedMembers;
         }
 
         // The new member counts as one that is not connected.
-        return voters.Length == 1 || voters.Count(member => isConnected(member.Id)) >= Majority(voters.Length + 1)
+        return voters.Length == 1 || voters.Count(member => isConnected(member.Id)) >= Majority.Of(voters.Length + 1)
             ? null
             : EtcdErrors.UnhealthyCluster;
     }
@@ -33,9 +34,9 @@ internal static class QuorumRules
             return null;
         }
 
-        ClusterMember[] voters = Voters(view);
+        ClusterMember[] voters = view.Voters;
         ClusterMember[] rest = [.. voters.Where(member => member.Id != id)];
-        if (rest.Count(member => member.IsStarted) < Majority(rest.Length))
+        if (rest.Count(member => member.IsStarted) < Majority.Of(rest.Length))
         {
             return EtcdErrors.NotEnoughStartedMembers;
         }
@@ -46,7 +47,7 @@ internal static class QuorumRules
         }
 
         int connected = voters.Count(member => isConnected(member.Id));
-        return connected - 1 < 1 + ((voters.Length - 1) / 2) ? EtcdErrors.UnhealthyCluster : null;
+        return connected - 1 < Majority.Of(voters.Length - 1) ? EtcdErrors.UnhealthyCluster : null;
     }
 
     /// <summary>
@@ -55,8 +56,8 @@ internal static class QuorumRules
     /// </summary>
     public static EtcdException? CheckRemaining(ClusterView view, ulong id, Func<ulong, bool> isConnected)
     {
-        ClusterMember[] voters = Voters(view), rest = [.. voters.Where(member => member.Id != id)];
-        return rest.Length < voters.Length && rest.Count(member => isConnected(member.Id)) < Majority(rest.Length)
+        ClusterMember[] voters = view.Voters, rest = [.. voters.Where(member => member.Id != id)];
+        return rest.Length < voters.Length && rest.Count(member => isConnected(member.Id)) < Majority.Of(rest.Length)
             ? EtcdErrors.UnhealthyCluster
             : null;
     }
@@ -64,8 +65,8 @@ internal static class QuorumRules
     /// <summary>Checks the other voters; the learner itself must be known to be alive.</summary>
     public static EtcdException? CheckPromote(ClusterView view, Func<ulong, bool> isConnected)
     {
-        ClusterMember[] voters = Voters(view);
-        int needed = Majority(voters.Length + 1) - 1;
+        ClusterMember[] voters = view.Voters;
+        int needed = Majority.Of(voters.Length + 1) - 1;
         if (voters.Count(member => member.IsStarted) < needed)
         {
             return EtcdErrors.NotEnoughStartedMembers;
@@ -78,7 +79,7 @@ internal static class QuorumRules
     /// <param name="isSettled">Whether a voter has been connected for long enough.</param>
     public static string Explain(ClusterView view, Func<ulong, bool> isConnected, Func<ulong, bool> isSettled)
     {
-        ClusterMember[] voters = Voters(view);
+        ClusterMember[] voters = view.Voters;
         if (voters.Length == 1)
         {
             return $"{voters[0].Label} is the only voter";
@@ -91,8 +92,4 @@ internal static class QuorumRules
             .Select(voter => $"{voter.Label} has only just connected: try again in a few seconds");
         return string.Join("; ", faults.Prepend("the change could leave the cluster without a quorum"));
     }
-
-    private static ClusterMember[] Voters(ClusterView view) => [.. view.Sorted.Where(member => !member.IsLearner)];
-
-    private static int Majority(int members) => (members / 2) + 1;
 }

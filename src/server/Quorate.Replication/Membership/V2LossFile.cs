@@ -12,13 +12,5 @@ internal sealed class V2LossFile(IFileSystem files, string dataDirectory)
 
     public bool Exists => files.FileExists(_path);
 
-    public void Create()
-    {
-        using (IFile file = files.Open(_path, OpenMode.Create))
-        {
-            file.Sync();
-        }
-
-        files.SyncDirectory($"{dataDirectory}/member");
-    }
+    public void Create() => files.WriteLines(_path);
 }

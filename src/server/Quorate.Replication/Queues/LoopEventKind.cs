@@ -37,9 +37,6 @@ internal enum LoopEventKind
 
     SnapshotFailed,
 
-    /// <summary>Number: the id of the member that should become the leader.</summary>
-    Transfer,
-
     /// <summary>Payload: an Action to run on the loop.</summary>
     Call,
 }

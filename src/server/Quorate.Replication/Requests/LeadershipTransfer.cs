@@ -1,5 +1,4 @@
 using Quorate.Protocol;
-using Quorate.Replication.Queues;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -27,13 +26,12 @@ internal sealed class LeadershipTransfer(MemberContext local)
 
         if (target != local.Id)
         {
-            await TransferAsync(target, cancellation).ConfigureAwait(false);
+            local.Inbox.Call(node => node.TransferLeadership(target));
+            await WaitForTransferAsync(target, cancellation).ConfigureAwait(false);
         }
     }
 
-    /// <summary>
-    /// Transfers leadership to the voter with the oldest connection before this member stops (spec 04 §9.3). Works once.
-    /// </summary>
+    /// <summary>Transfers leadership to the most up-to-date voter before this member stops. Works once.</summary>
     public async Task HandOverAsync(CancellationToken cancellation)
     {
         if (Interlocked.Exchange(ref _hasHandedOver, 1) != 0)
@@ -48,8 +46,7 @@ internal sealed class LeadershipTransfer(MemberContext local)
             return;
         }
 
-        ClusterMember[] voters = [.. local.Cluster.Sorted.Where(member => !member.IsLearner)];
-        if (voters.Length <= 1)
+        if (local.Cluster.Voters.Length <= 1)
         {
             _log.Info("skipped leadership transfer for single voting member cluster", _log.Local);
             return;
@@ -62,19 +59,15 @@ internal sealed class LeadershipTransfer(MemberContext local)
             var tried = new HashSet<ulong>();
             while (local.IsLeader)
             {
-                ulong target = voters.Where(member => member.Id != local.Id && !tried.Contains(member.Id))
-                    .Select(member => (member.Id, Since: local.Transport.ActiveSince(member.Id)))
-                    .Where(peer => peer.Since is not null)
-                    .OrderBy(peer => peer.Since)
-                    .Select(peer => peer.Id)
-                    .FirstOrDefault();
+                ulong target = await local.OnLoopAsync(node => node.HandOver(id => local.IsConnected(id) && !tried.Contains(id)),
+                    either.Token).ConfigureAwait(false);
                 if (target == 0)
                 {
                     throw EtcdErrors.UnhealthyCluster;
                 }
 
                 tried.Add(target);
-                await TransferAsync(target, either.Token, isHandover: true).ConfigureAwait(false);
+                await WaitForTransferAsync(target, either.Token, isHandover: true).ConfigureAwait(false);
             }
         }
         catch (Exception error) when (error is EtcdException or OperationCanceledException)
@@ -87,13 +80,11 @@ internal sealed class LeadershipTransfer(MemberContext local)
     /// Whether this member is stopping. The target may stop at the same time, so the transfer is given up when its connection is
     /// lost, or if it does not lead after an election timeout.
     /// </param>
-    private async Task TransferAsync(ulong target, CancellationToken cancellation, bool isHandover = false)
+    private async Task WaitForTransferAsync(ulong target, CancellationToken cancellation, bool isHandover = false)
     {
         long started = _time.GetTimestamp();
-        _log.Info("leadership transfer starting", _log.Local, ("current-leader-member-id", local.LeaderId.ToString("x")),
+        _log.Info("leadership transfer starting", _log.Local, ("current-leader-member-id", local.Id.ToString("x")),
             ("transferee-member-id", target.ToString("x")));
-        local.Inbox.Post(new LoopEvent(LoopEventKind.Transfer, target));
-        ulong before = local.Id;
         while (local.LeaderId != target)
         {
             await _time.PauseAsync(_options.HeartbeatInterval, cancellation).ConfigureAwait(false);
@@ -102,15 +93,14 @@ internal sealed class LeadershipTransfer(MemberContext local)
                 throw EtcdErrors.ServerStopped;
             }
 
-            if (isHandover
-                && (local.Transport.ActiveSince(target) is null || _time.GetElapsedTime(started) > _options.ElectionTimeout))
+            if (isHandover && (!local.IsConnected(target) || _time.GetElapsedTime(started) > _options.ElectionTimeout))
             {
                 _log.Info("leadership transfer given up", _log.Local, ("transferee-member-id", target.ToString("x")));
                 return;
             }
         }
 
-        _log.Info("leadership transfer finished", _log.Local, ("old-leader-member-id", before.ToString("x")),
+        _log.Info("leadership transfer finished", _log.Local, ("old-leader-member-id", local.Id.ToString("x")),
             ("new-leader-member-id", local.LeaderId.ToString("x")), ("took", _time.GetElapsedTime(started)));
     }
 }

@@ -12,7 +12,6 @@ internal sealed class MembershipCheck(MemberContext local)
 {
     /// <summary>A peer counts as healthy after it has been connected for this time.</summary>
     private static readonly TimeSpan s_healthInterval = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan s_answerTimeout = TimeSpan.FromSeconds(2);
 
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
@@ -106,8 +105,8 @@ internal sealed class MembershipCheck(MemberContext local)
     /// </summary>
     private async Task<EtcdException?> AskRemainingAsync(ClusterView view, ulong removed, CancellationToken cancellation)
     {
-        List<Task<ulong>> asked =
-            [.. view.Sorted.Where(each => !each.IsLearner && each.Id != removed && each.Id != local.Id).Select(AskAsync)];
+        List<Task<PeerAnswer>> asked = [.. view.Voters.Where(each => each.Id != removed && each.Id != local.Id)
+            .Select(voter => local.AskAsync(voter, cancellation))];
         HashSet<ulong> answered = [local.Id];
         while (QuorumRules.CheckRemaining(view, removed, answered.Contains) is { } refusal)
         {
@@ -116,17 +115,15 @@ internal sealed class MembershipCheck(MemberContext local)
                 return Refused("remove", removed.ToString("x"), refusal, id => id == removed || answered.Contains(id));
             }
 
-            Task<ulong> first = await Task.WhenAny(asked).ConfigureAwait(false);
+            Task<PeerAnswer> first = await Task.WhenAny(asked).ConfigureAwait(false);
             asked.Remove(first);
-            answered.Add(await first.ConfigureAwait(false));
+            if (await first.ConfigureAwait(false) is { IsOurs: true } answer)
+            {
+                answered.Add(answer.Member.Id);
+            }
         }
 
         return null;
-
-        // Returns 0, which is no id, if the voter does not answer.
-        async Task<ulong> AskAsync(ClusterMember voter) =>
-            await local.Transport.GetClusterAsync(voter.PeerUrls, s_answerTimeout, cancellation).ConfigureAwait(false)
-                is { } answer && answer.IsOf(local.ClusterId, local.History) ? voter.Id : 0;
     }
 
     /// <summary>Logs the refusal of a change, and returns it with the members at fault; null if there is no refusal.</summary>
@@ -142,7 +139,7 @@ internal sealed class MembershipCheck(MemberContext local)
         return refusal;
     }
 
-    private bool IsConnected(ulong id) => id == local.Id || local.Transport.ActiveSince(id) is not null;
+    private bool IsConnected(ulong id) => local.IsConnected(id);
 
     /// <summary>Whether a peer has been connected without interruption for some time. The local member always counts.</summary>
     private bool IsConnectedLongEnough(ulong id) =>

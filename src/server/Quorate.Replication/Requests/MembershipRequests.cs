@@ -74,12 +74,20 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
     public async Task PromoteAsync(ulong id, string? token, CancellationToken cancellation)
     {
         long started = _time.GetTimestamp();
-        bool isAnswered;
-        do
+        bool wasVoter = IsVoter(), mayHaveSucceeded = false;
+        try
         {
-            isAnswered = await TryPromoteAsync(id, token, started, cancellation).ConfigureAwait(false);
+            while (!await TryPromoteAsync(id, token, started, cancellation).ConfigureAwait(false))
+            {
+                mayHaveSucceeded = !wasVoter;
+            }
         }
-        while (!isAnswered);
+        catch (EtcdException error) when (mayHaveSucceeded && (error.Kind == EtcdErrorKind.MemberNotLearner || IsVoter()))
+        {
+            // An earlier attempt has promoted the learner, and only its response was lost.
+        }
+
+        bool IsVoter() => local.Cluster.Members.GetValueOrDefault(id) is { IsLearner: false };
     }
 
     /// <summary>Asks the leader for a promotion. Returns false if no answer came and there is time to ask again.</summary>

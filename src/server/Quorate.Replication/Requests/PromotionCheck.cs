@@ -17,8 +17,6 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
 
     private const string Updated = "its URLs were updated, so old patch releases of etcd take it for a voter";
 
-    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
-
     /// <summary>Applies etcd's rule. A learner that has died still passes it for a long time.</summary>
     public static EtcdException? CheckShare(RaftNode node, ulong learner)
     {
@@ -111,14 +109,6 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
     /// <summary>Only Quorate announces that it honours the terms of proposals.</summary>
     private bool MayRunGo(ulong id) => id != local.Id && !local.Transport.HonoursProposalTerms(id);
 
-    /// <summary>Returns a peer's list of members; null if no member of this cluster answers in time.</summary>
-    private async Task<RemoteCluster?> AskAsync(ClusterMember peer, CancellationToken cancellation)
-    {
-        TimeSpan perUrl = s_timeout / Math.Max(1, peer.PeerUrls.Count);
-        RemoteCluster? answer = await local.Transport.GetClusterAsync(peer.PeerUrls, perUrl, cancellation).ConfigureAwait(false);
-        return answer?.IsOf(local.ClusterId, local.History) == true ? answer : null;
-    }
-
     /// <summary>
     /// Checks that a learner answers, and that it lags by less than an election timeout (Ongaro's thesis §4.2.1). As a voter, it
     /// may be needed for every write.
@@ -141,7 +131,7 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
             await options.Time.PauseAsync(options.HeartbeatInterval / 10, cancellation).ConfigureAwait(false);
         }
 
-        if (await AskAsync(learner, cancellation).ConfigureAwait(false) is null)
+        if (await local.AskAsync(learner, cancellation).ConfigureAwait(false) is { IsOurs: false })
         {
             return NotReady($"{learner.Label} does not answer: start it, or remove it with "
                 + $"`etcdctl member remove {learner.HexId}`");
@@ -158,9 +148,9 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
     /// </summary>
     private async Task<EtcdException?> FindObjectionAsync(ulong id, CancellationToken cancellation)
     {
-        ClusterMember[] asked = [.. local.Cluster.Sorted.Where(each => MayRunGo(each.Id))];
-        RemoteCluster?[] answers = await Task.WhenAll(asked.Select(peer => AskAsync(peer, cancellation))).ConfigureAwait(false);
-        if (asked.Where((peer, index) => Objects(peer, answers[index])).FirstOrDefault() is not { } objector)
+        PeerAnswer[] answers =
+            await local.AskOthersAsync(local.Cluster.Sorted.Where(each => MayRunGo(each.Id)), cancellation).ConfigureAwait(false);
+        if (answers.FirstOrDefault(Objects)?.Member is not { } objector)
         {
             return null;
         }
@@ -172,8 +162,8 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
             : null;
 
         // A joining Go member lists all members as voters until it has caught up. Its own client URLs come after that.
-        bool Objects(ClusterMember peer, RemoteCluster? answer) => answer is not null
-            && answer.Members.Any(each => each.Id == peer.Id && each.HasPublished)
+        bool Objects(PeerAnswer peer) => peer is { IsOurs: true, Cluster: { } answer }
+            && answer.Members.Any(each => each.Id == peer.Member.Id && each.HasPublished)
             && answer.Members.Any(each => each.Id == id && !each.IsLearner);
     }
 }

@@ -234,9 +234,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public Task MoveLeaderAsync(ulong target, CancellationToken cancellation) =>
         _parts.Leadership.MoveLeaderAsync(target, cancellation);
 
-    /// <summary>
-    /// Transfers leadership to the voter with the oldest connection before this member stops (spec 04 §9.3). Works once.
-    /// </summary>
+    /// <summary>Transfers leadership to the most up-to-date voter before this member stops. Works once.</summary>
     public Task HandOverAsync(CancellationToken cancellation = default) => _parts.Leadership.HandOverAsync(cancellation);
 
     public Task<long> RenewLeaseAsync(long id, CancellationToken cancellation) => _parts.Leases.RenewAsync(id, cancellation);

@@ -1,5 +1,6 @@
 using Quorate.Replication.Applying;
 using Quorate.Replication.Requests;
+using Quorate.Replication.Starting;
 using Quorate.Replication.Upkeep;
 using Quorate.Replication.Upkeep.Corruption;
 using Quorate.Server.Membership;
@@ -70,6 +71,7 @@ internal sealed class MemberParts
     public async Task CloseAsync()
     {
         Workers.Stop();
+        new Fences(Local.Options, Local.Log).StoreFailure(Local);
         if (Local.Lifetime.Failure is IOException or StorageException or UnauthorizedAccessException)
         {
             await Removal.CheckAfterFileErrorAsync().ConfigureAwait(false);

@@ -32,13 +32,9 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         SyncDirectories(isRestart);
         var snapshots = new SnapshotFiles(_files, options.SnapshotDirectory);
         snapshots.RemoveLeftovers();
-        if (isRestart && !options.ForceNewCluster && _history.Read().Conflict is { } conflict)
-        {
-            throw Refusals.SecondFounding(conflict);
-        }
-
         if (isRestart)
         {
+            new Fences(options, log).CheckRestart();
             Bootstrapped restarted = await RestartAsync(snapshots, cancellation).ConfigureAwait(false);
             return await new InterruptedStart(options, log, _checks).FinishAsync(restarted, cancellation).ConfigureAwait(false);
         }
@@ -217,7 +213,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
                 + $"effects of entries up to {backend.ConsistentIndex}: the end of the log is lost; {Remedy}");
         }
 
-        if (start.Term == 1 && entries.Count == 0 && _history.Read().History is null)
+        if (start.Term == 1 && entries.Count == 0 && _history.Read() is null)
         {
             // The log is a restored snapshot, and nothing else yet.
             _history.Write(History.RestoredElsewhere);

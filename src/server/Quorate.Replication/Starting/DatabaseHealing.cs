@@ -30,8 +30,8 @@ internal sealed class DatabaseHealing(MemberOptions options, IPeerTransport tran
             string copy = $"{options.SnapshotDirectory}/tmp.healing";
             foreach (string url in OtherUrls(snapshots, start, contents.Entries))
             {
-                if (await transport.GetClusterAsync([url], s_queryTimeout, cancellation).ConfigureAwait(false) is { } other
-                    && !other.IsOf(metadata.ClusterID, history.Read().History))
+                if (await transport.AskAsync([url], cancellation, s_queryTimeout).ConfigureAwait(false) is { } other
+                    && !other.IsOf(metadata.ClusterID, history.Read()))
                 {
                     continue;
                 }

@@ -216,7 +216,7 @@ public sealed record DirectoryReport
                 && EntryPayload.TryReadId(entry.Data.Span, out _, out bool isOld) && isOld),
             HasOldKeys = V2Keys.AreIn(before.Snapshot, contents.Entries),
             HasIgnoredOldKeys = new V2LossFile(LocalFileSystem.Instance, path).Exists,
-            History = new HistoryFile(LocalFileSystem.Instance, $"{path}/member").Read().History,
+            History = new HistoryFile(LocalFileSystem.Instance, $"{path}/member").Read(),
             Memberships = memberships,
             Entries = contents.Entries,
             Applied = applied,

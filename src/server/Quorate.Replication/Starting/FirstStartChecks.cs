@@ -27,7 +27,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
 
         // Query all at once: one that is unreachable costs the whole timeout.
         RemoteCluster?[] running = await Task.WhenAll(OtherUrls(members, ownId).Select(url =>
-            transport.GetClusterAsync([url], s_queryTimeout, cancellation))).ConfigureAwait(false);
+            transport.AskAsync([url], cancellation, s_queryTimeout))).ConfigureAwait(false);
         if (running.Any(cluster => cluster?.HasSeenStart(ownId) == true))
         {
             throw Refusals.AlreadyStarted(ownId, options);
@@ -91,7 +91,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         foreach (TimeSpan timeout in (TimeSpan[])[s_joinTimeout / 4, s_joinTimeout])
         {
             RemoteCluster[] answers = [.. (await Task.WhenAll(urls.Select(url =>
-                transport.GetClusterAsync([url], timeout, cancellation))).ConfigureAwait(false)).OfType<RemoteCluster>()];
+                transport.AskAsync([url], cancellation, timeout))).ConfigureAwait(false)).OfType<RemoteCluster>()];
             if (answers.Length > 0 && (timeout == s_joinTimeout || answers.Length >= options.InitialCluster.Count / 2
                 || answers.Any(answer => answer.AppliedIndex is null)))
             {

@@ -63,7 +63,7 @@ internal sealed class ForcedRecovery
         HardState state = _end with { Commit = _end.Commit + (ulong)entries.Length };
 
         // The history comes first: after a crash, a changed log must not pass for one of the former cluster.
-        history.Write(History.Recovered(history.Read().History, random));
+        history.Write(History.Recovered(history.Read(), random));
         log.Append(state, entries);
         log.Sync();
         return (state, entries);

@@ -6,6 +6,8 @@ namespace Quorate.Replication.Starting;
 /// <summary>The errors of members that must not run with their flags or their data directory, each with its remedy.</summary>
 internal static class Refusals
 {
+    public const string SecondCluster = "this member has founded a second cluster with the id of the cluster that it belongs to";
+
     /// <summary>The member has no data, but a peer knows that a member with its id has run.</summary>
     public static BootstrapException AlreadyStarted(ulong id, MemberOptions options) =>
         new($"member {id:x} has already been bootstrapped")
@@ -26,15 +28,19 @@ internal static class Refusals
         };
 
     /// <summary>The only member of a new cluster has found that it belongs to an older one.</summary>
-    /// <param name="conflict">The result of <see cref="DescribeSecondFounding"/>.</param>
-    public static BootstrapException SecondFounding(string conflict) =>
-        new("this member has founded a second cluster with the id of the cluster that it belongs to") { Advice = conflict };
-
     /// <param name="url">The peer URL of the member of the older cluster.</param>
     public static string DescribeSecondFounding(ulong id, MemberOptions options, string url) =>
         $"the member at {url} knows {options.Name} as a member that has run before, so {options.DataDirectory} was lost or "
         + $"replaced. To return to that cluster, at its endpoints {Replace(id, options)}. To keep the new cluster instead, stop "
         + "the other members, and start this one once with --force-new-cluster";
+
+    public static string DescribeLostEntries(ulong id, MemberOptions options) =>
+        $"{options.DataDirectory} lacks entries that {options.Name} has acknowledged, so its vote could lose writes. Put its "
+        + $"newest directory back, or {Replace(id, options)}. If the other members have no quorum, see `etcdutl recover --help`. "
+        + "If this is the only copy left, start it once with --force-new-cluster";
+
+    public static string ReplaceDiverged(string name) =>
+        $"Stop it, keep a copy of its data directory, and replace it with `etcdctl member replace {name}`";
 
     /// <summary>The steps that give a removed member a new id.</summary>
     public static string Rejoin(MemberOptions options)

@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Raft.Quorum;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
@@ -17,13 +18,11 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
 {
     private const int MaxHeld = 64;
 
-    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(10);
 
     private readonly bool _startedWithoutLeader = start.Entries.LastTerm <= 1;
     private readonly bool _foundedAlone = start.Cluster.View.ClusterId == MemberIds.OfCluster([start.Id]);
     private readonly bool _isRestored = start.SnapshotIndex > 0;
-    private readonly LocalHistory _history = start.History;
     private readonly TimeProvider _time = local.Options.Time;
     private readonly Lock _gate = new();
 
@@ -46,7 +45,7 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
     /// only later that an older cluster with the same id counts on it.
     /// </summary>
     private bool IsSoleFounder => _foundedAlone && local.Cluster is { Members.Count: 1, Removed.Count: 0 } && local.IsReady
-        && _history.Current is { Origin: HistoryOrigin.Founded };
+        && local.History is { Origin: HistoryOrigin.Founded };
 
     /// <summary>Returns false if a message may reach the core now. Otherwise it gets there later, or is dropped.</summary>
     public bool TryHold(Message message)
@@ -124,7 +123,7 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
         List<Message>? held;
         try
         {
-            RemoteCluster? answer = await GetFirstAnswerAsync(urls).ConfigureAwait(false);
+            RemoteCluster? answer = await local.Transport.AskAsync(urls, local.Ending).ConfigureAwait(false);
             if (answer?.ClusterId != local.ClusterId)
             {
                 LogSilence(peer, urls);
@@ -160,24 +159,6 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
         }
     }
 
-    /// <summary>Asks at all URLs at once: an election must not wait for the timeout of one that is dead.</summary>
-    private async Task<RemoteCluster?> GetFirstAnswerAsync(IReadOnlyList<string> urls)
-    {
-        List<Task<RemoteCluster?>> asked =
-            [.. urls.Select(url => local.Transport.GetClusterAsync([url], s_timeout, local.Ending))];
-        while (asked.Count > 0)
-        {
-            Task<RemoteCluster?> first = await Task.WhenAny(asked).ConfigureAwait(false);
-            asked.Remove(first);
-            if (await first.ConfigureAwait(false) is { } answer)
-            {
-                return answer;
-            }
-        }
-
-        return null;
-    }
-
     private void LogSilence(ulong peer, IReadOnlyList<string> urls)
     {
         if (IsNewcomer && _time.GetElapsedTime(Volatile.Read(ref _lastLogged)) >= s_logInterval)
@@ -193,7 +174,7 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
     /// <summary>Returns true if the messages of the peer that answered may reach the core. Stops the member if need be.</summary>
     private bool Judge(RemoteCluster answer, string url)
     {
-        if (!answer.IsOf(local.ClusterId, _history.Current))
+        if (!answer.IsOf(local.ClusterId, local.History))
         {
             return false;
         }
@@ -210,7 +191,7 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
 
     /// <summary>
     /// Stops a sole founder that an older cluster counts on. The founding may have been intended, and the caller a forgotten
-    /// member. So a founder that has been written to stops only if most other voters of that cluster are alive.
+    /// member. So a founder that has been written to stops only if that cluster has a quorum without it.
     /// </summary>
     private async Task JudgeFoundingAsync(RemoteCluster answer, string url)
     {
@@ -218,13 +199,8 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
             && (applier.ReplicatedState.Keyspace.Revision == 1 || await IsAliveAsync(answer).ConfigureAwait(false))
             && IsSoleFounder)
         {
-            // Without the record, a service manager would start it again and again, and it would serve for a moment each time.
-            string conflict = Refusals.DescribeSecondFounding(local.Id, local.Options, url);
-            applier.Call(() =>
-            {
-                _history.RecordConflict(conflict);
-                throw Refusals.SecondFounding(conflict);
-            });
+            string advice = Refusals.DescribeSecondFounding(local.Id, local.Options, url);
+            local.Lifetime.Fail("identity", new BootstrapException(Refusals.SecondCluster) { Advice = advice });
         }
 
         // The caller tries again many times a second.
@@ -233,8 +209,8 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
 
     private async Task<bool> IsAliveAsync(RemoteCluster older)
     {
-        RemoteCluster?[] answers = await Task.WhenAll(older.Members.Where(each => each.Id != local.Id && !each.IsLearner)
-            .Select(voter => GetFirstAnswerAsync(voter.PeerUrls))).ConfigureAwait(false);
-        return answers.Count(answer => answer?.IsOf(older.ClusterId, older.History) == true) > answers.Length / 2;
+        ClusterMember[] voters = [.. older.Members.Where(each => !each.IsLearner)];
+        PeerAnswer[] answers = await local.AskOthersAsync(voters, local.Ending).ConfigureAwait(false);
+        return answers.Count(each => each.Cluster?.IsOf(older.ClusterId, older.History) == true) >= Majority.Of(voters.Length);
     }
 }

@@ -1,3 +1,4 @@
+using Quorate.Raft.Quorum;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
@@ -14,7 +15,6 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
     private const string Renumbering = "after a change of one address, run `etcdctl member update`; after a change of all, see "
         + "\"Change addresses\" in docs/operating.md";
 
-    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
 
     private readonly MemberOptions _options = local.Options;
@@ -57,15 +57,14 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
             return false;
         }
 
-        ClusterMember[] others = [.. local.Cluster.Sorted.Where(each => each.Id != local.Id)];
-        RemoteCluster?[] answers = await Task.WhenAll(others.Select(AskAsync)).ConfigureAwait(false);
-        RemoteCluster? leader = others.Zip(answers).FirstOrDefault(each => each.First.Id == local.LeaderId).Second;
+        PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Sorted, local.Ending).ConfigureAwait(false);
+        RemoteCluster? leader = answers.FirstOrDefault(each => each.Member.Id == local.LeaderId)?.Cluster;
         History? found = leader?.ClusterId == local.ClusterId ? leader.History : null;
 
         // A member that is down, or runs another program, may have a history in its directory.
-        History[] known = [.. answers.Select(answer => answer?.History).Append(history.Current).OfType<History>()];
+        History[] known = [.. answers.Select(each => each.Cluster?.History).Append(history.Current).OfType<History>()];
         History common = known.MaxBy(each => each.IsComplete) ?? History.Inherited(local.ClusterId);
-        if (answers.All(answer => answer is { StandingOfAsker: not null } && answer.IsOf(local.ClusterId, common)))
+        if (answers.All(each => each.Cluster is { StandingOfAsker: not null } answer && answer.IsOf(local.ClusterId, common)))
         {
             found = common;
         }
@@ -84,17 +83,16 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
     /// </summary>
     private async Task<bool> ExplainAsync()
     {
-        ClusterMember[] voters = [.. local.Cluster.Sorted.Where(each => !each.IsLearner)];
+        ClusterMember[] voters = local.Cluster.Voters;
         ClusterMember[] others = [.. voters.Where(each => each.Id != local.Id)];
-        RemoteCluster?[] answers = await Task.WhenAll(others.Select(AskAsync)).ConfigureAwait(false);
-        (ClusterMember Peer, RemoteCluster? Answer)[] missing =
-            [.. others.Zip(answers).Where(each => each.Second?.IsOf(local.ClusterId, history.Current) != true)];
-        if (local.LeaderId != 0 || missing.Length == 0 || voters.Length - missing.Length > voters.Length / 2)
+        PeerAnswer[] answers = await local.AskOthersAsync(others, local.Ending).ConfigureAwait(false);
+        PeerAnswer[] missing = [.. answers.Where(each => !each.IsOurs)];
+        if (local.LeaderId != 0 || missing.Length == 0 || voters.Length - missing.Length >= Majority.Of(voters.Length))
         {
             return false;
         }
 
-        if (missing.FirstOrDefault(each => each.Answer?.ClusterId == local.ClusterId).Peer is { } refuser)
+        if (missing.FirstOrDefault(each => each.Cluster?.ClusterId == local.ClusterId)?.Member is { } refuser)
         {
             // Start scripts wait for one of several texts (spec 06 §13). All others make them delete the data directory, which
             // may hold the only copy of this history.
@@ -102,21 +100,18 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
                 _log.Local, ("remote-peer-id", refuser.Id.ToString("x")));
         }
 
-        if (missing.Length == others.Length && missing.FirstOrDefault(each => each.Answer is not null) is (var peer, { } foreign))
+        if (missing.Length == others.Length && missing.FirstOrDefault(each => each.Cluster is not null) is { } foreign)
         {
             _log.Error("this member is of another cluster than its peers; waiting for members of its own",
-                _log.Local, _log.Cluster, ("error", DescribeForeign(peer.PeerUrls[0], foreign)));
+                _log.Local, _log.Cluster, ("error", DescribeForeign(foreign.Member.PeerUrls[0], foreign.Cluster!)));
             return true;
         }
 
-        string faults = string.Join("; ", missing.Select(each => DescribeMissing(each.Peer, each.Answer)));
+        string faults = string.Join("; ", missing.Select(each => DescribeMissing(each.Member, each.Cluster)));
         _log.Warn("the cluster has no leader, because this member reaches no majority of the voters", _log.Local, _log.Cluster,
             ("error", faults), ("remedy", Remedy(others)));
         return true;
     }
-
-    private Task<RemoteCluster?> AskAsync(ClusterMember peer) =>
-        local.Transport.GetClusterAsync(peer.PeerUrls, s_timeout, local.Ending);
 
     private string DescribeForeign(string url, RemoteCluster foreign)
     {

@@ -1,3 +1,4 @@
+using Quorate.Raft.Quorum;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
@@ -14,7 +15,6 @@ internal sealed class Removal(MemberContext local)
 {
     private const string Reason = "the member has been permanently removed from the cluster";
 
-    private static readonly TimeSpan s_askTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(30);
 
@@ -24,7 +24,6 @@ internal sealed class Removal(MemberContext local)
     /// </summary>
     private static readonly TimeSpan s_limit = TimeSpan.FromHours(1);
 
-    private readonly IPeerTransport _transport = local.Transport;
     private readonly TimeProvider _time = local.Options.Time;
     private readonly MemberLog _log = local.Log;
     private int _isChecking;
@@ -136,13 +135,11 @@ internal sealed class Removal(MemberContext local)
     /// <summary>Whether a member of this cluster, or of a forced recovery of it, knows of the removal.</summary>
     private async Task<bool> IsConfirmedAsync(CancellationToken cancellation)
     {
-        ClusterMember[] others = [.. local.Cluster.Sorted.Where(each => each.Id != local.Id)];
-        RemoteCluster?[] answers = await Task.WhenAll(others.Select(other =>
-            _transport.GetClusterAsync(other.PeerUrls, s_askTimeout, cancellation))).ConfigureAwait(false);
-        _isReplaced |= others.Zip(answers).Any(each => HasReplaced(each.First, each.Second));
+        PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Sorted, cancellation).ConfigureAwait(false);
+        _isReplaced |= answers.Any(each => HasReplaced(each.Member, each.Cluster));
 
         // etcd's members do not say whether they have removed a member or never heard of it.
-        return _isReplaced || answers.Any(answer => Omits(answer) && answer!.StandingOfAsker is null or Standing.Removed);
+        return _isReplaced || answers.Any(answer => Omits(answer) && answer.Cluster!.StandingOfAsker is null or Standing.Removed);
     }
 
     /// <summary>
@@ -154,14 +151,12 @@ internal sealed class Removal(MemberContext local)
         IReadOnlyList<ClusterMember> remaining = local.Cluster.Sorted;
         while (!_isReplaced)
         {
-            ClusterMember[] voters = [.. remaining.Where(each => each.Id != local.Id && !each.IsLearner)];
-            RemoteCluster?[] answers = await Task.WhenAll(voters.Select(voter =>
-                _transport.GetClusterAsync(voter.PeerUrls, s_askTimeout, cancellation))).ConfigureAwait(false);
-            bool[] know = [.. answers.Select(Omits)];
-            RemoteCluster? newest = answers.Where((_, index) => know[index]).MaxBy(answer => answer!.AppliedIndex ?? 0);
+            PeerAnswer[] voters =
+                await local.AskOthersAsync(remaining.Where(each => !each.IsLearner), cancellation).ConfigureAwait(false);
+            RemoteCluster? newest = voters.Where(Omits).Select(each => each.Cluster).MaxBy(each => each!.AppliedIndex ?? 0);
             ulong[] missing = newest is null ? []
                 : [.. newest.Members.Select(each => each.Id).Except(remaining.Select(each => each.Id))];
-            if (missing.Length == 0 && (know.Count(knows => knows) > voters.Length / 2 || voters.Length == 0))
+            if (missing.Length == 0 && (voters.HasMajority(Omits) || voters.Length == 0))
             {
                 return true;
             }
@@ -177,7 +172,7 @@ internal sealed class Removal(MemberContext local)
             if (lastLogged == 0 || _time.GetElapsedTime(lastLogged) >= s_logInterval)
             {
                 lastLogged = _time.GetTimestamp();
-                IEnumerable<string> missed = voters.Where((_, index) => !know[index])
+                IEnumerable<string> missed = voters.Where(each => !Omits(each)).Select(each => each.Member)
                     .Select(voter => $"{voter.HexId} ({string.Join(',', voter.PeerUrls)})");
                 _log.Warn("this member was removed, and continues until a majority of the remaining members knows that: "
                     + "they may need its vote", _log.Local, _log.Cluster, ("waits-for", string.Join(' ', missed)),
@@ -190,8 +185,7 @@ internal sealed class Removal(MemberContext local)
         return true;
     }
 
-    private bool Omits(RemoteCluster? answer) => answer is not null && answer.IsOf(local.ClusterId, local.History)
-        && answer.Members.All(each => each.Id != local.Id);
+    private bool Omits(PeerAnswer answer) => answer.IsOurs && answer.Cluster!.Members.All(each => each.Id != local.Id);
 
     /// <summary>
     /// Whether a peer was recovered without this member. One that has never started must have its id there: an abandoned recovery

@@ -24,7 +24,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
     private readonly ClusterVersionUpdater _clusterVersion = new(local, proposer);
     private readonly StorageVersionUpdater _storageVersion = new(local, applier);
     private readonly LeaseExpiry _leases = new(local, applier.ReplicatedState, proposer, reads);
-    private readonly ApplierWatchdog _watchdog = new(local);
+    private readonly LeaderWatchdog _watchdog = new(local);
     private long _start;
     private long _lastExpiry;
     private long _lastVersionCheck;

@@ -75,14 +75,13 @@ public sealed class ForcedRecoveryTests
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.Machines.ForEach(machine => machine.Crash());
         var lost = new History(HistoryOrigin.Founded, 0, 7);
-        HistoryOf(cluster[0]).Write(lost, "a conflict");
+        HistoryOf(cluster[0]).Write(lost);
         Force(cluster, cluster[0]);
-        (History? first, string? conflict) = HistoryOf(cluster[0]).Read();
-        Assert.Null(conflict);
-        Assert.True(first!.Replaces(lost));
+        History first = HistoryOf(cluster[0]).Read()!;
+        Assert.True(first.Replaces(lost));
 
         Force(cluster, cluster[0]);
-        History second = HistoryOf(cluster[0]).Read().History!;
+        History second = HistoryOf(cluster[0]).Read()!;
         Assert.True(second.Replaces(lost));
         Assert.True(History.Differ(first, second));
     }

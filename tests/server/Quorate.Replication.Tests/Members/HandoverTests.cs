@@ -11,6 +11,22 @@ public sealed class HandoverTests
     private static readonly TimeSpan s_untilHealthy = TimeSpan.FromSeconds(6);
     private static readonly TimeSpan s_soon = TimeSpan.FromMilliseconds(500);
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void A_stopping_leader_passes_over_a_follower_that_lags(int lagging)
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        VirtualMember[] followers = [.. cluster.Machines.Where(machine => !machine.Running.IsLeader)];
+        followers[lagging].MayRun = loop => loop != "log-writer";
+        cluster.Write(1);
+
+        _ = cluster.Leader.Running.HandOverAsync(CancellationToken.None);
+        cluster.Settle();
+
+        Assert.Same(followers[1 - lagging], cluster.Leader);
+    }
+
     [Fact]
     public void Writes_through_any_member_succeed_during_a_leadership_transfer()
     {

@@ -19,6 +19,20 @@ public sealed class PromotionTests
     private ulong _id;
 
     [Fact]
+    public void A_promotion_succeeds_if_the_leader_changes_before_its_response_arrives()
+    {
+        Start();
+        _cluster.Leader.ResponseTime = TimeSpan.FromMinutes(1);
+        Task promotion = _other.Running.PromoteMemberAsync(_id, null, CancellationToken.None);
+        _cluster.Until(() => !_learner.Running.IsLearner);
+        _cluster.MoveLeader(_learner);
+
+        _cluster.Wait(promotion);
+
+        Assert.Equal(EtcdErrorKind.MemberNotLearner, Assert.Throws<EtcdException>(Promote).Kind);
+    }
+
+    [Fact]
     public void A_learner_is_not_promoted_while_a_Go_member_lists_it_as_a_voter()
     {
         Start();

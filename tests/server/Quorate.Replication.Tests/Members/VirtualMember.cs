@@ -77,6 +77,9 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// <summary>If set, transforms each HashKV result that this member reports to its peers.</summary>
     public Func<Mvcc.KeyHash, Mvcc.KeyHash?>? ReportedHash { get; set; }
 
+    /// <summary>How long this member's responses to its peers' requests for hashes and promotions take.</summary>
+    public TimeSpan ResponseTime { get; set; }
+
     public Func<MemberOptions, MemberOptions> Adjust { get; set; } = options => options;
 
     public MemberOptions Options(bool joins) => Adjust(new MemberOptions
@@ -246,20 +249,25 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         return LeaseInternal.EncodeResponse(await running.LocalLeaseTimeToLiveAsync(wanted.ID, wanted.Keys, cancellation));
     }
 
-    public Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation) =>
-        cluster.Find(leader.Id)!.Running.PromoteLocalAsync(id, cancellation);
-
-    public Task<Mvcc.KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation)
+    public async Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)
     {
+        VirtualMember peer = cluster.Find(leader.Id);
+        await peer.Running.PromoteLocalAsync(id, cancellation).ConfigureAwait(false);
+        await cluster.Time.PauseAsync(peer.ResponseTime, cancellation).ConfigureAwait(false);
+    }
+
+    public async Task<Mvcc.KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation)
+    {
+        await cluster.Time.PauseAsync(cluster.Find(member.Id)?.ResponseTime ?? default, cancellation).ConfigureAwait(false);
         try
         {
-            return Task.FromResult(cluster.Find(member.Id) is { Member: { } running, IsConnected: true } peer
+            return cluster.Find(member.Id) is { Member: { } running, IsConnected: true } peer
                 ? (peer.ReportedHash ?? (hash => hash))(running.Keyspace.HashKv(revision))
-                : null);
+                : null;
         }
         catch (EtcdException)
         {
-            return Task.FromResult<Mvcc.KeyHash?>(null);
+            return null;
         }
     }
 

@@ -127,6 +127,6 @@ public sealed class RestoredHistoryTests
         RestoredMember.Write(files, Snapshots, "/data/member/wal", own,
             Enumerable.Range(1, members).Select(id => new ClusterMember((ulong)id, [$"http://m{id}:2380"], $"m{id}", [], false)),
             bump, (_, _) => { });
-        return new HistoryFile(files, "/data/member").Read().History!;
+        return new HistoryFile(files, "/data/member").Read()!;
     }
 }

@@ -35,6 +35,28 @@ public sealed class DivergenceTests
         Assert.DoesNotContain(cluster[0].Lines, line => line.Contains("keys of a peer differ", StringComparison.Ordinal));
     }
 
+    [Theory]
+    [InlineData(0, 12)]
+    [InlineData(400, 2)]
+    public void Only_a_Go_follower_scans_its_database_and_less_often_if_that_takes_long(int milliseconds, int scans)
+    {
+        VirtualCluster cluster = MixedClusters.Start("q go1 go2");
+        cluster.MoveLeader(cluster[1]);
+        List<string> scanned = [];
+        foreach (VirtualMember machine in cluster.Machines)
+        {
+            machine.ResponseTime = TimeSpan.FromMilliseconds(milliseconds);
+            machine.ReportedHash = hash =>
+            {
+                scanned.Add(machine.Name);
+                return hash;
+            };
+        }
+
+        cluster.RunFor(2 * s_minute);
+        Assert.Equal(Enumerable.Repeat("go2", scans), scanned);
+    }
+
     [Fact]
     public void Diverged_data_is_detected_under_continuous_writes()
     {

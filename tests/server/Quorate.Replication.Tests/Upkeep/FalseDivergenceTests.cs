@@ -50,7 +50,7 @@ public sealed class FalseDivergenceTests
             int rounds = 0;
             go.ReportedHash = hash =>
             {
-                rounds += hash.HashRevision < 0 ? 1 : 0;
+                rounds++;
                 return rounds % 3 == 0 ? hash : hash with { Revision = 7, Hash = 1 };
             };
         }

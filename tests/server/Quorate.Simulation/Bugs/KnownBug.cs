@@ -37,6 +37,7 @@ internal sealed record KnownBug(Bug Bug, string Rows, string Text, bool NeedsBar
         new(Bug.HandsOverToSlowDisks, "", "a leader with a slow disk hands over although all disks are as slow"),
         new(Bug.StuckLeaderStays, "", "a leader that applies nothing keeps leading"),
         new(Bug.EmptyMemberTrustsSilence, "", "a member that has lost its disk takes part under its old id"),
+        new(Bug.LostEntriesAreForgotten, "", "a member that has noticed the rollback of its disk votes after a restart"),
         new(Bug.HistoriesAreNotCompared, "", "members with the same cluster id accept each other although their data differs"),
         new(Bug.StoppedLeaderNeedsNoMajority, "", "one follower that takes the leader for stopped can unseat it"),
         new(Bug.CommitsOlderTerms, "",

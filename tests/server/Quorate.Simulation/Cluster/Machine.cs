@@ -363,7 +363,7 @@ public sealed partial class Machine
                 return;
             }
 
-            if (IsWiped && failure is BootstrapException)
+            if ((IsWiped && failure is BootstrapException) || HasNoticedRollback(failure))
             {
                 RefuseWiped(failure.Message);
                 return;

@@ -85,13 +85,13 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     {
         foreach (Message message in messages)
         {
-            if (machine.IsWiped)
-            {
-                Invariants.SentWithoutData(message);
-            }
-            else
+            if (!machine.IsWiped)
             {
                 cluster.Invariants.Sent(message);
+            }
+            else if (!machine.IsUnawareOfRollback)
+            {
+                Invariants.SentWithoutData(message);
             }
 
             if (!(message.Type == MessageType.TimeoutNow && _network.LosesHandovers) && !IsStopped

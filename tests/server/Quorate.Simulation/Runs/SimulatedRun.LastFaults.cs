@@ -51,6 +51,10 @@ public sealed partial class SimulatedRun
         {
             RestartAll();
         }
+        else if (_random.Next(3) == 0)
+        {
+            RollBackFollower();
+        }
         else if (_random.Next(6) == 0)
         {
             FailCommits(Members().MinBy(machine => machine.Member!.IsLeader)!);

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using Quorate.Mvcc;
 using Quorate.Protocol;
+using Quorate.Raft.Quorum;
 using Quorate.Replication.Upkeep.Corruption;
 using Quorate.Server.Logging;
 using Quorate.Server.Membership;
@@ -38,40 +39,23 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
             return;
         }
 
-        int mismatches = 0;
-        foreach (ClusterMember peer in Others())
+        List<(ulong Id, KeyHash Hash)> answers = await AskAllAsync(own.HashRevision, cancellation).ConfigureAwait(false);
+        foreach (ulong silent in member.Cluster.Members.Keys.Except([member.Id, .. answers.Select(each => each.Id)]))
         {
-            if (await AskAsync(peer, own.HashRevision, cancellation).ConfigureAwait(false) is not { } theirs)
-            {
-                Log(LogLevel.Warn, "failed hash kv request", ("remote-peer-id", peer.Id.ToString("x")),
-                    ("requested-revision", own.HashRevision));
-                continue;
-            }
-
-            if (theirs.Hash == own.Hash)
-            {
-                continue;
-            }
-
-            (string, object?)[] fields =
-            [
-                ("local-member-revision", own.HashRevision), ("local-member-compact-revision", own.CompactRevision),
-                    ("local-member-hash", own.Hash),
-                ("remote-peer-id", peer.Id.ToString("x")), ("remote-peer-compact-revision", theirs.CompactRevision),
-                    ("remote-peer-hash", theirs.Hash),
-            ];
-            if (theirs.CompactRevision == own.CompactRevision)
-            {
-                mismatches++;
-                Log(LogLevel.Warn, "found different hash values from remote peer", fields);
-            }
-            else
-            {
-                Log(LogLevel.Warn, "found different compact revision values from remote peer", fields);
-            }
+            Log(LogLevel.Warn, "failed hash kv request", ("remote-peer-id", silent.ToString("x")),
+                ("requested-revision", own.HashRevision));
         }
 
-        if (mismatches > 0)
+        foreach ((ulong peer, KeyHash theirs) in answers.Where(each => each.Hash.Hash != own.Hash))
+        {
+            string what = own.Matches(theirs) is null ? "compact revision" : "hash";
+            Log(LogLevel.Warn, $"found different {what} values from remote peer", ("local-member-revision", own.HashRevision),
+                ("local-member-compact-revision", own.CompactRevision), ("local-member-hash", own.Hash),
+                ("remote-peer-id", peer.ToString("x")), ("remote-peer-compact-revision", theirs.CompactRevision),
+                ("remote-peer-hash", theirs.Hash));
+        }
+
+        if (answers.Exists(each => own.Matches(each.Hash) == false))
         {
             throw new BootstrapException($"{member.Id:x} found data inconsistency with peers");
         }
@@ -88,19 +72,10 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
         }
 
         KeyHash first = await member.Keyspace.HashKvAsync(0, member.Options.Time, cancellation).ConfigureAwait(false);
-        var answers = new List<(ClusterMember Peer, KeyHash Hash)>();
-        foreach (ClusterMember peer in Others())
-        {
-            if (await AskAsync(peer, first.HashRevision, cancellation).ConfigureAwait(false) is { } hash)
-            {
-                answers.Add((peer, hash));
-            }
-        }
-
+        List<(ulong Id, KeyHash Hash)> answers = await AskAllAsync(first.HashRevision, cancellation).ConfigureAwait(false);
         await member.ReadBarrierAsync(cancellation).ConfigureAwait(false);
         KeyHash second = await member.Keyspace.HashKvAsync(0, member.Options.Time, cancellation).ConfigureAwait(false);
-        if (second.HashRevision == first.HashRevision && second.CompactRevision == first.CompactRevision
-            && second.Hash != first.Hash)
+        if (first.Matches(second) == false)
         {
             Log(LogLevel.Warn, "found hash mismatch", ("revision-1", first.HashRevision),
                 ("compact-revision-1", first.CompactRevision), ("hash-1", first.Hash),
@@ -109,14 +84,14 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
             return;
         }
 
-        foreach ((ClusterMember peer, KeyHash theirs) in answers)
+        foreach ((ulong peer, KeyHash theirs) in answers)
         {
             if (FindMismatch(theirs, first, second) is { } mismatch)
             {
                 Log(LogLevel.Warn, mismatch, ("leader-compact-revision", first.CompactRevision), ("leader-hash", first.Hash),
                     ("follower-compact-revision", theirs.CompactRevision), ("follower-hash", theirs.Hash),
-                        ("follower-peer-id", peer.Id.ToString("x")));
-                await RaiseAsync(peer.Id, cancellation).ConfigureAwait(false);
+                        ("follower-peer-id", peer.ToString("x")));
+                await RaiseAsync(peer, cancellation).ConfigureAwait(false);
                 return;
             }
         }
@@ -136,69 +111,44 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
             return;
         }
 
-        ClusterMember[] peers = [.. Others()];
+        int members = member.Cluster.Members.Count;
         KeyHash[] hashes = [.. member.Keyspace.CompactionHashes.Where(hash => hash.HashRevision > _checkedRevision)
             .OrderByDescending(hash => hash.HashRevision)];
-        if (await CompareAsync(hashes, peers, raisesAlarm, cancellation).ConfigureAwait(false)
-            && (raisesAlarm || hashes.Length > 0))
-        {
-            Log(LogLevel.Info, "finished compaction hash check", ("number-of-hashes-checked", hashes.Length));
-        }
-    }
-
-    /// <summary>
-    /// Compares hashes from the newest on until all members have the same. Returns false if it has raised an alarm.
-    /// </summary>
-    private async Task<bool> CompareAsync(KeyHash[] hashes, ClusterMember[] peers, bool raisesAlarm,
-        CancellationToken cancellation)
-    {
         foreach (KeyHash own in hashes)
         {
-            var byHash = new Dictionary<uint, List<ulong>> { [own.Hash] = [member.Id] };
-            int answered = 0;
-            foreach (ClusterMember peer in peers)
-            {
-                if (await AskAsync(peer, own.HashRevision, cancellation).ConfigureAwait(false) is not { } theirs
-                    || theirs.CompactRevision != own.CompactRevision)
-                {
-                    continue;
-                }
-
-                answered++;
-                if (!byHash.TryGetValue(theirs.Hash, out List<ulong>? holders))
-                {
-                    byHash[theirs.Hash] = holders = [];
-                }
-
-                holders.Add(peer.Id);
-            }
-
+            List<(ulong Id, KeyHash Hash)> answers = await AskAllAsync(own.HashRevision, cancellation).ConfigureAwait(false);
+            answers.RemoveAll(each => own.Matches(each.Hash) is null);
+            int answered = answers.Count;
+            answers.Insert(0, (member.Id, own));
+            ILookup<uint, ulong> byHash = answers.ToLookup(each => each.Hash.Hash, each => each.Id);
             if (byHash.Count > 1)
             {
                 Log(LogLevel.Error, "Detected compaction hash mismatch", ("leader-hash", own.Hash),
                     ("revision", own.HashRevision), ("compact-revision", own.CompactRevision),
-                    ("hashes", byHash.Select(pair =>
-                        $"{pair.Key}: {string.Join(' ', pair.Value.Select(id => id.ToString("x")))}")));
+                    ("hashes", byHash.Select(same => $"{same.Key}: {string.Join(' ', same.Select(id => id.ToString("x")))}")));
                 if (raisesAlarm)
                 {
-                    await RaiseForMinorityAsync(byHash, peers.Length + 1, cancellation).ConfigureAwait(false);
-                    return false;
+                    await RaiseForMinorityAsync(byHash, members, cancellation).ConfigureAwait(false);
+                    return;
                 }
             }
-            else if (answered == peers.Length)
+            else if (answers.Count == members)
             {
                 Log(LogLevel.Info, "successfully checked hash on whole cluster", ("number-of-peers-checked", answered),
                     ("revision", own.HashRevision));
             }
 
-            if (answered == peers.Length || !raisesAlarm)
+            if (answers.Count == members || !raisesAlarm)
             {
                 _checkedRevision = own.HashRevision;
                 break;
             }
         }
 
-        return true;
+        if (raisesAlarm || hashes.Length > 0)
+        {
+            Log(LogLevel.Info, "finished compaction hash check", ("number-of-hashes-checked", hashes.Length));
+        }
     }
 
     /// <summary>Compares a follower's hash with the leader's, taken before and after it. Returns null if they agree.</summary>
@@ -214,33 +164,36 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
             return "compact revision from follower must be less than or equal to leader's";
         }
 
-        return follower.CompactRevision == before.CompactRevision && follower.Hash != before.Hash
-            ? "same compact revision then hashes must match"
-            : null;
+        return before.Matches(follower) == false ? "same compact revision then hashes must match" : null;
     }
 
     /// <summary>
     /// Raises an alarm for each member whose hash differs from the majority's, or for the cluster if there is no majority.
     /// </summary>
-    private async Task RaiseForMinorityAsync(Dictionary<uint, List<ulong>> byHash, int members, CancellationToken cancellation)
+    private async Task RaiseForMinorityAsync(ILookup<uint, ulong> byHash, int members, CancellationToken cancellation)
     {
-        KeyValuePair<uint, List<ulong>> most = byHash.MaxBy(pair => pair.Value.Count);
-        if (most.Value.Count <= members / 2)
-        {
-            await RaiseAsync(0, cancellation).ConfigureAwait(false);
-            return;
-        }
-
-        foreach (ulong id in byHash.Where(pair => pair.Key != most.Key).SelectMany(pair => pair.Value).Order())
+        IEnumerable<ulong>? majority = byHash.FirstOrDefault(same => same.Count() >= Majority.Of(members));
+        ulong[] corrupt = majority is null ? [0] : [.. byHash.SelectMany(same => same).Except(majority).Order()];
+        foreach (ulong id in corrupt)
         {
             await RaiseAsync(id, cancellation).ConfigureAwait(false);
         }
     }
 
-    private IEnumerable<ClusterMember> Others() => member.Cluster.Sorted.Where(peer => peer.Id != member.Id);
+    private async Task<List<(ulong Id, KeyHash Hash)>> AskAllAsync(long revision, CancellationToken cancellation)
+    {
+        List<(ulong, KeyHash)> answers = [];
+        foreach (ClusterMember peer in member.Cluster.Sorted.Where(peer => peer.Id != member.Id))
+        {
+            if (await transport.AskHashAsync(peer, revision, member.Options, member.Backend.Size, cancellation)
+                .ConfigureAwait(false) is { } hash)
+            {
+                answers.Add((peer.Id, hash with { HashRevision = revision }));
+            }
+        }
 
-    private Task<KeyHash?> AskAsync(ClusterMember peer, long revision, CancellationToken cancellation) =>
-        transport.AskHashAsync(peer, revision, member.Options, member.Backend.Size, cancellation);
+        return answers;
+    }
 
     /// <summary>Raises a CORRUPT alarm. Versions before 3.6 do not name the corrupt member.</summary>
     private async Task RaiseAsync(ulong id, CancellationToken cancellation)

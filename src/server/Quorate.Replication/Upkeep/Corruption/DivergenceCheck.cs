@@ -1,3 +1,4 @@
+using Quorate.Raft.Quorum;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
@@ -17,8 +18,8 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     private const double MinIntervalSeconds = 0.02;
     private const double MaxIntervalSeconds = 24 * 60 * 60;
 
-    /// <summary>A scan that only yields the revision is cheaper than a hash, and may be made this many times as often.</summary>
-    private const int ScansPerHash = 8;
+    /// <summary>Hashes are one interval apart for each such time that the last one took: 0.4 % of the default.</summary>
+    private static readonly TimeSpan s_hashTimePerInterval = TimeSpan.FromMilliseconds(40);
 
     private readonly TimeProvider _time = local.Options.Time;
     private readonly TimeSpan _interval = TimeSpan.FromSeconds(Math.Clamp(local.Options.DivergenceInterval.TotalSeconds,
@@ -27,7 +28,6 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     private readonly DivergenceResponse _response = new(local);
     private readonly Dictionary<ulong, Suspicion> _suspicions = [];
     private long _lastHash = local.Options.Time.GetTimestamp();
-    private long _lastScan = local.Options.Time.GetTimestamp();
     private int _hashTurn;
     private int _revisionTurn;
     private int _quickRoundsLeft = MaxQuickRounds;
@@ -43,16 +43,10 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
 
     private async Task RunAsync()
     {
-        while (!local.Ending.IsCancellationRequested)
+        while (!local.Ending.IsCancellationRequested && local.Divergence.Reason is null)
         {
             try
             {
-                if (local.Divergence.Reason is not null)
-                {
-                    await _response.KeepAsideAsync().ConfigureAwait(false);
-                    continue;
-                }
-
                 await _time.PauseAsync(_isQuick ? _interval / QuickRoundsPerInterval : _interval, local.Ending)
                     .ConfigureAwait(false);
                 if (local.IsReady && local.LeaderId != 0 && !local.Lifetime.IsLeaving)
@@ -75,8 +69,11 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
 
     private async Task CheckAsync()
     {
-        Witness[] peers = await Witness.FindAllAsync(local).ConfigureAwait(false);
-        Witness[] go = [.. peers.Where(peer => peer.RunsGo)];
+        // Raft's streams check the ids of both ends, so a connected peer is the member that its URL is listed for.
+        PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Sorted.Where(each => local.IsConnected(each.Id)),
+            local.Ending).ConfigureAwait(false);
+        PeerAnswer[] peers = [.. answers.Where(peer => peer.IsSound).OrderByDescending(peer => peer.RunsGo)];
+        PeerAnswer[] go = [.. peers.Where(peer => peer.RunsGo)];
         foreach (ulong gone in _suspicions.Keys.Where(id => !local.Cluster.Members.ContainsKey(id)).ToArray())
         {
             Forget(gone);
@@ -89,22 +86,21 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
             return;
         }
 
-        bool isHashDue = !isQuick && IsDue(ref _lastHash, local.Options.DivergenceHashBytes);
+        double intervals = Math.Max(_comparison.HashTime / s_hashTimePerInterval,
+            (double)stores.Backend.SizeInUse / local.Options.DivergenceHashBytes);
+        bool isHashDue = !isQuick && _time.GetElapsedTime(_lastHash) / _interval >= intervals;
+        _lastHash = isHashDue ? _time.GetTimestamp() : _lastHash;
         if (!isQuick && _suspicions.Count == 0)
         {
+            // A leader that hashes also delays the leases of all members.
+            ulong spared = isHashDue && go.Length > 1 ? local.LeaderId : 0;
+            go = [.. go.Where(peer => peer.Member.Id != spared)];
             ref int turn = ref isHashDue ? ref _hashTurn : ref _revisionTurn;
             turn = (turn + 1) % go.Length;
             peers = [go[turn]];
         }
 
-        bool hashes = isQuick || isHashDue;
-        bool mayScan = IsDue(ref _lastScan, ScansPerHash * local.Options.DivergenceHashBytes) || hashes;
-        List<Finding> findings = await _comparison.CompareRevisionsAsync(peers, mayScan).ConfigureAwait(false);
-        if (hashes)
-        {
-            await _comparison.CompareHashesAsync(findings).ConfigureAwait(false);
-            await _comparison.AddHashesAmongPeersAsync(findings).ConfigureAwait(false);
-        }
+        List<Finding> findings = await _comparison.CompareAsync(peers, hashes: isQuick || isHashDue).ConfigureAwait(false);
 
         // Stored hashes cost nothing. Where compactions are more frequent than hashes are due, they spare the peers all scans.
         bool hasStored = findings.Exists(each => each.StoredHashAgrees is not null);
@@ -123,17 +119,6 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         }
     }
 
-    private bool IsDue(ref long last, double bytesPerInterval)
-    {
-        if (_time.GetElapsedTime(last) < _interval * (stores.Backend.SizeInUse / bytesPerInterval))
-        {
-            return false;
-        }
-
-        last = _time.GetTimestamp();
-        return true;
-    }
-
     /// <summary>Counts a finding for or against its peer. An inconclusive one changes nothing.</summary>
     private void Count(Finding finding)
     {
@@ -142,7 +127,7 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         if (finding.Differs)
         {
             _suspicions[id] = new Suspicion(Math.Min((known?.Rounds ?? 0) + 1, Confirmations),
-                finding.OtherHash is not null || known is { IsOfHashes: true });
+                finding.HashAgrees == false || known is { IsOfHashes: true });
         }
         else if (known is not null && (finding.Agrees || (!known.IsOfHashes && finding.IsQuiet)))
         {
@@ -167,7 +152,7 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         if (ofMajority is not null && local.Options.DivergenceMode == DivergenceMode.Stop)
         {
             string beginning = await _comparison.FindBeginningAsync(ofMajority).ConfigureAwait(false);
-            _response.StopServing(MembersLike(ofMajority), beginning);
+            await _response.StopServingAsync(MembersLike(ofMajority), beginning).ConfigureAwait(false);
             return;
         }
 
@@ -180,14 +165,8 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         }
     }
 
-    /// <summary>
-    /// Whether members are more than half of all voters, reachable or not. So the members that stop are never a majority.
-    /// </summary>
-    private bool IsMajority(IEnumerable<ulong> ids)
-    {
-        ClusterMember[] voters = [.. local.Cluster.Sorted.Where(member => !member.IsLearner)];
-        return voters.Count(voter => ids.Contains(voter.Id)) > voters.Length / 2;
-    }
+    /// <summary>Voters that are down count too, so the members that stop are never a majority.</summary>
+    private bool IsMajority(IEnumerable<ulong> ids) => local.Cluster.Voters.HasMajority(voter => ids.Contains(voter.Id));
 
     /// <param name="Rounds">The rounds in which a peer has differed since it last agreed.</param>
     /// <param name="IsOfHashes">Whether its hash has differed. Equal revisions do not refute that.</param>

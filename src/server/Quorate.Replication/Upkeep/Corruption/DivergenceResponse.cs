@@ -1,4 +1,4 @@
-using Quorate.Raft;
+using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -14,37 +14,28 @@ internal sealed class DivergenceResponse(MemberContext local)
 
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLog _log = local.Log;
-    private readonly DivergenceFile _file = new(local.Options.Files, local.Options.DataDirectory);
+    private readonly Fences _fences = new(local.Options, local.Log);
     private readonly Dictionary<ulong, string> _warnings = [];
-    private bool _isStored;
-    private int _turn;
 
     /// <summary>Keeps a member from serving if it had stopped before this start, unless its operator overrides that.</summary>
     public void Recall()
     {
-        if (_file.Read() is not { } reason)
+        if (_fences.RecallDivergence(local.IsRestart) is { } reason)
         {
-            return;
-        }
-
-        if (local.IsRestart && !_options.ForceNewCluster && _options.DivergenceMode == DivergenceMode.Stop)
-        {
-            _isStored = true;
             Announce(reason);
-            return;
         }
-
-        _file.Delete();
-        _log.Warn("this member serves clients again, although it had diverged", _log.Local, ("earlier-error", reason));
     }
 
     /// <param name="beginning">Words such as "at revision 7".</param>
-    public void StopServing(IEnumerable<ClusterMember> majority, string beginning)
+    public async Task StopServingAsync(IEnumerable<ClusterMember> majority, string beginning)
     {
         Announce($"the keys of {_options.Name} differ from those of a majority "
             + $"({string.Join(", ", majority.Select(member => member.Name))}); the difference began {beginning}. "
-            + Remedy(_options.Name));
-        Store();
+            + Refusals.ReplaceDiverged(_options.Name));
+        while (!_fences.TryStoreDivergence(local.Divergence.Reason!))
+        {
+            await _options.Time.PauseAsync(_options.ElectionTimeout, local.Ending).ConfigureAwait(false);
+        }
     }
 
     public bool HasWarnedOf(ulong peer) => _warnings.ContainsKey(peer);
@@ -55,7 +46,7 @@ internal sealed class DivergenceResponse(MemberContext local)
         string difference = $"the keys of {peer.Name} and {_options.Name} differ; the difference began {beginning}";
         string remedy = outsider is null
             ? "No majority of the voters is known to agree: compare the members' keys, and replace those that are wrong"
-            : $"{outsider.Name} differs from a majority. {Remedy(outsider.Name)}";
+            : $"{outsider.Name} differs from a majority. {Refusals.ReplaceDiverged(outsider.Name)}";
         _warnings[peer.Id] = $"{difference}. {remedy}";
         local.Divergence.Warnings = [.. _warnings.Values];
         _log.Warn("the keys of a peer differ from this member's", _log.Local, ("remote-peer-id", peer.HexId),
@@ -73,68 +64,10 @@ internal sealed class DivergenceResponse(MemberContext local)
         }
     }
 
-    /// <summary>
-    /// Hands leadership over if this member has it, and waits a while. The member still takes part in elections, because it may
-    /// be the only one with all committed entries. A transfer brings its target up to date first.
-    /// </summary>
-    public async Task KeepAsideAsync()
-    {
-        try
-        {
-            if (local.IsLeader)
-            {
-                Witness[] peers = await Witness.FindAllAsync(local).ConfigureAwait(false);
-                await local.OnLoopAsync(node => HandOver(node, peers), local.Ending).ConfigureAwait(false);
-            }
-        }
-        finally
-        {
-            await _options.Time.PauseAsync(_options.ElectionTimeout, local.Ending).ConfigureAwait(false);
-        }
-
-        Store();
-    }
-
-    private static string Remedy(string name) =>
-        $"Stop it, keep a copy of its data directory, and replace it with `etcdctl member replace {name}`";
-
-    private bool HandOver(RaftNode node, Witness[] peers)
-    {
-        // A leader refuses writes during a transfer, so only a voter that can finish it is asked. Several take turns.
-        RaftStatus status = node.Status();
-        Witness[] able = [.. peers.Where(peer => status.Progress.TryGetValue(peer.Member.Id, out MemberProgress progress)
-            && progress is { IsLearner: false, State: ProgressState.Replicate })];
-        if (able.Length == 0 || node.Transferee != 0)
-        {
-            return false;
-        }
-
-        _turn = (_turn + 1) % able.Length;
-        _log.Warn("this leader has diverged, and hands over", _log.Local, ("transferee-member-id", able[_turn].Member.HexId));
-        node.TransferLeadership(able[_turn].Member.Id);
-        return true;
-    }
-
     private void Announce(string reason)
     {
         local.Divergence.StopServing(reason);
         _log.Error("this member has diverged from its cluster and serves no clients", _log.Local, ("error", reason),
             ("override", Override));
-    }
-
-    private void Store()
-    {
-        try
-        {
-            if (!_isStored)
-            {
-                _file.Write(local.Divergence.Reason!);
-                _isStored = true;
-            }
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            _log.Warn("failed to record that this member has diverged; trying again", _log.Local, ("error", error.Message));
-        }
     }
 }

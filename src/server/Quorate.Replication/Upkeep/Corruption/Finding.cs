@@ -8,7 +8,7 @@ namespace Quorate.Replication.Upkeep.Corruption;
 /// By how many revisions the peer is at least ahead of this member at the same point of the log; negative if it is behind.
 /// </param>
 /// <param name="IsQuiet">Whether no write arrived meanwhile, so that <paramref name="Lead"/> is no mere bound.</param>
-internal sealed record Finding(Witness Peer, KeyHash Answer, long Lead, bool IsQuiet)
+internal sealed record Finding(PeerAnswer Peer, KeyHash Answer, long Lead, bool IsQuiet)
 {
     public long Revision => Answer.Revision;
 
@@ -18,28 +18,21 @@ internal sealed record Finding(Witness Peer, KeyHash Answer, long Lead, bool IsQ
     /// </summary>
     public bool? StoredHashAgrees { get; init; }
 
-    /// <summary>The revision up to which hashes were compared; 0 if none were.</summary>
-    public long HashRevision { get; init; }
+    /// <summary>The hash that the peer has computed, if any.</summary>
+    public KeyHash? Hash { get; init; }
 
-    /// <summary>The peer's hash, if it is not the same as this member's.</summary>
-    public uint? OtherHash { get; init; }
+    /// <summary>Whether this member has the same <see cref="Hash"/>; null if the two cannot be compared.</summary>
+    public bool? HashAgrees { get; init; }
 
-    /// <summary>
-    /// If the peer's hash could not be compared with this member's: a hash to compare with those of other peers. Its
-    /// <see cref="KeyHash.Revision"/> is 0.
-    /// </summary>
-    public KeyHash? HashAmongPeers { get; init; }
+    public bool Differs => HashAgrees == false || Lead != 0;
 
-    public bool Differs => OtherHash is not null || Lead != 0;
-
-    public bool Agrees => HashRevision > 0 && OtherHash is null && Lead == 0;
+    public bool Agrees => HashAgrees == true && Lead == 0;
 
     /// <summary>For a peer that differs: a revision at or before which the difference began.</summary>
-    public long DiffersAt => OtherHash is null ? Math.Min(Revision, Revision - Lead) + 1 : HashRevision;
+    public long DiffersAt => HashAgrees == false ? Hash!.Value.HashRevision : Math.Min(Revision, Revision - Lead) + 1;
 
     /// <summary>Whether two peers differ from this member in the same way, and so agree with each other.</summary>
-    public bool DiffersLike(Finding other) => Differs && other.Differs && OtherHash == other.OtherHash
-        && (OtherHash is not null
-            || (IsQuiet && other.IsQuiet && Lead == other.Lead)
-            || (HashAmongPeers is not null && HashAmongPeers == other.HashAmongPeers));
+    public bool DiffersLike(Finding other) => HashAgrees != true && Hash is { } hash && hash.Matches(other.Hash) is { } same
+        ? same
+        : HashAgrees != false && other.HashAgrees != false && IsQuiet && other.IsQuiet && Lead == other.Lead;
 }

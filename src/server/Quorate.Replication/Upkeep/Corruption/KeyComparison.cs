@@ -10,8 +10,8 @@ namespace Quorate.Replication.Upkeep.Corruption;
 /// </summary>
 internal sealed class KeyComparison(MemberContext local, ReplicatedState stores, ReadBarrier reads)
 {
-    /// <summary>At this revision a Go member visits all rows but hashes none, which takes a quarter of the time.</summary>
-    private const long BeforeAllRows = -1;
+    /// <summary>After a compaction at revision 0, Go members give this for their current hash (spec 03 §4.5).</summary>
+    private const uint HashOfNothing = 1084519789;
 
     /// <summary>How often a revision that costs nothing is read, in search of a moment without writes.</summary>
     private const int Samples = 5;
@@ -28,17 +28,31 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     private readonly Dictionary<ulong, long> _lastStored = [];
     private long _lastAgreed;
 
-    /// <summary>Compares the revisions. Peers that do not answer are left out.</summary>
-    /// <param name="mayScan">If false, peers are also left out if their answer would need a scan of their database.</param>
-    public async Task<List<Finding>> CompareRevisionsAsync(IEnumerable<Witness> peers, bool mayScan)
+    /// <summary>The longest time that a peer has needed for a hash, since the last round with hashes began.</summary>
+    public TimeSpan HashTime { get; private set; }
+
+    /// <summary>Compares this member with peers. Those that do not answer are left out.</summary>
+    /// <param name="hashes">
+    /// Whether each peer scans its database, once. The first hashes at its current revision, and the others at the same one if
+    /// they have it, which shows whether they agree with each other.
+    /// </param>
+    public async Task<List<Finding>> CompareAsync(IEnumerable<PeerAnswer> peers, bool hashes)
     {
         var findings = new List<Finding>();
-        foreach (Witness peer in peers)
+        long revision = 0;
+        KeyHash? own = null;
+        HashTime = hashes ? TimeSpan.Zero : HashTime;
+        foreach (PeerAnswer peer in peers)
         {
             Finding? finding = await CompareRevisionFreelyAsync(peer).ConfigureAwait(false);
-            if (finding is null && mayScan)
+            if (hashes && await ScanAsync(peer, revision).ConfigureAwait(false) is { Answer: var theirs } scan)
             {
-                finding = await CompareRevisionAsync(peer, BeforeAllRows).ConfigureAwait(false);
+                revision = revision == 0 ? theirs.HashRevision : revision;
+                own = own?.HashRevision == theirs.HashRevision ? own : await HashAsync(theirs.HashRevision).ConfigureAwait(false);
+                finding = (finding ?? scan) with { Hash = theirs, HashAgrees = theirs.Matches(own) };
+                _lastAgreed = finding.Agrees && peer.RunsGo ? theirs.HashRevision : _lastAgreed;
+                local.Options.Metrics.HashComparisons.Add(finding.HashAgrees is null ? 0 : 1);
+                local.Options.Metrics.HashMismatches.Add(finding.HashAgrees == false ? 1 : 0);
             }
 
             if (finding is not null)
@@ -48,49 +62,6 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         }
 
         return findings;
-    }
-
-    /// <summary>Adds to the findings how the hashes compare, all at the same recent revision.</summary>
-    public async Task CompareHashesAsync(List<Finding> findings)
-    {
-        // If the Go members are behind for good, they do not have this member's revision.
-        Finding? newest = findings.Where(each => each.Peer.RunsGo).MaxBy(each => each.Revision) ?? findings.FirstOrDefault();
-        if (newest is null || await HashAsync(Math.Min(newest.Revision, _keyspace.Revision)).ConfigureAwait(false) is not { } own)
-        {
-            return;
-        }
-
-        for (int index = 0; index < findings.Count; index++)
-        {
-            if (await AskComparableAsync(findings[index].Peer, own).ConfigureAwait(false) is { } hash)
-            {
-                uint? other = hash == own.Hash ? null : hash;
-                findings[index] = findings[index] with { HashRevision = own.HashRevision, OtherHash = other };
-                _lastAgreed = findings[index].Agrees && findings[index].Peer.RunsGo ? own.HashRevision : _lastAgreed;
-                local.Options.Metrics.HashComparisons.Add();
-                local.Options.Metrics.HashMismatches.Add(other is null ? 0 : 1);
-            }
-        }
-    }
-
-    /// <summary>
-    /// Adds hashes that show whether the peers with another revision agree with each other. Under constant writes nothing else
-    /// does, if they have another compacted revision than this member.
-    /// </summary>
-    public async Task AddHashesAmongPeersAsync(List<Finding> findings)
-    {
-        long revision = 0;
-        for (int index = 0; index < findings.Count; index++)
-        {
-            if (findings[index] is { Lead: not 0, HashRevision: 0 } finding)
-            {
-                revision = revision == 0 ? finding.Revision : revision;
-                if (await AskAsync(finding.Peer, revision).ConfigureAwait(false) is { } hash)
-                {
-                    findings[index] = finding with { HashAmongPeers = hash with { Revision = 0 } };
-                }
-            }
-        }
     }
 
     /// <summary>
@@ -106,12 +77,12 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         {
             long middle = _lastAgreed > low && _lastAgreed < high ? _lastAgreed : low + ((high - low) / 2);
             if (await HashAsync(middle).ConfigureAwait(false) is not { } own
-                || await AskComparableAsync(finding.Peer, own).ConfigureAwait(false) is not { } hash)
+                || own.Matches(await AskAsync(finding.Peer, middle).ConfigureAwait(false)) is not { } agrees)
             {
                 break;
             }
 
-            (low, high, agreesAtLow) = hash == own.Hash ? (middle, high, true) : (low, middle, agreesAtLow);
+            (low, high, agreesAtLow) = agrees ? (middle, high, true) : (low, middle, agreesAtLow);
         }
 
         if (!agreesAtLow)
@@ -122,11 +93,21 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         return high - low > 1 ? $"between revisions {low + 1} and {high}" : $"at revision {high}";
     }
 
+    /// <summary>Makes a peer hash at a revision; at its current one if that is 0, or if the peer does not have it.</summary>
+    private async Task<Finding?> ScanAsync(PeerAnswer peer, long revision)
+    {
+        Finding? scan = revision == 0 ? null : await CompareRevisionAsync(peer, revision).ConfigureAwait(false);
+        scan ??= await CompareRevisionAsync(peer, 0).ConfigureAwait(false);
+        return scan is { Answer.Hash: HashOfNothing }
+            ? await CompareRevisionAsync(peer, scan.Answer.HashRevision).ConfigureAwait(false)
+            : scan;
+    }
+
     /// <summary>
     /// Requests the hash of the last compaction but one. A peer answers that from memory or refuses, but never scans for it (spec
     /// 03 §4.5), and its answer has its current revision.
     /// </summary>
-    private async Task<Finding?> CompareRevisionFreelyAsync(Witness peer)
+    private async Task<Finding?> CompareRevisionFreelyAsync(PeerAnswer peer)
     {
         long stored = _keyspace.CompactionHashes is [.., var last] ? last.CompactRevision : 0;
         if (stored <= 0 || _notStored.GetValueOrDefault(peer.Member.Id) == stored)
@@ -146,14 +127,13 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         }
 
         KeyHash own = _keyspace.CompactionHashes.LastOrDefault(hash => hash.HashRevision == stored);
-        if (own.HashRevision == 0 || finding?.Answer.CompactRevision != own.CompactRevision
-            || _lastStored.GetValueOrDefault(peer.Member.Id) == stored)
+        if (own.Matches(finding!.Answer) is not { } agrees || _lastStored.GetValueOrDefault(peer.Member.Id) == stored)
         {
             return finding;
         }
 
         _lastStored[peer.Member.Id] = stored;
-        return finding with { StoredHashAgrees = finding.Answer.Hash == own.Hash };
+        return finding with { StoredHashAgrees = agrees };
     }
 
     /// <summary>
@@ -161,19 +141,26 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     /// member had applied before; and after one of its own, this member has applied at least what the peer had. 3.4 has no route
     /// for such a read, so being behind proves nothing there.
     /// </summary>
-    private async Task<Finding?> CompareRevisionAsync(Witness peer, long hashRevision)
+    private async Task<Finding?> CompareRevisionAsync(PeerAnswer peer, long hashRevision)
     {
         long before = _keyspace.Revision;
         bool hasCaughtUp = await local.Transport.CanReadAsync(peer.Member, local.Ending).ConfigureAwait(false);
-
-        // An answer that repeats the requested revision may not tell the current one.
-        if (await AskAsync(peer, hashRevision).ConfigureAwait(false) is not { Revision: > 0 and long theirs } answer
-            || theirs == hashRevision)
+        long start = _time.GetTimestamp();
+        if (await AskAsync(peer, hashRevision).ConfigureAwait(false) is not { Revision: > 0 and long theirs } answer)
         {
             return null;
         }
 
+        TimeSpan took = _time.GetElapsedTime(start);
+        HashTime = took > HashTime ? took : HashTime;
         await reads.WaitAsync(local.Ending).ConfigureAwait(false);
+        if (theirs == hashRevision && theirs <= _keyspace.CompactedRevision)
+        {
+            // A stored hash may come with its own revision instead of the current one.
+            return null;
+        }
+
+        answer = answer with { HashRevision = hashRevision == 0 ? theirs : hashRevision };
         long after = _keyspace.Revision;
         long lead = Math.Max(theirs - after, 0) + (hasCaughtUp ? Math.Min(theirs - before, 0) : 0);
         return new Finding(peer, answer, lead, IsQuiet: before == after);
@@ -195,11 +182,6 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         }
     }
 
-    /// <summary>Returns a peer's hash; null unless it covers the same part of the history as this member's.</summary>
-    private async Task<uint?> AskComparableAsync(Witness peer, KeyHash own) =>
-        await AskAsync(peer, own.HashRevision).ConfigureAwait(false) is { } theirs
-            && theirs.CompactRevision == own.CompactRevision ? theirs.Hash : null;
-
-    private Task<KeyHash?> AskAsync(Witness peer, long revision) =>
+    private Task<KeyHash?> AskAsync(PeerAnswer peer, long revision) =>
         local.Transport.AskHashAsync(peer.Member, revision, local.Options, stores.Backend.Size, local.Ending);
 }

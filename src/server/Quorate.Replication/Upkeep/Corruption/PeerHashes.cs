@@ -4,11 +4,15 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep.Corruption;
 
-/// <summary>Requests hashes from peers, with a time limit that grows with the database.</summary>
+/// <summary>Requests hashes from peers, and compares them, for all checks of corruption and divergence.</summary>
 internal static class PeerHashes
 {
     /// <summary>A peer may have to read its whole history, at this many bytes per second or more.</summary>
     private const long SlowestHash = 20_000_000;
+
+    /// <summary>Whether two hashes are equal; null unless they cover the same part of the history.</summary>
+    public static bool? Matches(this KeyHash one, KeyHash? other) =>
+        one.HashRevision == other?.HashRevision && one.CompactRevision == other?.CompactRevision ? one.Hash == other?.Hash : null;
 
     /// <summary>Returns null if the peer does not answer in time, or does not have the revision.</summary>
     public static async Task<KeyHash?> AskHashAsync(this IPeerTransport transport, ClusterMember peer, long revision,

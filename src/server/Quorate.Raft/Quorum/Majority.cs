@@ -1,0 +1,10 @@
+namespace Quorate.Raft.Quorum;
+
+/// <summary>More than half of all voters, reachable or not. Any two majorities have a voter in common.</summary>
+internal static class Majority
+{
+    public static int Of(int voters) => (voters / 2) + 1;
+
+    public static bool HasMajority<T>(this IReadOnlyCollection<T> voters, Func<T, bool> counts) =>
+        voters.Count(counts) >= Of(voters.Count);
+}

@@ -1,0 +1,84 @@
+using Quorate.Raft;
+using Quorate.Replication.Membership;
+using Quorate.Server.Replication;
+using Quorate.Storage.Files;
+
+namespace Quorate.Replication.Starting;
+
+/// <summary>
+/// The stored reasons why a member must not vote or serve. A service manager restarts it at once, and by then the peer that had
+/// the evidence may be down. They are where earlier releases look for them, so they also hold after a rollback: a reason not to
+/// start follows the first line of <c>member/history</c>, and a reason not to serve clients is in <c>member/diverged</c>.
+/// </summary>
+internal sealed class Fences(MemberOptions options, MemberLog log)
+{
+    private readonly IFileSystem _files = options.Files;
+    private readonly HistoryFile _history = new(options.Files, $"{options.DataDirectory}/member");
+    private readonly string _diverged = $"{options.DataDirectory}/member/diverged";
+
+    /// <summary>Throws if the member must not run with its log.</summary>
+    public void CheckRestart()
+    {
+        if (!options.ForceNewCluster && _files.ReadLines(_history.Path) is [_, { Length: > 0 } advice, .. var rest])
+        {
+            string error = rest is [{ Length: > 0 } stored, ..] ? stored : Refusals.SecondCluster;
+            throw new BootstrapException(error) { Advice = advice };
+        }
+    }
+
+    /// <summary>Returns why the member must not serve clients; null if it may, or if its flags lift the fence.</summary>
+    public string? RecallDivergence(bool isRestart)
+    {
+        if (_files.ReadLines(_diverged) is not [string reason, ..])
+        {
+            return null;
+        }
+
+        if (isRestart && !options.ForceNewCluster && options.DivergenceMode == DivergenceMode.Stop)
+        {
+            return reason.Length > 0 ? reason
+                : $"the keys of this member differ from those of a majority. {Refusals.ReplaceDiverged(options.Name)}";
+        }
+
+        _files.Delete(_diverged);
+        _files.SyncDirectory(DurableDirectories.ParentOf(_diverged));
+        log.Warn("this member serves clients again, although it had diverged", log.Local, ("earlier-error", reason));
+        return null;
+    }
+
+    /// <summary>On a full disk, an empty file may still fit, and it is a fence too.</summary>
+    public bool TryStoreDivergence(string reason) =>
+        (_files.FileExists(_diverged) || TryStore(_diverged)) && TryStore(_diverged, reason);
+
+    /// <summary>Stores the failure of a member whose loops have stopped, if a restart does not cure it.</summary>
+    public void StoreFailure(MemberContext local)
+    {
+        Exception? failure = local.Lifetime.Failure;
+        string? advice = failure switch
+        {
+            // With --join, a member that has applied nothing discards its log and takes a new id.
+            RaftFatalException { LogLacksEntries: true } when !(options.UsesJoin && local.AppliedIndex == 0)
+                && !IsPlanted(Bug.LostEntriesAreForgotten) => Refusals.DescribeLostEntries(local.Id, options),
+            BootstrapException { Message: Refusals.SecondCluster } refusal => refusal.Advice,
+            _ => null,
+        };
+        if (advice is not null)
+        {
+            TryStore(_history.Path, $"{local.History}", advice, failure!.Message);
+        }
+    }
+
+    private bool TryStore(string path, params string[] lines)
+    {
+        try
+        {
+            _files.WriteLines(path, lines);
+            return true;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            log.Error("failed to record that this member must not serve; do not restart it", log.Local, ("error", error.Message));
+            return false;
+        }
+    }
+}
