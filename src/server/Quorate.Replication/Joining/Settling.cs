@@ -119,7 +119,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
     /// <summary>Also asks the members that this one knows, because those of --join may have left since.</summary>
     private async Task<MemberListing> ListAsync()
     {
-        IEnumerable<string> known = member.Cluster.Sorted.Where(each => !each.IsLearner).SelectMany(each => each.ClientUrls);
+        IEnumerable<string> known = member.Cluster.Voters.SelectMany(each => each.ClientUrls);
         (List<MemberListing> answers, List<string> failures) =
             await _finder.AskAllAsync(settings.Urls.Union(known), member.Ending).ConfigureAwait(false);
         failures.AddRange(answers.Where(answer => answer.ClusterId != member.ClusterId).Select(answer =>

@@ -85,11 +85,20 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     {
         ClusterMember own = members.Single(member => member.Name == options.Name);
         ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
+        return Create(snapshots, own, clusterId, History.Founded).Forming(members);
+    }
+
+    /// <summary>Joins a running cluster. The member only stores its ids; the leader sends the log or a snapshot.</summary>
+    private Bootstrapped Join(SnapshotFiles snapshots, RemoteCluster remote, ClusterMember own) =>
+        Create(snapshots, own, remote.ClusterId, remote.History).Joining(remote);
+
+    /// <summary>Stores the history before the log: with the log, the directory counts as that of a member.</summary>
+    private Bootstrapped Create(SnapshotFiles snapshots, ClusterMember own, ulong clusterId, History? history)
+    {
         Backend backend = _database.OpenFirst();
-        (HardState state, Entry[] entries) = FirstEntries.Of(members);
-        WriteAheadLog wal = CreateLog(own.Id, clusterId, History.Founded);
-        wal.Append(state, entries);
-        wal.Sync();
+        _history.Write(history);
+        WriteAheadLog wal = WriteAheadLog.Create(_files, options.LogDirectory,
+            new Metadata { NodeID = own.Id, ClusterID = clusterId }.ToByteArray(), options.UnsafeNoSync);
         log.LocalId = own.HexId;
         log.ClusterId = clusterId.ToString("x");
         log.Info("starting local member", log.Local, log.Cluster);
@@ -101,34 +110,9 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
             Wal = wal,
             Snapshots = snapshots,
             History = new LocalHistory(_history),
-            HardState = state,
-            Entries = new RaftLog(0, 0, entries),
-            Configuration = ConfState.Empty,
-        };
-    }
-
-    /// <summary>Joins a running cluster. The member only stores its ids; the leader sends the log or a snapshot.</summary>
-    private Bootstrapped Join(SnapshotFiles snapshots, RemoteCluster remote, ClusterMember own)
-    {
-        Backend backend = _database.OpenFirst();
-        WriteAheadLog wal = CreateLog(own.Id, remote.ClusterId, remote.History);
-        var cluster = new ClusterStore(remote.ClusterId, backend, options.MaxLearners);
-        cluster.SetReported(remote.Members, own.Id);
-        log.LocalId = own.HexId;
-        log.ClusterId = remote.ClusterId.ToString("x");
-        log.Info("starting local member", log.Local, log.Cluster);
-        return new Bootstrapped
-        {
-            Id = own.Id,
-            Backend = backend,
-            Cluster = cluster,
-            Wal = wal,
-            Snapshots = snapshots,
-            History = new LocalHistory(_history),
             HardState = default,
             Entries = new RaftLog(0, 0, []),
             Configuration = ConfState.Empty,
-            Remotes = [.. remote.Members.Where(member => member.Id != own.Id)],
         };
     }
 
@@ -295,14 +279,6 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
                 $"database file ({options.DatabasePath} index {backend.ConsistentIndex}) "
                 + $"does not match with snapshot (index {index})");
         }
-    }
-
-    /// <summary>Stores the history first: with the log, the directory counts as that of a member.</summary>
-    private WriteAheadLog CreateLog(ulong id, ulong clusterId, History? history)
-    {
-        _history.Write(history);
-        return WriteAheadLog.Create(_files, options.LogDirectory,
-            new Metadata { NodeID = id, ClusterID = clusterId }.ToByteArray(), options.UnsafeNoSync);
     }
 
     private void CheckV2Keys(Snapshot? snapshot, List<Entry> entries)

@@ -2,6 +2,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Raft;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Starting;
@@ -40,4 +41,26 @@ internal sealed record Bootstrapped
 
     /// <summary>Whether a log existed before this start.</summary>
     public bool IsRestart { get; init; }
+
+    /// <summary>Writes those first entries of a new cluster that the log lacks.</summary>
+    public Bootstrapped Forming(IReadOnlyList<ClusterMember> members)
+    {
+        (HardState state, Entry[] entries) = FirstEntries.Of(members);
+        int known = (int)Entries.LastIndex;
+        bool IsOther(int index) => !Entries[(ulong)index + 1].Data.Span.SequenceEqual(entries[index].Data.Span);
+        if (known > entries.Length || Enumerable.Range(0, known).Any(IsOther))
+        {
+            throw new BootstrapException("the log has other first entries");
+        }
+
+        Wal.Append(state, entries[known..]);
+        Wal.Sync();
+        return this with { HardState = state, Entries = new RaftLog(0, 0, entries), IsRestart = false };
+    }
+
+    public Bootstrapped Joining(RemoteCluster remote)
+    {
+        Cluster.SetReported(remote.Members, Id);
+        return this with { Remotes = [.. remote.Members.Where(member => member.Id != Id)], IsRestart = false };
+    }
 }

@@ -7,6 +7,8 @@ namespace Quorate.Replication.Starting;
 internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport transport, MemberLog log)
 {
     private readonly InitialCluster _initial = new(options.InitialCluster);
+    private readonly string[] _otherUrls = [.. options.InitialCluster.Where(member => member.Name != options.Name)
+        .SelectMany(member => member.PeerUrls).Order(StringComparer.Ordinal)];
 
     private static readonly TimeSpan s_queryTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_joinTimeout = TimeSpan.FromSeconds(10);
@@ -24,11 +26,8 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
 
         IReadOnlyList<ClusterMember> members = _initial.ToMembers(options.InitialClusterToken);
         ulong ownId = members.Single(member => member.Name == options.Name).Id;
-
-        // Query all at once: one that is unreachable costs the whole timeout.
-        RemoteCluster?[] running = await Task.WhenAll(OtherUrls(members, ownId).Select(url =>
-            transport.AskAsync([url], cancellation, s_queryTimeout))).ConfigureAwait(false);
-        if (running.Any(cluster => cluster?.HasSeenStart(ownId) == true))
+        RemoteCluster[] running = await AskOthersAsync(s_queryTimeout, cancellation).ConfigureAwait(false);
+        if (running.Any(cluster => cluster.HasSeenStart(ownId)))
         {
             throw Refusals.AlreadyStarted(ownId, options);
         }
@@ -41,10 +40,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     {
         _initial.UrlsOf(options.Name);
         _initial.CheckDuplicates();
-        string[] urls = [.. options.InitialCluster.Where(member => member.Name != options.Name)
-            .SelectMany(member => member.PeerUrls)
-            .Order(StringComparer.Ordinal)];
-        RemoteCluster[] answers = SelectOwnCluster(await GetClustersAsync(urls, cancellation).ConfigureAwait(false));
+        RemoteCluster[] answers = SelectOwnCluster(await GetClustersAsync(cancellation).ConfigureAwait(false));
         (ulong clusterId, ClusterMember[] members) = answers.All(answer => answer.AppliedIndex is not null)
             ? await MatchNewestAsync(answers, cancellation).ConfigureAwait(false)
             : await MatchAnyAsync(answers, cancellation).ConfigureAwait(false);
@@ -86,12 +82,11 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     /// <summary>
     /// Returns the clusters that the members report, in the order of their URLs. It waits for slow ones only if it needs them.
     /// </summary>
-    private async Task<RemoteCluster[]> GetClustersAsync(string[] urls, CancellationToken cancellation)
+    private async Task<RemoteCluster[]> GetClustersAsync(CancellationToken cancellation)
     {
         foreach (TimeSpan timeout in (TimeSpan[])[s_joinTimeout / 4, s_joinTimeout])
         {
-            RemoteCluster[] answers = [.. (await Task.WhenAll(urls.Select(url =>
-                transport.AskAsync([url], cancellation, timeout))).ConfigureAwait(false)).OfType<RemoteCluster>()];
+            RemoteCluster[] answers = await AskOthersAsync(timeout, cancellation).ConfigureAwait(false);
             if (answers.Length > 0 && (timeout == s_joinTimeout || answers.Length >= options.InitialCluster.Count / 2
                 || answers.Any(answer => answer.AppliedIndex is null)))
             {
@@ -99,11 +94,11 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
             }
         }
 
-        IEnumerable<string> failures = urls.Select(url => $"{url}: {transport.LastFailureOf([url]) ?? "no answer"}");
+        IEnumerable<string> failures = _otherUrls.Select(url => $"{url}: {transport.LastFailureOf([url]) ?? "no answer"}");
         throw new BootstrapException(
             "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs")
         {
-            Advice = urls.Length == 0
+            Advice = _otherUrls.Length == 0
                 ? "--initial-cluster must also list the running members: use the settings that `etcdctl member add` prints"
                 : $"no other member of --initial-cluster answers ({string.Join("; ", failures)}): check that they run, that "
                     + "these are their peer URLs, and that no firewall is in the way",
@@ -257,6 +252,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         }
     }
 
-    private static string[] OtherUrls(IEnumerable<ClusterMember> members, ulong own) =>
-        [.. members.Where(member => member.Id != own).SelectMany(member => member.PeerUrls).Order(StringComparer.Ordinal)];
+    private async Task<RemoteCluster[]> AskOthersAsync(TimeSpan timeout, CancellationToken cancellation) =>
+        [.. (await Task.WhenAll(_otherUrls.Select(url => transport.AskAsync([url], cancellation, timeout))).ConfigureAwait(false))
+            .OfType<RemoteCluster>()];
 }

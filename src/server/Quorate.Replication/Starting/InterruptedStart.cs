@@ -1,4 +1,3 @@
-using Quorate.Raft;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -50,38 +49,22 @@ internal sealed class InterruptedStart(MemberOptions options, MemberLog log, Fir
         }
     }
 
-    private Bootstrapped ResumeForming(Bootstrapped start, IReadOnlyList<ClusterMember> members)
-    {
-        ExpectSame(start, members.Single(member => member.Name == options.Name).Id,
-            MemberIds.OfCluster(members.Select(member => member.Id)));
-        (HardState state, Entry[] entries) = FirstEntries.Of(members);
-        int known = (int)start.Entries.LastIndex;
-        bool IsOther(int index) => !start.Entries[(ulong)index + 1].Data.Span.SequenceEqual(entries[index].Data.Span);
-        if (known > entries.Length || Enumerable.Range(0, known).Any(IsOther))
-        {
-            throw new BootstrapException("the log has other first entries");
-        }
+    private Bootstrapped ResumeForming(Bootstrapped start, IReadOnlyList<ClusterMember> members) =>
+        ExpectSame(start, members, MemberIds.OfCluster(members.Select(member => member.Id))).Forming(members);
 
-        start.Wal.Append(state, entries[known..]);
-        start.Wal.Sync();
-        return start with { HardState = state, Entries = new RaftLog(0, 0, entries), IsRestart = false };
-    }
+    private Bootstrapped ResumeJoining(Bootstrapped start, RemoteCluster remote) =>
+        ExpectSame(start, remote.Members, remote.ClusterId).Joining(remote);
 
-    private Bootstrapped ResumeJoining(Bootstrapped start, RemoteCluster remote)
+    private Bootstrapped ExpectSame(Bootstrapped start, IReadOnlyList<ClusterMember> members, ulong clusterId)
     {
-        ulong own = remote.Members.Single(member => member.Name == options.Name).Id;
-        ExpectSame(start, own, remote.ClusterId);
-        start.Cluster.SetReported(remote.Members, own);
-        return start with { Remotes = [.. remote.Members.Where(member => member.Id != own)], IsRestart = false };
-    }
-
-    private static void ExpectSame(Bootstrapped start, ulong id, ulong clusterId)
-    {
+        ulong id = members.Single(member => member.Name == options.Name).Id;
         if ((id, clusterId) != (start.Id, start.Cluster.View.ClusterId))
         {
             throw new BootstrapException(
                 $"the log is of member {start.Id:x} of cluster {start.Cluster.View.ClusterId:x}, "
                 + $"the settings are of {id:x} of {clusterId:x}");
         }
+
+        return start;
     }
 }

@@ -132,9 +132,15 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
             {
                 await JudgeFoundingAsync(answer, string.Join(',', urls)).ConfigureAwait(false);
             }
-            else
+            else if (answer.IsOf(local.ClusterId, local.History))
             {
-                isCleared = Judge(answer, string.Join(',', urls));
+                isCleared = !(answer.HasSeenStart(local.Id) && IsNewcomer);
+                if (!isCleared)
+                {
+                    local.Lifetime.Fail("identity", _isRestored
+                        ? Refusals.RestoredBesideOldMember(local.Id, local.Options, string.Join(',', urls))
+                        : Refusals.AlreadyStarted(local.Id, local.Options));
+                }
             }
         }
         catch (OperationCanceledException)
@@ -169,24 +175,6 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
                 ("error", local.Transport.LastFailureOf(urls)),
                 ("remedy", "check the firewall; if the peer has moved, correct its URL with `etcdctl member update`"));
         }
-    }
-
-    /// <summary>Returns true if the messages of the peer that answered may reach the core. Stops the member if need be.</summary>
-    private bool Judge(RemoteCluster answer, string url)
-    {
-        if (!answer.IsOf(local.ClusterId, local.History))
-        {
-            return false;
-        }
-
-        if (answer.HasSeenStart(local.Id) && IsNewcomer)
-        {
-            local.Lifetime.Fail("identity", _isRestored ? Refusals.RestoredBesideOldMember(local.Id, local.Options, url)
-                : Refusals.AlreadyStarted(local.Id, local.Options));
-            return false;
-        }
-
-        return true;
     }
 
     /// <summary>

@@ -15,50 +15,43 @@ internal sealed class ClusterVersionUpdater(MemberContext local, Proposer propos
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLog _log = local.Log;
     private readonly PeerVersions _versions = new(local);
-    private int _isChecking;
+    private Task _check = Task.CompletedTask;
 
-    /// <summary>Starts a check if this member is the leader and none is running.</summary>
+    /// <summary>Starts a check if this member is the leader and none is running. Called on the member loop.</summary>
     public void Check()
     {
-        if (local.IsLeader && Interlocked.Exchange(ref _isChecking, 1) == 0)
+        if (local.IsLeader && _check.IsCompleted)
         {
-            _ = CheckAsync();
+            _check = CheckAsync();
         }
     }
 
     private async Task CheckAsync()
     {
-        try
+        ClusterView view = local.Cluster;
+        PeerVersion?[] answers = await _versions.GetAllAsync(view).ConfigureAwait(false);
+        Version?[] servers = [.. answers.Select(answer => answer is null ? null : EtcdVersion.ParseMinor(answer.Server)),
+            _options.CompatVersion];
+        if (local.IsLearner || !view.Members.ContainsKey(local.Id))
         {
-            ClusterView view = local.Cluster;
-            PeerVersion?[] answers = await _versions.GetAllAsync(view).ConfigureAwait(false);
-            Version?[] servers = [.. answers.Select(answer => answer is null ? null : EtcdVersion.ParseMinor(answer.Server)),
-                _options.CompatVersion];
-            if (local.IsLearner || !view.Members.ContainsKey(local.Id))
-            {
-                return;
-            }
-
-            if (view.DowngradeTarget is { } target && target == view.Version)
-            {
-                if (servers.All(server => server == target))
-                {
-                    var end = new DowngradeInfoSetRequest { Enabled = false };
-                    await proposer.TryProposeAsync(new InternalRaftRequest { DowngradeInfoSet = end }).ConfigureAwait(false);
-                    _log.Info("the cluster has been downgraded", ("cluster-version", target.ToString(2)));
-                }
-
-                return;
-            }
-
-            if (VersionRule.Next(view.Version, view.DowngradeTarget, servers) is { } next && next != view.Version)
-            {
-                await SetVersionAsync(view.Version, next).ConfigureAwait(false);
-            }
+            return;
         }
-        finally
+
+        if (view.DowngradeTarget is { } target && target == view.Version)
         {
-            Volatile.Write(ref _isChecking, 0);
+            if (servers.All(server => server == target))
+            {
+                var end = new DowngradeInfoSetRequest { Enabled = false };
+                await proposer.TryProposeAsync(new InternalRaftRequest { DowngradeInfoSet = end }).ConfigureAwait(false);
+                _log.Info("the cluster has been downgraded", ("cluster-version", target.ToString(2)));
+            }
+
+            return;
+        }
+
+        if (VersionRule.Next(view.Version, view.DowngradeTarget, servers) is { } next && next != view.Version)
+        {
+            await SetVersionAsync(view.Version, next).ConfigureAwait(false);
         }
     }
 

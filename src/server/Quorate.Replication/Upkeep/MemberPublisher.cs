@@ -12,14 +12,14 @@ internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLog _log = local.Log;
     private readonly PeerVersions _versions = new(local);
-    private int _isPublishing;
+    private Task _attempt = Task.CompletedTask;
 
-    /// <summary>Starts an attempt, unless the member is published or an attempt is running.</summary>
+    /// <summary>Starts an attempt, unless the member is published or an attempt is running. Called on the member loop.</summary>
     public void PublishUnlessReady()
     {
-        if (!local.IsReady && !local.Cluster.Removed.Contains(local.Id) && Interlocked.Exchange(ref _isPublishing, 1) == 0)
+        if (!local.IsReady && !local.Cluster.Removed.Contains(local.Id) && _attempt.IsCompleted)
         {
-            _ = PublishAsync();
+            _attempt = PublishAsync();
         }
     }
 
@@ -55,8 +55,6 @@ internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
                     ("publish-timeout", _options.RequestTimeout), ("error", error.Message));
             }
         }
-
-        Volatile.Write(ref _isPublishing, 0);
     }
 
     private string Describe() => $"{{Name:{_options.Name} ClientURLs:[{string.Join(' ', _options.ClientUrls)}]}}";

@@ -1,8 +1,10 @@
 using Quorate.Diagnostics.Text;
 using Quorate.Protocol;
+using Quorate.Raft.Quorum;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
+
 using static Quorate.Protocol.AlarmRequest.Types;
 
 namespace Quorate.Replication.Upkeep;
@@ -62,12 +64,11 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     {
         try
         {
-            ClusterMember[] voters = [.. local.Cluster.Sorted.Where(member => !member.IsLearner)];
-            RemoteCluster?[] peers = await Task.WhenAll(voters
-                .Where(voter => voter.Id != local.Id && local.Transport.ActiveSince(voter.Id) is not null)
-                .Select(voter => local.Transport.GetClusterAsync(voter.PeerUrls, local.Options.ElectionTimeout, local.Ending)))
-                .ConfigureAwait(false);
-            _othersHaveRoom = local.IsLearner || 2 * peers.Count(peer => peer is not { IsDiskLow: true }) > voters.Length;
+            ClusterMember[] voters = local.Cluster.Voters;
+            PeerAnswer[] peers =
+                await local.AskOthersAsync(voters.Where(each => local.IsConnected(each.Id)), local.Ending).ConfigureAwait(false);
+            int withRoom = peers.Count(peer => peer.Cluster is not { IsDiskLow: true });
+            _othersHaveRoom = local.IsLearner || withRoom >= Majority.Of(voters.Length);
             if (local.Disk.IsFull && !_othersHaveRoom && local.LeaderId != 0)
             {
                 Raise("the disk is full; raising alarm");

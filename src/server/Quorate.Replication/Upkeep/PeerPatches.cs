@@ -18,7 +18,7 @@ internal sealed class PeerPatches(MemberContext local)
     private readonly Dictionary<ulong, (string Version, long Since)> _outdated = [];
     private ClusterView? _checked;
     private long _last;
-    private int _isChecking;
+    private Task _check = Task.CompletedTask;
 
     /// <summary>One warning for each outdated member. Any thread may read it.</summary>
     public IReadOnlyList<string> Warnings { get; private set; } = [];
@@ -27,46 +27,33 @@ internal sealed class PeerPatches(MemberContext local)
     public void Tick()
     {
         if (local.IsReady && (!ReferenceEquals(_checked, local.Cluster) || _time.GetElapsedTime(_last) >= s_interval)
-            && Interlocked.Exchange(ref _isChecking, 1) == 0)
+            && _check.IsCompleted)
         {
             (_checked, _last) = (local.Cluster, _time.GetTimestamp());
             ClusterView view = _checked;
-            _ = local.Options.HasThreads ? Task.Run(() => CheckAsync(view)) : CheckAsync(view);
+            _check = local.Options.HasThreads ? Task.Run(() => CheckAsync(view)) : CheckAsync(view);
         }
     }
 
     private async Task CheckAsync(ClusterView view)
     {
-        try
+        ClusterMember[] others = [.. view.Sorted.Where(each => each.Id != local.Id && each.IsStarted)];
+        PeerVersion?[] versions = await Task.WhenAll(others.Select(new PeerVersions(local).AskAsync)).ConfigureAwait(false);
+        for (int index = 0; index < others.Length; index++)
         {
-            ClusterMember[] others = [.. view.Sorted.Where(each => each.Id != local.Id && each.IsStarted)];
-            PeerVersion?[] versions =
-                await Task.WhenAll(others.Select(other => local.Transport.GetVersionAsync(other, local.Ending)))
-                .ConfigureAwait(false);
-            for (int index = 0; index < others.Length; index++)
+            if (versions[index] is { } version)
             {
-                if (versions[index] is { } version)
-                {
-                    Compare(others[index], version.Server);
-                }
+                Compare(others[index], version.Server);
             }
+        }
 
-            foreach (ulong gone in _outdated.Keys.Except(others.Select(other => other.Id)).ToArray())
-            {
-                _outdated.Remove(gone);
-            }
+        foreach (ulong gone in _outdated.Keys.Except(others.Select(other => other.Id)).ToArray())
+        {
+            _outdated.Remove(gone);
+        }
 
-            Warnings = [.. _outdated.Select(old =>
-                $"memberID:{old.Key} runs etcd {old.Value.Version}, an old patch release that applies some writes differently")];
-        }
-        catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)
-        {
-            // The next check asks again.
-        }
-        finally
-        {
-            Volatile.Write(ref _isChecking, 0);
-        }
+        Warnings = [.. _outdated.Select(old =>
+            $"memberID:{old.Key} runs etcd {old.Value.Version}, an old patch release that applies some writes differently")];
     }
 
     private void Compare(ClusterMember other, string version)

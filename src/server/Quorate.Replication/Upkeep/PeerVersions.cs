@@ -36,7 +36,7 @@ internal sealed class PeerVersions(MemberContext local)
     public Task<PeerVersion?[]> GetAllAsync(ClusterView view) =>
         Task.WhenAll(view.Sorted.Where(peer => peer.Id != local.Id).Select(AskAsync));
 
-    private async Task<PeerVersion?> AskAsync(ClusterMember peer)
+    public async Task<PeerVersion?> AskAsync(ClusterMember peer)
     {
         try
         {

@@ -34,14 +34,31 @@ internal sealed class Removal(MemberContext local)
     /// <summary>Whether the member ends, or has ended, because it was removed.</summary>
     public bool WasRemoved { get; private set; }
 
-    /// <summary>Ends the member if the other members confirm a peer's report that it was removed.</summary>
+    /// <summary>
+    /// Ends the member if the other members confirm a report that it was removed. Any web server at a wrong peer URL can cause
+    /// one, many times a second, so reports during a check and shortly after it are ignored.
+    /// </summary>
     public async Task EndIfConfirmedAsync()
     {
         // During a forced recovery, the former peers are connected until their removals are applied.
         bool isRecovering = local.Options.ForceNewCluster && !local.IsReady;
-        if (!local.Lifetime.IsRemoved && !isRecovering && await CheckReportAsync(local.Ending).ConfigureAwait(false))
+        if (local.Lifetime.IsRemoved || isRecovering || Interlocked.Exchange(ref _isChecking, 1) != 0)
         {
-            await EndAsync(TimeSpan.Zero).ConfigureAwait(false);
+            return;
+        }
+
+        try
+        {
+            bool isConfirmed = IsPlanted(Bug.StrangerRemovesMember) || await IsConfirmedAsync(local.Ending).ConfigureAwait(false);
+            await (isConfirmed ? EndAsync(TimeSpan.Zero) : _time.PauseAsync(s_retryInterval, local.Ending)).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // The member is stopping.
+        }
+        finally
+        {
+            Volatile.Write(ref _isChecking, 0);
         }
     }
 
@@ -100,38 +117,6 @@ internal sealed class Removal(MemberContext local)
                 + "if they elect none, start it again";
     }
 
-    /// <summary>
-    /// Checks a report that this member was removed. Any web server at a wrong peer URL can cause one, many times a second.
-    /// Returns false if no member confirms it, or if an earlier report is still being checked.
-    /// </summary>
-    private async Task<bool> CheckReportAsync(CancellationToken cancellation)
-    {
-        if (Interlocked.Exchange(ref _isChecking, 1) != 0)
-        {
-            return false;
-        }
-
-        try
-        {
-            if (IsPlanted(Bug.StrangerRemovesMember) || await IsConfirmedAsync(cancellation).ConfigureAwait(false))
-            {
-                return true;
-            }
-
-            await _time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
-            return false;
-        }
-        catch (OperationCanceledException)
-        {
-            // The member is stopping.
-            return false;
-        }
-        finally
-        {
-            Volatile.Write(ref _isChecking, 0);
-        }
-    }
-
     /// <summary>Whether a member of this cluster, or of a forced recovery of it, knows of the removal.</summary>
     private async Task<bool> IsConfirmedAsync(CancellationToken cancellation)
     {
@@ -154,9 +139,8 @@ internal sealed class Removal(MemberContext local)
             PeerAnswer[] voters =
                 await local.AskOthersAsync(remaining.Where(each => !each.IsLearner), cancellation).ConfigureAwait(false);
             RemoteCluster? newest = voters.Where(Omits).Select(each => each.Cluster).MaxBy(each => each!.AppliedIndex ?? 0);
-            ulong[] missing = newest is null ? []
-                : [.. newest.Members.Select(each => each.Id).Except(remaining.Select(each => each.Id))];
-            if (missing.Length == 0 && (voters.HasMajority(Omits) || voters.Length == 0))
+            bool knowsAll = newest is null || newest.Members.All(each => remaining.Any(known => known.Id == each.Id));
+            if (knowsAll && (voters.HasMajority(Omits) || voters.Length == 0))
             {
                 return true;
             }
