@@ -8,7 +8,8 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log)
 {
     private readonly CancellationTokenSource _ending = new();
     private readonly TaskCompletionSource _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource<string> _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<string> _stopped =
+        new(hasThreads ? TaskCreationOptions.RunContinuationsAsynchronously : TaskCreationOptions.None);
     private int _isEnding;
     private int _isRemoved;
     private Task? _ended;

@@ -42,10 +42,10 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
 
     /// <summary>
     /// Whether this member has founded its cluster alone, and never had a peer. It needed nobody to start, so it can find out
-    /// only later that an older cluster with the same id counts on it.
+    /// only later that an older cluster with the same id counts on it. After a restart, its view may be old until it is ready.
     /// </summary>
-    private bool IsSoleFounder => _foundedAlone && local.Cluster is { Members.Count: 1, Removed.Count: 0 } && local.IsReady
-        && local.History is { Origin: HistoryOrigin.Founded };
+    private bool IsSoleFounder => _foundedAlone && local.Cluster is { Members.Count: 1, Removed.Count: 0 }
+        && (local.IsReady || _startedWithoutLeader) && local.History is { Origin: HistoryOrigin.Founded };
 
     /// <summary>Returns false if a message may reach the core now. Otherwise it gets there later, or is dropped.</summary>
     public bool TryHold(Message message)
