@@ -8,7 +8,6 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
 {
     private readonly Holdings _calls = new(budget, budget.Calls);
     private readonly Holdings _queues = new(budget, budget.Queues);
-    private readonly Holdings _tickets = new(budget, budget.Admission.Pool);
 
     /// <summary>The account's part of the scheduler's state. The scheduler's lock guards it.</summary>
     public WaitingJobs Jobs { get; } = new();
@@ -24,9 +23,6 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
     /// <summary>Begins to count the memory of this caller's calls on one connection.</summary>
     /// <param name="countWaiting">Called with 1 when a call begins to wait for admission, and with -1 afterwards.</param>
     public Charges StartCharges(Action<int>? countWaiting = null) => new(this, countWaiting);
-
-    /// <summary>Asks for the admission of a call that expects to need this many bytes.</summary>
-    public Ticket TakeTicket(long bytes) => budget.Admission.Enter(_tickets, bytes);
 
     /// <summary>Begins to count some memory of this caller. The reservation is empty at first.</summary>
     /// <param name="evict">

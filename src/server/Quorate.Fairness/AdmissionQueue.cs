@@ -1,7 +1,7 @@
 namespace Quorate.Fairness;
 
 /// <summary>
-/// Makes calls wait until the memory that they expect to need has room. The caller that holds the least goes first, with its
+/// Makes calls wait until the memory that they expect to need has room. The client that holds the least goes first, with its
 /// smallest call. Besides, the call that has waited longest runs without room, one at a time, so that no size waits for ever.
 /// A ticket only paces: the memory itself is counted as it is taken. So a ticket that has stalled just lapses, and its call
 /// continues. It is thread-safe.
@@ -16,7 +16,7 @@ internal sealed class AdmissionQueue
     private readonly Lock _gate = new();
     private readonly TimeProvider _time;
     private readonly LinkedList<Ticket> _byAge = [];
-    private readonly Dictionary<Holdings, SortedSet<Ticket>> _byCaller = [];
+    private readonly Dictionary<Holdings, SortedSet<Ticket>> _byClient = [];
 
     /// <summary>The last ticket that was granted without room.</summary>
     private Ticket? _overdraft;
@@ -42,11 +42,11 @@ internal sealed class AdmissionQueue
     public long Waits => Volatile.Read(ref _waits);
 
     /// <summary>Returns a ticket, which may be granted already. It must be disposed.</summary>
-    public Ticket Enter(Holdings caller, long bytes)
+    public Ticket Enter(Holdings client, long bytes)
     {
         lock (_gate)
         {
-            var ticket = new Ticket(this, new Reservation(caller, evict: static () => { }), bytes, ++_issued);
+            var ticket = new Ticket(this, new Reservation(client, evict: static () => { }), bytes, ++_issued);
             if (ticket.Room.TryAdd(bytes))
             {
                 return ticket;
@@ -54,9 +54,9 @@ internal sealed class AdmissionQueue
 
             _waits++;
             ticket.Wait(_byAge.AddLast(ticket));
-            if (!_byCaller.TryGetValue(caller, out SortedSet<Ticket>? waiting))
+            if (!_byClient.TryGetValue(client, out SortedSet<Ticket>? waiting))
             {
-                _byCaller[caller] = waiting = new SortedSet<Ticket>(s_smallestFirst);
+                _byClient[client] = waiting = new SortedSet<Ticket>(s_smallestFirst);
             }
 
             waiting.Add(ticket);
@@ -96,7 +96,7 @@ internal sealed class AdmissionQueue
     }
 
     /// <summary>Returns the ticket that needs the least free space by the rule of the pool.</summary>
-    private Ticket? FindNext() => _byAge.Count == 0 ? null : _byCaller.Values.Select(waiting => waiting.Min!)
+    private Ticket? FindNext() => _byAge.Count == 0 ? null : _byClient.Values.Select(waiting => waiting.Min!)
         .MinBy(ticket => (ticket.Room.Owner.SpaceFor(ticket.Bytes), ticket.Number));
 
     private void GrantOverdraft()
@@ -111,11 +111,11 @@ internal sealed class AdmissionQueue
 
     private void EndWait(Ticket ticket)
     {
-        SortedSet<Ticket> waiting = _byCaller[ticket.Room.Owner];
+        SortedSet<Ticket> waiting = _byClient[ticket.Room.Owner];
         waiting.Remove(ticket);
         if (waiting.Count == 0)
         {
-            _byCaller.Remove(ticket.Room.Owner);
+            _byClient.Remove(ticket.Room.Owner);
         }
 
         _byAge.Remove(ticket.Place!);

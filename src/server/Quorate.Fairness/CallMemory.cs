@@ -27,6 +27,9 @@ internal class CallMemory(Charges charges)
     /// <summary>The account of the caller.</summary>
     public Account Account => charges.Account;
 
+    /// <summary>The latest admission; null if the call has needed none.</summary>
+    public Task? Admission { get; private set; }
+
     /// <summary>
     /// Completes when the call may take this many bytes, or has ended. An earlier admission for half as much is enough. One flow
     /// of control may call it at a time.
@@ -40,7 +43,8 @@ internal class CallMemory(Charges charges)
         }
 
         // Calls that kept one ticket while they waited for another could block each other.
-        ticket = Account.TakeTicket(bytes);
+        ticket = charges.TakeTicket(bytes);
+        Admission = ticket.Granted;
         Interlocked.Exchange(ref _ticket, ticket)?.Dispose();
         if (Volatile.Read(ref _bytes) < 0)
         {

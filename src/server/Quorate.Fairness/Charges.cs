@@ -13,6 +13,9 @@ internal sealed class Charges(Account account, Action<int>? countWaiting)
 
     /// <summary>The part of the sum that the budget counts.</summary>
     private readonly Reservation _counted = account.Reserve(evict: null);
+
+    /// <summary>Each connection has its own share, so that a suspended client does not hold up others of its user.</summary>
+    private readonly Holdings _tickets = new(account.Budget, account.Budget.Admission.Pool);
     private long _sum;
 
     public Account Account => account;
@@ -38,6 +41,9 @@ internal sealed class Charges(Account account, Action<int>? countWaiting)
         Remove(bytes);
         return false;
     }
+
+    /// <summary>Asks for the admission of a call that expects to need this many bytes.</summary>
+    public Ticket TakeTicket(long bytes) => account.Budget.Admission.Enter(_tickets, bytes);
 
     /// <summary>Tells the connection for how long one of its calls waits.</summary>
     public async Task ReportWaitAsync(Ticket ticket)

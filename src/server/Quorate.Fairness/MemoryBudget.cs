@@ -25,7 +25,6 @@ internal sealed class MemoryBudget
 
     private readonly Lock _gate = new();
     private readonly Func<long> _limit;
-    private readonly TimeProvider _time;
 
     /// <summary>Ends the current wait for memory; null if nobody has waited so far.</summary>
     private TaskCompletionSource? _freed;
@@ -45,7 +44,7 @@ internal sealed class MemoryBudget
     /// <param name="limit">Returns the current limit in bytes.</param>
     public MemoryBudget(Func<long> limit, TimeProvider time)
     {
-        (_limit, _time) = (limit, time);
+        (_limit, Time) = (limit, time);
         Calls = new MemoryPool(limit, time, Wake);
         Queues = new MemoryPool(() => QueueLimit, time, Wake);
         Admission = new AdmissionQueue(() => QueueLimit, time);
@@ -62,6 +61,8 @@ internal sealed class MemoryBudget
 
     /// <summary>Paces requests, so that they do not fill <see cref="Calls"/>.</summary>
     public AdmissionQueue Admission { get; }
+
+    public TimeProvider Time { get; }
 
     public long Limit => _limit();
 
@@ -93,7 +94,7 @@ internal sealed class MemoryBudget
             if (_wait.IsCompleted)
             {
                 _freed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-                _wait = Task.WhenAny(_freed.Task, Task.Delay(s_maxWait, _time, CancellationToken.None));
+                _wait = Task.WhenAny(_freed.Task, Task.Delay(s_maxWait, Time, CancellationToken.None));
                 Volatile.Write(ref _wakeBelow, Used - (QueueLimit / 64));
             }
 

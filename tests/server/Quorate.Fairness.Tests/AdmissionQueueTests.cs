@@ -2,7 +2,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Quorate.Fairness.Tests;
 
-/// <summary>The budget has 200 bytes, so tickets get 100, and those of one caller 80.</summary>
+/// <summary>The budget has 200 bytes, so tickets get 100, and those of one connection 80.</summary>
 public sealed class AdmissionQueueTests
 {
     private readonly FakeTimeProvider _time = new();
@@ -12,11 +12,11 @@ public sealed class AdmissionQueueTests
     public AdmissionQueueTests() => _accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(() => _limit, _time));
 
     [Fact]
-    public void A_small_call_overtakes_a_burst_of_its_caller_and_another_caller_does_not_wait()
+    public void A_small_call_overtakes_a_burst_of_its_connection_and_another_connection_of_the_user_does_not_wait()
     {
         Ticket[] tickets = Take(40, 40, 40, 40, 40, 5);
         Assert.Equal("+++---", Granted(tickets));
-        Assert.Equal("+", Granted(_accounts.Create().TakeTicket(10)));
+        Assert.Equal("+", Granted(Connect().TakeTicket(10)));
 
         tickets[0].Dispose();
 
@@ -62,12 +62,13 @@ public sealed class AdmissionQueueTests
     public void Whatever_ends_or_is_cancelled_one_call_keeps_running_and_nothing_leaks()
     {
         var random = new Random(1);
+        Charges[] clients = [Connect(), Connect(), Connect(), Connect()];
         List<Ticket> open = [];
         for (int step = 0; step < 5000 || open.Count > 0; step++)
         {
             if (open.Count == 0 || (step < 5000 && random.Next(2) == 0))
             {
-                open.Add(_accounts.Of($"{random.Next(4)}").TakeTicket(random.Next(1, 120)));
+                open.Add(clients[random.Next(4)].TakeTicket(random.Next(1, 120)));
                 continue;
             }
 
@@ -84,5 +85,7 @@ public sealed class AdmissionQueueTests
     private static string Granted(params Ticket[] tickets) =>
         string.Concat(tickets.Select(ticket => ticket.Granted.IsCompleted ? '+' : '-'));
 
-    private Ticket[] Take(params long[] sizes) => [.. sizes.Select(_accounts.Of("a").TakeTicket)];
+    private Ticket[] Take(params long[] sizes) => [.. sizes.Select(Connect().TakeTicket)];
+
+    private Charges Connect() => _accounts.Of("a").StartCharges();
 }

@@ -73,6 +73,36 @@ public sealed class CallMemoryTests : CallTestBase
         Assert.Contains(StatusOk, await TrailersAsync(1));
     }
 
+    [Theory]
+    [InlineData(true, 0)]
+    [InlineData(false, 1)]
+    public async Task The_next_window_opens_early_for_a_client_that_answers_a_ping_but_cannot_send(bool answers, int waiting)
+    {
+        await BeginAsync();
+        await BeginUploadsAsync(PutOf(500_000), count: 2);
+        await PutAsync(5);
+        _time.Advance(MemoryBudget.StallTime / 5);
+        byte[] ping = (await NextAsync(FrameType.Ping)).Payload;
+
+        await (answers ? SendAsync(FrameType.Ping, FrameFlags.Acknowledge, 0, ping) : Task.CompletedTask);
+        await PutAsync(7);
+        _time.Advance(MemoryBudget.StallTime / 5);
+
+        Assert.Equal(waiting, Budget.Admission.Waiting);
+    }
+
+    [Fact]
+    public async Task The_window_of_a_connection_grows_while_its_client_uses_it_up()
+    {
+        await BeginAsync();
+        await OpenAsync(1, Put);
+        await SendBodyAsync(1, PutOf(600_000), isLast: false);
+
+        int[] updates = [await WindowAsync(0), await WindowAsync(0), await WindowAsync(0), await WindowAsync(0)];
+
+        Assert.Equal([128 << 10, 384 << 10, 768 << 10], updates[1..]);
+    }
+
     [Fact]
     public async Task The_initial_window_is_narrow_while_many_calls_wait_and_open_streams_get_back_what_was_read()
     {
@@ -90,7 +120,7 @@ public sealed class CallMemoryTests : CallTestBase
             await CancelAsync(stream);
         }
 
-        Assert.Equal([0, 4, 0, 1, 0, 0], (await NextAsync(FrameType.Settings)).Payload);
+        Assert.Equal([0, 4, 0, 2, 0, 0], (await NextAsync(FrameType.Settings)).Payload);
     }
 
     [Fact]

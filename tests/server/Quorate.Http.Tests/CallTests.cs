@@ -140,7 +140,7 @@ public sealed class CallTests : CallTestBase
         byte[] message = Message(new PutRequest { Value = ByteString.CopyFrom(new byte[Piece - 8]) });
         Assert.Equal(Piece, message.Length);
         await BeginAsync();
-        for (uint stream = 1; stream < 128; stream += 2)
+        for (uint stream = 1; stream < 8; stream += 2)
         {
             await OpenAsync(stream, Deaf);
             for (int sent = 0; sent < ReceiveWindows.StreamWindow; sent += Piece)
@@ -149,7 +149,7 @@ public sealed class CallTests : CallTestBase
             }
         }
 
-        await PutAsync(1001);
+        await PutAsync(9);
     }
 
     [Fact]

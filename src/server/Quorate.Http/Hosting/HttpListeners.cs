@@ -19,9 +19,9 @@ namespace Quorate.Http.Hosting;
 internal sealed class HttpListeners(BoundSockets sockets)
 {
     /// <summary>
-    /// The bytes that a client connection receives before anybody asks for them. The budget does not count them.
+    /// The bytes that a client connection receives before anybody asks for them. A call that waits must count them.
     /// </summary>
-    private const int ReadAhead = 128 * 1024;
+    public const int ReadAhead = 64 * 1024;
 
     private readonly ConnectionLimit _limit = ConnectionLimit.OfProcess();
 

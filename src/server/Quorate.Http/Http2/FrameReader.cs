@@ -3,10 +3,10 @@ using System.Runtime.CompilerServices;
 namespace Quorate.Http.Http2;
 
 /// <summary>Receives the bytes of a connection and divides them into frames. Only the reading thread uses it.</summary>
-internal sealed class FrameReader(IByteChannel channel, KeepAliveTimer keepAlive)
+/// <param name="share">See <see cref="Http2Server.NextShare"/>.</param>
+internal sealed class FrameReader(IByteChannel channel, KeepAliveTimer keepAlive, long share)
 {
     private const int FirstInput = 4096;
-    private const int MaxInput = 64 * 1024;
 
     /// <summary>
     /// After this many frames without waiting, the connection queues behind the other work of the thread pool. Otherwise a client
@@ -17,6 +17,7 @@ internal sealed class FrameReader(IByteChannel channel, KeepAliveTimer keepAlive
     /// <summary>A large frame counts as one more frame for each this many bytes.</summary>
     private const int BytesPerFrame = 2048;
 
+    private readonly int _maxInput = (int)Math.Clamp(share, Http2Frame.HeaderLength + Http2Frame.MaxPayload, 64 * 1024);
     private byte[] _input = new byte[FirstInput];
     private int _start;
     private int _end;
@@ -58,7 +59,7 @@ internal sealed class FrameReader(IByteChannel channel, KeepAliveTimer keepAlive
 
         if (_end == _input.Length)
         {
-            Array.Resize(ref _input, Math.Min(_input.Length * 4, MaxInput));
+            Array.Resize(ref _input, Math.Min(_input.Length * 5, _maxInput));
         }
 
         ValueTask<int> receiving = channel.ReceiveAsync(_input.AsMemory(_end));

@@ -40,14 +40,11 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
     /// </summary>
     public bool IsStarted { get; set; }
 
-    /// <summary>The gRPC call on this stream; null until it has started, and for other requests.</summary>
+    /// <summary>The call on this stream; null until it has started, and for requests that are neither gRPC nor JSON.</summary>
     public ClientCall? Call { get; set; }
 
     /// <summary>Whether the handler counts the responses itself.</summary>
     public bool IsResumable { get; set; }
-
-    /// <summary>Completes when the rest of an incomplete request may be received.</summary>
-    public Task Admission { get; private set; } = Task.CompletedTask;
 
     /// <summary>Data that the method stores with the call.</summary>
     public object? State { get; set; }
@@ -174,7 +171,7 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
         }
         else if (!wasAnnounced && _announced > 0)
         {
-            Admission = OpenWindowAsync();
+            _ = OpenWindowAsync();
         }
     }
 

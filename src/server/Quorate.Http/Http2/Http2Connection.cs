@@ -28,6 +28,7 @@ internal sealed class Http2Connection
     private readonly FrameReader _reader;
     private readonly StreamTable _streams;
     private readonly ReceiveWindows _windows;
+    private readonly BlockedUploads _blocked;
     private readonly ResponseScheduler _scheduler;
     private readonly FrameSender _sender;
     private bool _hasSettings;
@@ -38,12 +39,14 @@ internal sealed class Http2Connection
         Server = server;
         Accounts = server.AccountFinder.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, CountWaiting);
         _keepAlive = new KeepAliveTimer(server.Limits);
-        _reader = new FrameReader(channel, _keepAlive);
+        long share = server.NextShare;
+        _reader = new FrameReader(channel, _keepAlive, share);
         _streams = new StreamTable(server, _writer);
         _scheduler = new ResponseScheduler(_writer, _streams);
         _sender = new FrameSender(_gate, _writer, _scheduler, channel, context, Accounts.Own);
         Responses = new ResponseWriter(_gate, _writer, _streams, _scheduler, _sender);
-        _windows = new ReceiveWindows(_writer, _streams, Accounts.Own.Budget.Limit);
+        _windows = new ReceiveWindows(_writer, _streams, Accounts.Own.Budget, share);
+        _blocked = new BlockedUploads(_gate, _writer, _streams, _sender, Accounts.Own.Budget.Time);
         Requests = new RequestReceiver(this, _gate, _writer, _streams, _windows, _scheduler, _sender);
     }
 
@@ -192,10 +195,8 @@ internal sealed class Http2Connection
     {
         lock (_gate)
         {
-            if (!_windows.CountWaiting(change))
-            {
-                return;
-            }
+            _windows.CountWaiting(change);
+            _blocked.Watch(_windows.HasWaitingCalls);
         }
 
         _sender.Send();
@@ -206,7 +207,7 @@ internal sealed class Http2Connection
         ReadOnlySpan<(Http2Setting, uint)> settings =
         [
             (Http2Setting.MaxConcurrentStreams, (uint)Server.Limits.MaxStreams),
-            (Http2Setting.InitialWindowSize, ReceiveWindows.StreamWindow),
+            (Http2Setting.InitialWindowSize, (uint)_windows.InitialWindow),
             (Http2Setting.MaxHeaderListSize, HpackDecoder.MaxListSize),
         ];
         lock (_gate)
@@ -302,6 +303,7 @@ internal sealed class Http2Connection
         Http2Frame.RequireLength(frame.Payload.Length == 8);
         if (frame.Has(FrameFlags.Acknowledge))
         {
+            _blocked.ReceivePingAcknowledgement();
             return;
         }
 

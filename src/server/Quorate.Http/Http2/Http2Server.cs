@@ -20,6 +20,12 @@ internal sealed class Http2Server(
 
     public AccountFinder AccountFinder => finder;
 
+    /// <summary>
+    /// The bytes by which a new connection sizes its windows and its buffer. A few connections can have large ones. Those of
+    /// hundreds must fit into the budget if all send at once.
+    /// </summary>
+    public long NextShare => finder.Accounts.Budget.Limit / 16 / (_connections.Count + 1);
+
     public GrpcMethod? FindGrpcMethod(RequestHead head) => findGrpcMethod(head);
 
     /// <summary>Whether calls are in progress, or clients are still reading their responses.</summary>

@@ -1,3 +1,5 @@
+using Quorate.Fairness;
+
 namespace Quorate.Http.Http2;
 
 /// <summary>
@@ -6,11 +8,11 @@ namespace Quorate.Http.Http2;
 /// streams start with a narrow window, so that the rest of a burst stays with the client. The caller must hold the connection's
 /// lock.
 /// </summary>
-/// <param name="budget">The limit of the memory budget in bytes.</param>
-internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, long budget)
+/// <param name="share">See <see cref="Http2Server.NextShare"/>.</param>
+internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, MemoryBudget budget, long share)
 {
-    /// <summary>The initial window of each stream in bytes. A request of this size needs no round trip.</summary>
-    public const int StreamWindow = 64 * 1024;
+    /// <summary>The largest initial window of a stream in bytes.</summary>
+    public const int StreamWindow = 1 << 20;
 
     /// <summary>
     /// The initial window while many calls wait. It is not enforced, because data for the wider one may be in flight.
@@ -18,16 +20,26 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, lo
     public const int NarrowWindow = CountedBuffer.SmallSize;
 
     private const int ManyWaiting = 2;
+    private const int LargestWindow = 4 << 20;
+
+    /// <summary>A client that uses half of its window within this time may be limited by it.</summary>
+    private static readonly TimeSpan s_longRoundTrip = TimeSpan.FromMilliseconds(500);
 
     private long _unacknowledged;
+    private long _reopenedAt;
     private int _waiting;
-    private int _initial = StreamWindow;
+    private bool _isNarrow;
 
     /// <summary>
-    /// The window of the whole connection in bytes. A client can send this much before it learns of the narrow window, and the
-    /// budget should hold that for a hundred clients at once.
+    /// The window of the whole connection in bytes. A client can send this much before it learns of the narrow window, so it is
+    /// large only while the client needs that.
     /// </summary>
-    public int ConnectionWindow { get; } = (int)Math.Clamp(budget / 256, 256 << 10, 4 << 20);
+    public long ConnectionWindow { get; private set; } = LeastWindow(share);
+
+    /// <summary>The initial window of each stream in bytes. A request of this size needs no round trip.</summary>
+    public int InitialWindow => _isNarrow ? NarrowWindow : (int)Math.Clamp(share, 64 << 10, StreamWindow);
+
+    public bool HasWaitingCalls => _waiting > 0;
 
     /// <summary>Counts received bytes. Returns true if that has written a WINDOW_UPDATE for the connection.</summary>
     /// <param name="stream">Null for data that belongs to no open stream.</param>
@@ -45,8 +57,10 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, lo
             return false;
         }
 
-        writer.WriteWindowUpdate(0, _unacknowledged);
-        _unacknowledged = 0;
+        bool mayGrow = budget.Time.GetElapsedTime(_reopenedAt) < s_longRoundTrip && budget.Admission.Waiting <= _waiting;
+        long window = Math.Clamp(mayGrow ? ConnectionWindow * 2 : ConnectionWindow / 4 * 3, LeastWindow(share), LargestWindow);
+        writer.WriteWindowUpdate(0, _unacknowledged + window - ConnectionWindow);
+        (ConnectionWindow, _unacknowledged, _reopenedAt) = (window, 0, budget.Time.GetTimestamp());
         return true;
     }
 
@@ -56,7 +70,7 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, lo
     public bool Refill(Http2Stream stream, int count)
     {
         stream.Unacknowledged += count;
-        if (stream.IsClosed || stream.HasEnded || stream.Unacknowledged < _initial / 2)
+        if (stream.IsClosed || stream.HasEnded || stream.Unacknowledged < InitialWindow / 2)
         {
             return false;
         }
@@ -67,24 +81,24 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, lo
         return true;
     }
 
-    /// <summary>Changes the number of calls that wait for admission. Returns true if that has written new settings.</summary>
-    public bool CountWaiting(int change)
+    /// <summary>Changes the number of calls that wait for admission.</summary>
+    public void CountWaiting(int change)
     {
         _waiting += change;
-        if (_initial == StreamWindow ? _waiting < ManyWaiting : _waiting > 0)
+        if (_isNarrow ? _waiting > 0 : _waiting < ManyWaiting)
         {
-            return false;
+            return;
         }
 
-        _initial = _waiting > 0 ? NarrowWindow : StreamWindow;
-        writer.WriteSettings([(Http2Setting.InitialWindowSize, (uint)_initial)]);
+        _isNarrow = !_isNarrow;
+        writer.WriteSettings([(Http2Setting.InitialWindowSize, (uint)InitialWindow)]);
 
         // The setting also narrows the open streams (RFC 9113 §6.9.2), so they need what was withheld from them.
         foreach (Http2Stream stream in streams.Open)
         {
             Refill(stream, 0);
         }
-
-        return true;
     }
+
+    private static long LeastWindow(long share) => Math.Clamp(share, 256 << 10, LargestWindow);
 }

@@ -21,6 +21,8 @@ internal sealed class RequestBody(Http2Stream stream) : PipeReader
     private int _growth = 1 << 20;
     private bool _hasEnded;
 
+    public Http2Stream Stream => stream;
+
     /// <summary>Adds received data. Called on the thread that reads the connection.</summary>
     public void Receive(ReadOnlySpan<byte> piece, bool isLast)
     {

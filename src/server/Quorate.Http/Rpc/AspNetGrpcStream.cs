@@ -192,7 +192,7 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
                     return;
                 }
 
-                await Admission.WaitAsync(_http.RequestAborted).ConfigureAwait(false);
+                await (Admission ?? Task.CompletedTask).WaitAsync(_http.RequestAborted).ConfigureAwait(false);
             }
         }
         catch (Exception error) when (error is IOException or OperationCanceledException)

@@ -46,10 +46,18 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     [Fact]
     public async Task A_burst_of_JSON_requests_that_exceeds_the_memory_budget_succeeds()
     {
-        HttpResponseMessage[] responses = await Task.WhenAll(Enumerable.Range(0, 50)
-            .Select(_ => _server.Http.PostAsync("/v3/kv/put", new StringContent(Put(100_000)))));
+        HttpResponseMessage[] responses = await Task.WhenAll(Enumerable.Range(0, 6)
+            .Select(_ => _server.Http.PostAsync("/v3/kv/put", new StringContent(Put(300_000)))));
 
         Assert.All(responses, response => Assert.Equal(HttpStatusCode.OK, response.StatusCode));
+    }
+
+    [Fact]
+    public async Task What_the_web_server_reads_ahead_for_a_waiting_request_counts_in_the_budget()
+    {
+        await using Stream first = await StallAsync(100, ""), second = await StallAsync(100, "");
+
+        await Eventually.HoldsAsync(() => _server.Context.Accounts.Budget is { Admission.Waiting: 1, Used: 65_536 });
     }
 
     [Fact]

@@ -24,6 +24,7 @@ internal sealed class GatewayCall : ClientCall
         : base(new CallMemory(charges), timeout)
     {
         _http = http;
+        (http.Request.BodyReader as RequestBody)?.Stream.Call = this;
         _method = method;
         _cancellation = cancellation;
     }

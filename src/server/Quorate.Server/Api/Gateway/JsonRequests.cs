@@ -4,6 +4,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
+using Quorate.Http.Hosting;
 using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
 
@@ -88,8 +89,7 @@ internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayL
 
             if (!isStream)
             {
-                await memory.AdmitAsync(CallMemory.RequestCopies * ExpectedSize(json.Length)).WaitAsync(cancellation);
-                memory.TouchTicket();
+                await AdmitAsync(json.Length, cancellation);
             }
 
             ReadResult read = await _body.ReadAsync(cancellation);
@@ -113,9 +113,25 @@ internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayL
         }
     }
 
-    /// <summary>In bytes. A request of unknown length that is not small may be as large as any.</summary>
-    private long ExpectedSize(int received) =>
-        Math.Min(http.ContentLength ?? (received <= SmallSize ? 0 : limits.MaxReceiveBytes), limits.MaxJsonBytes);
+    private async Task AdmitAsync(int received, CancellationToken cancellation)
+    {
+        // A request of unknown length that is not small may be as large as any.
+        long size = Math.Min(http.ContentLength ?? (received <= SmallSize ? 0 : limits.MaxReceiveBytes), limits.MaxJsonBytes);
+        if (memory.AdmitAsync(CallMemory.RequestCopies * size) is { IsCompleted: false } admission)
+        {
+            // The HTTP/2 server counts what it receives meanwhile. The web server does not.
+            long ahead = _body is RequestBody ? 0 : Math.Min(size, HttpListeners.ReadAhead);
+            using Reservation held = memory.Account.Reserve(evict: null);
+            if (!held.TryAdd(ahead, memory.Account.Budget.StreamHeadroom))
+            {
+                throw Shortage.Error();
+            }
+
+            await admission.WaitAsync(cancellation);
+        }
+
+        memory.TouchTicket();
+    }
 
     private static bool TryAppend(CountedBuffer json, in ReadOnlySequence<byte> bytes)
     {
