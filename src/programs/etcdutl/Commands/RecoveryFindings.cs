@@ -18,6 +18,10 @@ internal static class RecoveryFindings
                 yield return $"    Its log is damaged, so the member cannot start ({damage}). Its database and the entries up to "
                     + $"{report.LastIndex} are whole, and can make a new cluster.";
             }
+            else if (report.IsFenced)
+            {
+                yield return "    It is fenced (member/history says why), so the member cannot start, and counts as lost.";
+            }
             else if (survivors.WasWiped(report))
             {
                 yield return "    It was made anew after this member had lost its data, so the member cannot start, "

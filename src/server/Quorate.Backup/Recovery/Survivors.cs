@@ -1,3 +1,4 @@
+using Quorate.Raft.Quorum;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -29,7 +30,8 @@ internal sealed class Survivors
         Reports = [.. reports.OrderByDescending(report => report.LastTerm).ThenByDescending(report => report.LastIndex)
             .ThenBy(report => report.NeedsNewLog).ThenByDescending(report => report.DatabaseIndex)];
         CheckForSecondCluster();
-        Whole = [.. Reports.Where(report => report.Damage is null && !WasWiped(report)).DistinctBy(report => report.MemberId)];
+        Whole = [.. Reports.Where(report => report is { Damage: null, IsFenced: false } && !WasWiped(report))
+            .DistinctBy(report => report.MemberId)];
         Candidate = Whole.Count > 0 ? Whole[0] : Best;
 
         // The candidate needs votes by the membership that it knows, even if another member knows of a later one.
@@ -76,7 +78,7 @@ internal sealed class Survivors
 
     public static IReadOnlyList<ulong> VotersOf(ClusterView view) => view.ToConfState().Voters;
 
-    public static int QuorumOf(IReadOnlyList<ulong> voters) => (voters.Count / 2) + 1;
+    public static int QuorumOf(IReadOnlyList<ulong> voters) => Majority.Of(voters.Count);
 
     /// <summary>Whether a directory was made anew under the id of a member that has run.</summary>
     public bool WasWiped(DirectoryReport report) => report.LastTerm <= 1

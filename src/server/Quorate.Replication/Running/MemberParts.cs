@@ -71,7 +71,7 @@ internal sealed class MemberParts
     public async Task CloseAsync()
     {
         Workers.Stop();
-        new Fences(Local.Options, Local.Log).StoreFailure(Local);
+        new Fences(Local.Options, Local.Log).StoreFailure(Local, Workers.Loop.Node.Leader);
         if (Local.Lifetime.Failure is IOException or StorageException or UnauthorizedAccessException)
         {
             await Removal.CheckAfterFileErrorAsync().ConfigureAwait(false);

@@ -64,6 +64,8 @@ public sealed record DirectoryReport
 
     internal History? History { get; private init; }
 
+    internal bool IsFenced => LocalFileSystem.Instance.ReadLines($"{Path}/member/history") is [_, { Length: > 0 }, ..];
+
     /// <summary>Why no member can start on this log; null if the log is whole.</summary>
     internal string? Damage { get; private init; }
 

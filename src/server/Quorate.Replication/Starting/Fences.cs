@@ -51,13 +51,16 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
         (_files.FileExists(_diverged) || TryStore(_diverged)) && TryStore(_diverged, reason);
 
     /// <summary>Stores the failure of a member whose loops have stopped, if a restart does not cure it.</summary>
-    public void StoreFailure(MemberContext local)
+    public void StoreFailure(MemberContext local, ulong leader)
     {
+        // A Go leader names no history. One that slept through a restore would fence all restored members.
+        bool isProven = local.History?.Origin is not (HistoryOrigin.Restored or HistoryOrigin.Recovered)
+            || local.Transport.HonoursProposalTerms(leader);
         Exception? failure = local.Lifetime.Failure;
         string? advice = failure switch
         {
             // With --join, a member that has applied nothing discards its log and takes a new id.
-            RaftFatalException { LogLacksEntries: true } when !(options.UsesJoin && local.AppliedIndex == 0)
+            RaftFatalException { LogLacksEntries: true } when isProven && !(options.UsesJoin && local.AppliedIndex == 0)
                 && !IsPlanted(Bug.LostEntriesAreForgotten) => Refusals.DescribeLostEntries(local.Id, options),
             BootstrapException { Message: Refusals.SecondCluster } refusal => refusal.Advice,
             _ => null,

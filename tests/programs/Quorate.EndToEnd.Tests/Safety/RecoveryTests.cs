@@ -188,6 +188,9 @@ public sealed class RecoveryTests : IAsyncDisposable
         }
 
         Assert.Contains("there is a quorum", await RecoverAsync($"{_folder}/same", $"{_folder}/own"), StringComparison.Ordinal);
+        await File.AppendAllTextAsync($"{_folder}/own/member/history", "the remedy of a fence\n");
+        Assert.DoesNotContain("there is a quorum", await RecoverAsync($"{_folder}/same", $"{_folder}/own"),
+            StringComparison.Ordinal);
         Command mixed = await Command.RunAsync(Programs.Etcdutl, ["recover", $"{_folder}/same", $"{_folder}/later"]);
         Assert.Equal(1, mixed.ExitCode);
         Assert.Contains($"{_folder}/later: history restored-", mixed.Error, StringComparison.Ordinal);

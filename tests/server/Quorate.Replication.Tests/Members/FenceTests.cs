@@ -1,3 +1,4 @@
+using Quorate.Replication.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
@@ -32,6 +33,26 @@ public sealed class FenceTests
             cluster.Until(() => old.Running.IsReady);
             old.Stop();
         }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_restored_member_is_fenced_only_by_a_leader_that_names_its_history(bool isGo)
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        VirtualMember old = cluster.Machines.First(machine => !machine.Running.IsLeader);
+        SimulatedDisk restored = old.Disk.Copy(1);
+        new HistoryFile(restored.Mount(), "/data/member").Write(History.RestoredElsewhere);
+        cluster.Leader.ImitatesGo = isGo;
+        cluster.Write(3);
+        old.Crash();
+        old.Disk = restored;
+        old.Start();
+        cluster.Until(() => old.Running.Stopped.IsCompleted);
+        cluster.Machines.ForEach(machine => machine.Crash());
+
+        Assert.Equal(!isGo, Record.Exception(() => old.Start()) is BootstrapException);
     }
 
     [Fact]
