@@ -11,8 +11,6 @@ namespace Quorate.Server.Peers;
 /// <summary>Requests about leases that followers forward to the leader (spec 04 §4.6).</summary>
 internal sealed class LeaseHandler(IMember member)
 {
-    private static readonly TimeSpan s_applyWait = TimeSpan.FromSeconds(1);
-
     public async Task RenewLeaseAsync(HttpContext context)
     {
         if (await ReadLeaseBodyAsync(context) is not { } body)
@@ -82,7 +80,7 @@ internal sealed class LeaseHandler(IMember member)
         }
     }
 
-    private async Task<byte[]?> ReadLeaseBodyAsync(HttpContext context)
+    private static async Task<byte[]?> ReadLeaseBodyAsync(HttpContext context)
     {
         if (context.Request.Method != "POST")
         {
@@ -92,15 +90,7 @@ internal sealed class LeaseHandler(IMember member)
 
         try
         {
-            byte[] body = await ReadBodyAsync(context, MaxSmallBody);
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted);
-            limit.CancelAfter(s_applyWait);
-            await member.WaitAppliedAsync(member.CommittedIndex, limit.Token);
-            return body;
-        }
-        catch (OperationCanceledException)
-        {
-            await ErrorAsync(context, 408, "waiting for node to catch up its applied index has timed out");
+            return await ReadBodyAsync(context, MaxSmallBody);
         }
         catch (BadHttpRequestException)
         {
