@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
@@ -47,46 +48,21 @@ internal sealed class KvProxy(Upstream upstream, RangeCache cache) : KV.KVBase
             part => _order.Record(part.RangeResponse?.Header));
     }
 
-    public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
-    {
-        try
-        {
-            return await CallAsync(context, (calls, options) => new KV.KVClient(calls).PutAsync(request, options),
-                static answer => answer.Header).ConfigureAwait(false);
-        }
-        finally
-        {
-            // Remove the key from the cache even if the call failed, because the write may have been applied.
-            cache.Forget(request);
-        }
-    }
+    public override Task<PutResponse> Put(PutRequest request, ServerCallContext context) =>
+        WriteAsync(request, context, () => CallAsync(context,
+            (calls, options) => new KV.KVClient(calls).PutAsync(request, options), static answer => answer.Header));
 
-    public override async Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
-    {
-        try
-        {
-            return await CallAsync(context, (calls, options) => new KV.KVClient(calls).DeleteRangeAsync(request, options),
-                static answer => answer.Header).ConfigureAwait(false);
-        }
-        finally
-        {
-            cache.Forget(request);
-        }
-    }
+    public override Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context) =>
+        WriteAsync(request, context, () => CallAsync(context,
+            (calls, options) => new KV.KVClient(calls).DeleteRangeAsync(request, options), static answer => answer.Header));
 
-    public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
+    public override Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
     {
-        try
-        {
-            IEnumerable<RequestOp> steps = request.Success.Concat(request.Failure);
-            return await CallAsync(context, (calls, options) => new KV.KVClient(calls).TxnAsync(request, options),
-                static answer => answer.Header, isRead: steps.All(step => step.RequestRange is not null),
-                isSerializable: steps.All(step => step.RequestRange is { Serializable: true })).ConfigureAwait(false);
-        }
-        finally
-        {
-            cache.Forget(request);
-        }
+        IEnumerable<RequestOp> steps = request.Success.Concat(request.Failure);
+        return WriteAsync(request, context, () => CallAsync(context,
+            (calls, options) => new KV.KVClient(calls).TxnAsync(request, options), static answer => answer.Header,
+            isRead: steps.All(step => step.RequestRange is not null),
+            isSerializable: steps.All(step => step.RequestRange is { Serializable: true })));
     }
 
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
@@ -100,6 +76,30 @@ internal sealed class KvProxy(Upstream upstream, RangeCache cache) : KV.KVBase
         {
             // Cached results may contain revisions that can no longer be read.
             cache.Clear();
+        }
+    }
+
+    /// <summary>
+    /// Removes the keys of a write from the cache as soon as its response begins, which may then take long. It does so after a
+    /// failure too, because the write may have been applied.
+    /// </summary>
+    private async Task<T> WriteAsync<T>(IMessage request, ServerCallContext context, Func<Task<T>> forward)
+    {
+        var call = context as GrpcCall;
+        call?.Progressed += Forget;
+        try
+        {
+            return await forward().ConfigureAwait(false);
+        }
+        finally
+        {
+            Forget();
+        }
+
+        void Forget()
+        {
+            call?.Progressed -= Forget;
+            cache.Forget(request);
         }
     }
 

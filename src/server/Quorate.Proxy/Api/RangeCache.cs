@@ -16,7 +16,7 @@ internal sealed class RangeCache : IDisposable
     private const int MaxResults = 2048;
 
     /// <summary>The maximum size of one result in bytes.</summary>
-    public const int MaxResultSize = 1024 * 1024;
+    private const int MaxResultSize = 1024 * 1024;
 
     /// <summary>The approximate memory in bytes that a result or a key-value pair takes beyond its encoded size.</summary>
     private const int Overhead = 200;

@@ -18,6 +18,9 @@ internal sealed class ResponseMemory : IDisposable
     /// <summary>In bytes: what a member may send on a stream that the proxy does not read, and the piece in transit.</summary>
     public const int Window = (64 * 1024) + Piece;
 
+    /// <summary>In bytes: how far .NET may widen the window of a stream that is read quickly.</summary>
+    private const int WidestWindow = 512 * 1024;
+
     private const int Piece = 32 * 1024;
 
     private static readonly AsyncLocal<ResponseMemory?> s_current = new();
@@ -61,6 +64,10 @@ internal sealed class ResponseMemory : IDisposable
     /// <summary>Whether the call was cancelled for lack of memory.</summary>
     public bool WasEvicted { get; private set; }
 
+    /// <summary>Must be called before the process makes an HTTP/2 call. .NET's own limit is 16 MiB for each stream.</summary>
+    public static void LimitWindows() => Environment.SetEnvironmentVariable(
+        "DOTNET_SYSTEM_NET_HTTP_SOCKETSHTTPHANDLER_FLOWCONTROL_MAXSTREAMWINDOWSIZE", $"{WidestWindow}");
+
     /// <summary>Reads a message of a size in bytes. It is either relayed, or kept for <see cref="TakeReceived"/>.</summary>
     /// <exception cref="RpcException">The response is too large for the budget.</exception>
     /// <exception cref="OperationCanceledException">The call was cancelled or evicted.</exception>
@@ -70,7 +77,7 @@ internal sealed class ResponseMemory : IDisposable
         long limit = Account.Budget.Limit, bytes = 2L * size;
         Release();
         _call?.Stream.IsResumable = true;
-        if (size > RangeCache.MaxResultSize || !_reservation.TryAddSpare(bytes))
+        if (!_reservation.TryAddSpare(bytes))
         {
             if (MayRelay && _call is not null)
             {
@@ -158,7 +165,7 @@ internal sealed class ResponseMemory : IDisposable
 
     private async Task RelayAsync(Stream body, int size, GrpcCall call, CancellationToken cancellation)
     {
-        await ReserveAsync(Window, cancellation).ConfigureAwait(false);
+        await ReserveAsync(Math.Clamp(size, Window, WidestWindow), cancellation).ConfigureAwait(false);
         IsRelayed = true;
         byte[] piece = new byte[Piece];
         MessagePrefix.Write(piece, size);

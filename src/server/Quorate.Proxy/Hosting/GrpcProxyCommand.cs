@@ -1,5 +1,6 @@
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Systemd;
+using Quorate.Proxy.Api;
 using Quorate.Proxy.Commands;
 using Quorate.Server.Logging;
 
@@ -17,6 +18,7 @@ internal static class GrpcProxyCommand
 
     private static async Task<int> StartAsync(GrpcProxyOptions options)
     {
+        ResponseMemory.LimitWindows();
         const long MaxLeaseSeconds = 9_000_000_000;
         long ttl = options.ResolverTtlSeconds;
         string prefix = options.ResolverPrefix;
