@@ -36,6 +36,7 @@ public sealed class OldStateTests : IDisposable
     [Fact]
     public void A_response_that_makes_progress_outlasts_any_number_of_compactions()
     {
+        States.PageLimit = () => 2 * OneState;
         using LazyResponse response = DeleteAll();
         for (int round = 0; round < 5; round++)
         {
@@ -85,12 +86,28 @@ public sealed class OldStateTests : IDisposable
         using HeldDatabase older = Hold("older", isOlderForPeer);
         ReplaceAll('b');
         using HeldDatabase newer = Hold("newer");
-        Pass(seconds: newerStalls ? 5 : 0);
-        older.Touch();
+        for (int second = 0; newerStalls && second < 5; second++)
+        {
+            Pass(seconds: 1);
+            older.Touch();
+        }
+
         ReplaceAll('c');
         Pass(seconds: 1);
 
         Assert.Equal([expected], _ended);
+    }
+
+    [Fact]
+    public void A_stalled_holder_may_keep_half_as_much_as_one_that_makes_progress()
+    {
+        using HeldDatabase snapshot = Hold("snapshot");
+        ReplaceAll('b');
+        Pass(seconds: 2);
+        Assert.Empty(_ended);
+
+        Pass(seconds: 1);
+        Assert.Equal(["snapshot"], _ended);
     }
 
     [Fact]
@@ -126,6 +143,23 @@ public sealed class OldStateTests : IDisposable
         GC.Collect();
         Assert.Equal([false, false, false, true], watchers.Select(watcher => watcher.Index.IsAlive));
         watchers.ForEach(watcher => watcher.Pairs.Dispose());
+    }
+
+    [Fact]
+    public void Keys_that_come_and_go_later_do_not_count_against_a_reader()
+    {
+        (States.PageLimit, States.MemoryLimit) = (() => long.MaxValue, () => Keys * 1000);
+        using LazyResponse response = DeleteAll();
+        _store.Backend.Commit();
+        for (int round = 0; round < 12; round++)
+        {
+            ReplaceAll('b');
+            DeleteAll().Dispose();
+            _store.Compact(_store.Keyspace.Revision);
+        }
+
+        Pass(seconds: 1);
+        Assert.Empty(_ended);
     }
 
     [Fact]

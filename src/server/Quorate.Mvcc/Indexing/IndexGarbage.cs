@@ -6,7 +6,8 @@ namespace Quorate.Mvcc.Indexing;
 /// <param name="Source">Identifies the index.</param>
 /// <param name="Nodes">In bytes: nodes of the tree.</param>
 /// <param name="Keys">In bytes: histories and packed runs.</param>
-internal readonly record struct IndexGarbage(object? Source, long Nodes, long Keys)
+/// <param name="Revisions">In bytes: the revisions of long histories, which the size of a view does not show.</param>
+internal readonly record struct IndexGarbage(object? Source, long Nodes, long Keys, long Revisions = 0)
 {
     /// <summary>In bytes: the share of a key in the nodes of the tree.</summary>
     private const int SlotSize = 40;
@@ -26,8 +27,9 @@ internal readonly record struct IndexGarbage(object? Source, long Nodes, long Ke
             KeyIndexView? next = index.Key == newest.Garbage.Source ? newest : null;
             foreach (KeyIndexView view in index.OrderByDescending(view => view.Garbage.Nodes + view.Garbage.Keys))
             {
-                // The same nodes are copied again and again, but a view keeps only its own.
-                bytes += next is null ? SizeOf(view) : next.Garbage.Keys - view.Garbage.Keys
+                // Nodes are copied again and again, and keys come and go, but a view keeps only its own.
+                bytes += next is null ? SizeOf(view) : Math.Min(next.Garbage.Keys - view.Garbage.Keys, 2 * SizeOf(view))
+                    + (next.Garbage.Revisions - view.Garbage.Revisions)
                     + Math.Min(next.Garbage.Nodes - view.Garbage.Nodes, (long)view.Changed.Size * SlotSize);
                 next = view;
             }
@@ -38,15 +40,18 @@ internal readonly record struct IndexGarbage(object? Source, long Nodes, long Ke
 
     public IndexGarbage WithNode() => this with { Nodes = Nodes + (KeyNode.Fanout * SlotSize / 2) };
 
-    public IndexGarbage With(KeyHistory history) =>
-        this with { Keys = Keys + HistorySize + history.Key.Length + ((long)history.Count * RevisionSize) };
+    public IndexGarbage With(KeyHistory history) => this with
+    {
+        Keys = Keys + HistorySize + history.Key.Length + (2 * RevisionSize),
+        Revisions = Revisions + (Math.Max(0L, history.Count - 2) * RevisionSize),
+    };
 
     public IndexGarbage With(PackedRun? run) => this with { Keys = Keys + (run is null ? 0 : SizeOf(run)) };
 
     private static long SizeOf(PackedRun run) =>
         run.Keys.MemorySize + ((long)run.Count * RevisionSize) + ((long)run.HistoryCount * (HistorySize + run.First.Length));
 
-    /// <summary>The whole size, for a view of an index that a snapshot has replaced.</summary>
+    /// <summary>The whole size, if keys and histories are short.</summary>
     private static long SizeOf(KeyIndexView view) => ((long)view.Changed.Size * (SlotSize + (2 * HistorySize)))
         + Enumerable.Range(0, view.Packed.RunCount).Sum(number => SizeOf(view.Packed[number]));
 }

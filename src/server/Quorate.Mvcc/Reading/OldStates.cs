@@ -12,11 +12,12 @@ namespace Quorate.Mvcc.Reading;
 /// </summary>
 internal sealed class OldStates(Func<StateView> beginRead)
 {
-    /// <summary>The time without progress after which a holder is worth only a sixteenth of the limits.</summary>
+    /// <summary>The time without progress after which a holder is worth only a thirty-second of the limits.</summary>
     public static readonly TimeSpan AbandonedAfter = TimeSpan.FromSeconds(30);
 
     public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
+    /// <summary>The time without progress after which a holder is worth half of the limits.</summary>
     private static readonly TimeSpan s_stalledAfter = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
@@ -132,7 +133,7 @@ internal sealed class OldStates(Func<StateView> beginRead)
 
     private void Enforce(List<StateHold> old, Func<List<StateHold>, long> costOf, Func<long> limitOf, string resource)
     {
-        long whole = old.Count > 0 ? limitOf() : 0;
+        long whole = old.Count > 0 ? limitOf() : 0, cost = costOf(old);
 
         // Holders of the same state end together, because the state costs the same until the last has left.
         foreach (var group in old
@@ -140,10 +141,10 @@ internal sealed class OldStates(Func<StateView> beginRead)
                 hold.Age, State: hold.Pages?.TransactionId))
             .OrderBy(each => (!each.Key.IsAbandoned, each.Key.IsForPeer, !each.Key.IsStalled, -each.Key.Age, each.Key.State)))
         {
-            long cost = costOf(old), limit = group.Key.IsAbandoned ? whole / 16 : whole;
+            long limit = whole / (group.Key.IsStalled ? 2 : 1) / (group.Key.IsAbandoned ? 16 : 1);
             if (cost <= limit)
             {
-                return;
+                continue;
             }
 
             string reason = $"the receiver is too slow: old states keep {cost} bytes of {resource}, and the limit is {limit}";
@@ -154,6 +155,8 @@ internal sealed class OldStates(Func<StateView> beginRead)
                     Ended?.Invoke(hold, reason);
                 }
             }
+
+            cost = costOf(old);
         }
     }
 

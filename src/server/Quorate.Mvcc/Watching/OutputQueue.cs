@@ -67,7 +67,7 @@ internal sealed class OutputQueue
     {
         long bytes = Overhead + (events == _lastEvents ? 0 : events.Bytes);
         MemoryBudget budget = _feed.Account.Budget;
-        bool isFull = (_bytes >= MaxBytes && (budget.Used >= budget.Limit / 4 || _ownBytes >= budget.Limit / 16))
+        bool isFull = (_bytes >= MaxBytes && (budget.Queues.Used >= budget.Limit / 3 || _ownBytes >= budget.Limit / 16))
             || (_outputs.Count >= MaxRevisions && revision - _outputs.Peek().Output.Revision >= MaxRevisions);
         bool isLarge = events.Bytes > EventMemory.SmallSize;
         EventMemory? shared = null;

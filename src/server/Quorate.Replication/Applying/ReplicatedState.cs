@@ -26,8 +26,8 @@ internal sealed class ReplicatedState
             StoresCheckpoints = StoresCheckpoints(cluster.View),
         };
         Keyspace = new Keyspace(backend, Leases);
-        Keyspace.OldStates.PageLimit = () => RoomOf(backend, options) / 2;
-        Keyspace.OldStates.MemoryLimit = () => options.HeapBytes / 8;
+        Keyspace.OldStates.PageLimit = () => RoomOf(backend, options) / 8 * 7;
+        Keyspace.OldStates.MemoryLimit = () => options.HeapBytes / 6;
         Keyspace.OldStates.Ended += (hold, reason) => log.Warn("ended a slow read that held an old state of the store",
             ("holder", hold.Holder), ("age", hold.Age), ("idle", hold.Idle), ("reason", reason));
         log.Info("kvstore restored", ("current-rev", Keyspace.Revision));
