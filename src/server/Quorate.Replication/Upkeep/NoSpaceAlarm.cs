@@ -29,7 +29,7 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     private bool IsRaised => _alarms.All.Any(alarm => alarm.MemberID == local.Id && alarm.Alarm == AlarmType.Nospace);
 
     /// <summary>Proposes the alarm, unless it is already raised or being raised. Any thread may call it.</summary>
-    public void Raise() => Raise("message exceeded backend quota; raising alarm");
+    public void Raise() => RaiseIf(isNeeded: true, "message exceeded backend quota; raising alarm");
 
     /// <summary>
     /// Raises the alarm if the disk is full, unless a quorum of other voters has room: then it is better to lose this member than
@@ -46,6 +46,8 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     /// <summary>Called on the member loop at every tick.</summary>
     public void Tick()
     {
+        // The reserve may not outlast a question to a peer that hangs.
+        RaiseIfDiskIsFull();
         CheckDisk();
         if (!_alarms.IsAutomatic || !IsRaised || !local.IsReady || !(local.Disk.HasRoom || _othersHaveRoom)
             || (local.QuotaBytes > 0 && applier.ReplicatedState.Backend.QuotaSize >= ClearShare * local.QuotaBytes))
@@ -67,12 +69,9 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
             ClusterMember[] voters = local.Cluster.Voters;
             PeerAnswer[] peers =
                 await local.AskOthersAsync(voters.Where(each => local.IsConnected(each.Id)), local.Ending).ConfigureAwait(false);
-            int withRoom = peers.Count(peer => peer.Cluster is not { IsDiskLow: true });
+            int withRoom = peers.Count(peer => peer.Cluster is { IsDiskLow: false });
             _othersHaveRoom = local.IsLearner || withRoom >= Majority.Of(voters.Length);
-            if (local.Disk.IsFull && !_othersHaveRoom && local.LeaderId != 0)
-            {
-                Raise("the disk is full; raising alarm");
-            }
+            RaiseIfDiskIsFull();
         }
         finally
         {
@@ -80,9 +79,12 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
         }
     }
 
-    private void Raise(string reason)
+    private void RaiseIfDiskIsFull() =>
+        RaiseIf(local.Disk.IsFull && !_othersHaveRoom && local.LeaderId != 0, "the disk is full; raising alarm");
+
+    private void RaiseIf(bool isNeeded, string reason)
     {
-        if (!IsRaised && Interlocked.Exchange(ref _isProposing, 1) == 0)
+        if (isNeeded && !IsRaised && Interlocked.Exchange(ref _isProposing, 1) == 0)
         {
             local.Log.Warn(reason, ("quota-size-bytes", local.QuotaBytes), ("quota-size", ByteSize.Format(local.QuotaBytes)),
                 ("error", EtcdErrors.NoSpace.Message));

@@ -58,7 +58,8 @@ internal sealed class SnapshotSpace(IFileSystem files, string directory, TimePro
     {
         try
         {
-            return Math.Clamp(files.FreeSpace(directory), 0, StagedDatabase.MaxSize);
+            return Math.Clamp(files.FreeSpace(directory), 0, StagedDatabase.MaxSize)
+                + ((files as ReservingFileSystem)?.Space.Lendable ?? 0);
         }
         catch (IOException)
         {

@@ -21,6 +21,9 @@ internal sealed class DiskSpace
 
     private const long LeastReserve = 32L << 20;
     private const long MostReserve = 96L << 20;
+
+    /// <summary>The part of the reserve that is only for the log and small commits.</summary>
+    private const long CoreReserve = 8L << 20;
     private const int Piece = 1 << 20;
 
     private readonly IFileSystem _files;
@@ -56,6 +59,9 @@ internal sealed class DiskSpace
     /// <summary>Whether old files of the log must stay even if space is low.</summary>
     public bool KeepsOldLog { get; init; }
 
+    /// <summary>Whether the log is surely on the disk of the reserve. Elsewhere its preallocation is its only reserve.</summary>
+    public bool CoversLog => DurableDirectories.ParentOf(_logDirectory) == DurableDirectories.ParentOf(_directory);
+
     /// <summary>The free bytes that were last reported, on the fuller one of the disks of the database and the log.</summary>
     public long Free => Volatile.Read(ref _free);
 
@@ -72,6 +78,12 @@ internal sealed class DiskSpace
 
     /// <summary>Whether the disk is clearly not full.</summary>
     public bool HasRoom => !_needsSpace || Room >= Volatile.Read(ref _target);
+
+    /// <summary>The bytes of the reserve that a received database may take. It frees the old one afterwards.</summary>
+    public long Lendable => Math.Max(0, Volatile.Read(ref _reserved) - CoreReserve);
+
+    /// <summary>The bytes that one change may add to the database. It has no limit until the disk has really run short.</summary>
+    public long RoomForChange => _needsSpace ? Piece + Lendable + Volatile.Read(ref _freePages) : long.MaxValue;
 
     /// <summary>Free pages are of no use to the log, and may be too scattered for a value. They make up at most half.</summary>
     private long Room => Volatile.Read(ref _reserved) + Math.Min(Volatile.Read(ref _reserved), Volatile.Read(ref _freePages));
@@ -120,6 +132,9 @@ internal sealed class DiskSpace
 
         return attempt < MaxAttempts;
     }
+
+    /// <summary>Like <see cref="TryMakeRoom"/>, for a write whose failure the member survives.</summary>
+    public bool TryLend(int attempt) => Lendable > 0 && attempt < MostReserve / Piece && TryShrink(mustSync: attempt > 0);
 
     private void Measure()
     {

@@ -15,16 +15,11 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
 
     public IFile Open(string path, OpenMode mode)
     {
-        // The reserve is not for temporary copies of a database: a member survives their failure.
         ReadOnlySpan<char> name = Path.GetFileName(path.AsSpan());
-        if (name.StartsWith("tmp") || name.StartsWith("db.tmp"))
-        {
-            return files.Open(path, mode);
-        }
-
+        Func<int, bool> makeRoom = name.StartsWith("tmp") || name.StartsWith("db.tmp") ? space.TryLend : space.TryMakeRoom;
         IFile? file = null;
-        Retry(space, () => file = files.Open(path, mode));
-        return new ReservingFile(file!, space);
+        Retry(makeRoom, () => file = files.Open(path, mode));
+        return new ReservingFile(file!, makeRoom);
     }
 
     public bool FileExists(string path) => files.FileExists(path);
@@ -39,13 +34,13 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
 
     public void DeleteDirectory(string path) => files.DeleteDirectory(path);
 
-    public void Move(string from, string to) => Retry(space, () => files.Move(from, to));
+    public void Move(string from, string to) => Retry(space.TryMakeRoom, () => files.Move(from, to));
 
     public void SyncDirectory(string path) => files.SyncDirectory(path);
 
     public long FreeSpace(string path) => files.FreeSpace(path);
 
-    private static void Retry(DiskSpace space, Action call)
+    private static void Retry(Func<int, bool> makeRoom, Action call)
     {
         for (int attempt = 0; ; attempt++)
         {
@@ -56,7 +51,7 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
             }
             catch (IOException error) when (FileErrors.IsDiskFull(error))
             {
-                if (!space.TryMakeRoom(attempt))
+                if (!makeRoom(attempt))
                 {
                     throw;
                 }
@@ -64,7 +59,7 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
         }
     }
 
-    private sealed class ReservingFile(IFile file, DiskSpace space) : IFile
+    private sealed class ReservingFile(IFile file, Func<int, bool> makeRoom) : IFile
     {
         public string Path => file.Path;
 
@@ -84,7 +79,7 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
             }
         }
 
-        public void SetLength(long length) => Retry(space, () => file.SetLength(length));
+        public void SetLength(long length) => Retry(makeRoom, () => file.SetLength(length));
 
         public void Preallocate(long length)
         {
@@ -115,7 +110,7 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
             {
                 // Parts end at the borders of pages, so a failure tears a record only where a single write could.
                 byte[] part = data[..Math.Min(data.Length, PartSize - (int)(offset % PartSize))].ToArray();
-                Retry(space, () => file.Write(offset, part));
+                Retry(makeRoom, () => file.Write(offset, part));
                 offset += part.Length;
                 data = data[part.Length..];
             }

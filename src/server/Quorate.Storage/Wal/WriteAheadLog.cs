@@ -278,7 +278,7 @@ public sealed partial class WriteAheadLog : IDisposable
     }
 
     private static long LimitOf(IFileSystem files, long limit) =>
-        ReservingFileSystem.IsLow(files) ? Math.Min(limit, SmallSegmentSize) : limit;
+        files is ReservingFileSystem { Space: { IsLow: true, CoversLog: true } } ? Math.Min(limit, SmallSegmentSize) : limit;
 
     private static IFile OpenLocked(IFileSystem files, string path)
     {

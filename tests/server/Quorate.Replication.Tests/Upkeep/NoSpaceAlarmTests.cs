@@ -91,6 +91,31 @@ public sealed class NoSpaceAlarmTests
     }
 
     [Fact]
+    public void Peers_that_do_not_respond_do_not_delay_the_alarm()
+    {
+        _cluster = new("a", "b", "c");
+        First.Disk.Capacity = SmallDisk;
+        Start();
+        _cluster.Machines.ForEach(machine => machine.QueryTime = TimeSpan.FromHours(1));
+
+        Fill();
+
+        Assert.Equal(s_value, _cluster.Get(First, "key"));
+    }
+
+    [Fact]
+    public void A_log_in_a_directory_of_its_own_keeps_its_preallocation()
+    {
+        First.Disk.ReportedFree = 0;
+        First.Adjust = options => options with { WalDirectory = "/log" };
+        First.Start();
+
+        string path = First.Disk.AllFiles().Single(each => each.EndsWith(".wal", StringComparison.Ordinal));
+        using IFile segment = First.Disk.Mount().Open(path, OpenMode.Read);
+        Assert.Equal(64_000_000, segment.Length);
+    }
+
+    [Fact]
     public void A_disk_that_falsely_reports_no_free_space_raises_no_alarm()
     {
         First.Disk.ReportedFree = 0;

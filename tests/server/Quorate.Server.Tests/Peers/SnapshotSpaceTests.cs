@@ -54,6 +54,20 @@ public sealed class SnapshotSpaceTests : IAsyncDisposable
         Assert.Empty(_transport.Transfers);
     }
 
+    [Fact]
+    public async Task A_received_database_may_use_the_reserve()
+    {
+        _machine.Disk.Capacity = _machine.Disk.Used + (40 << 20);
+        _machine.Running.Options.Disk!.Update(size: 0, freePages: 0);
+        _machine.Disk.Capacity = _machine.Disk.Used + (Size / 2);
+        var snapshot = new Snapshot(new SnapshotMetadata(1, 1, ConfState.Empty), default);
+        var message = new Message { Type = MessageType.Snap, From = 5, To = _machine.Running.Id, Snapshot = snapshot };
+        byte[] body = [.. PeerTransport.EncodeWithLength(message).Span, .. new byte[Size]];
+
+        Assert.Equal(204, await PostAsync(PeerEndpoints.PagesPath, []));
+        Assert.Equal(204, await PostAsync("/raft/snapshot", body));
+    }
+
     private async Task<int> PostAsync(string path, byte[] body)
     {
         var call = new DefaultHttpContext

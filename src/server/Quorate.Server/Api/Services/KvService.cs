@@ -146,6 +146,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     /// <summary>Proposes a checked write. Returns null if the callback will receive the outcome.</summary>
     private Task<object>? Propose(InternalRaftRequest proposal, ServerCallContext context, WriteCallback? callback)
     {
+        DeletionSpace.Check(services.Member, proposal);
         if (callback is null || MayWaitBeforeProposing(proposal, context))
         {
             return ProposeAsync(proposal, context);
