@@ -15,11 +15,15 @@ internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
 
     public long Events { get; private set; }
 
+    /// <summary>Whether it avoids members without a leader, such as one that has never learnt of its removal.</summary>
+    public bool RequiresLeader { get; set; }
+
     public async Task RunAsync()
     {
         while (!cluster.HasEnded)
         {
-            Machine[] up = [.. cluster.Machines.Where(machine => machine.IsServing)];
+            Machine[] up =
+                [.. cluster.Machines.Where(machine => machine.IsServing && (!RequiresLeader || machine.Member!.LeaderId != 0))];
             if (up.Length == 0)
             {
                 await Task.Delay(TimeSpan.FromMilliseconds(200), cluster.Clock);

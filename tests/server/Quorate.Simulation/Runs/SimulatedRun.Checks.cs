@@ -82,6 +82,11 @@ public sealed partial class SimulatedRun
             Truth.Expect(states.Length == 1, $"the members have different {what}: {string.Join(" / ", states)}");
         }
 
+        foreach (WatchClient watcher in _watchers)
+        {
+            watcher.RequiresLeader = true;
+        }
+
         Truth.Expect(
             _cluster.RunUntil(() => _watchers.All(watcher => watcher.HasSeen(_cluster.Truth.Last)), TimeSpan.FromSeconds(60)),
             "a watcher was not told everything");
