@@ -1,4 +1,3 @@
-using Quorate.Protocol;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Api.Calls;
 
