@@ -115,6 +115,11 @@ public sealed partial class RaftNode
             Log($"{DescribeLog()} rejected {DescribeRequest(message)}");
             SendAfter(new Message { Type = MessageType.PreVoteResp, To = message.From, Term = _term, Reject = true });
         }
+        else if (message.Type == MessageType.Vote && _options.PreVote && _leader == 0)
+        {
+            // Pre-votes do not spread this term, so a candidate without them would climb to it one timeout at a time.
+            SendAfter(new Message { Type = MessageType.VoteResp, To = message.From, Term = _term, Reject = true });
+        }
 
         return false;
     }

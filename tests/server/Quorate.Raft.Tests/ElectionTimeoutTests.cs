@@ -66,6 +66,20 @@ public sealed class ElectionTimeoutTests
         Assert.Equal(TicksToNextCampaign(syncTicks: 0, rivalIndex: 0, syncs: 1),
             TicksToNextCampaign(syncTicks: 80, rivalIndex: 0, syncs: 1));
 
+    [Fact]
+    public void A_leaderless_node_with_pre_vote_tells_its_term_to_a_candidate_of_an_older_one()
+    {
+        TestNode node = CreateNode(new Random(5), preVote: true);
+        node.Raft.Step(new Message { Type = MessageType.AppResp, From = 3, To = 2, Term = 9 });
+        List<Message> sent = [];
+        node.Send = (_, message) => sent.Add(message);
+
+        node.Raft.Step(new Message { Type = MessageType.Vote, From = 1, To = 2, Term = 3 });
+        node.Work();
+
+        Assert.Equal([(MessageType.VoteResp, 9UL, true)], sent.Select(each => (each.Type, each.Term, each.Reject)));
+    }
+
     /// <param name="syncTicks">How long the candidate's own vote takes to reach its disk.</param>
     /// <param name="rivalIndex">The last index in the rival's log. The candidate's log is empty.</param>
     /// <param name="rivalId">The rival's node id. The candidate's id is 2.</param>
@@ -125,7 +139,7 @@ public sealed class ElectionTimeoutTests
         return ticks;
     }
 
-    private static TestNode CreateNode(Random random)
+    private static TestNode CreateNode(Random random, bool preVote = false)
     {
         var disk = new TestDisk();
         disk.Write(new Append
@@ -139,7 +153,7 @@ public sealed class ElectionTimeoutTests
         {
             Id = 2,
             ElectionTick = ElectionTick,
-            PreVote = false,
+            PreVote = preVote,
             WaitsForSlowVotes = true,
             Random = random,
         }, disk);
