@@ -21,7 +21,7 @@ internal sealed class LeaseClient(ClusterOfMachines cluster, int number, Random 
         while (!cluster.IsEnding)
         {
             await _caller.Sleep(TimeSpan.FromMilliseconds(random.Next(100, 2000)));
-            if (_caller.Pick() is { } member)
+            if (!cluster.IsEnding && _caller.Pick() is { } member)
             {
                 try
                 {

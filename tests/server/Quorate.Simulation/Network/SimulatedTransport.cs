@@ -124,11 +124,10 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
         byte[] encoded = RaftWire.Encode(message);
         History? history = History;
-        if (_network.IsHung(machine.Number) || _network.IsHung(to) || cluster.Machines[to] is { HasHungDisk: true })
+        TimeSpan deadline = cluster.Scheduler.Now + s_timeout;
+        if (IsHung())
         {
-            // The sender times out if the receiver makes no progress.
-            cluster.Scheduler.After(s_timeout, () =>
-                machine.Post(() => IfStarted(_handler, handler => handler.ReportSnapshot(message.To, failed: true))));
+            FailAfterHang();
             return;
         }
 
@@ -140,6 +139,20 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
         // A snapshot whose response was lost is sent again, and may arrive after the receiver has applied later entries.
         _network.DeliverAgain(machine.Number, to, target => target?.ReceiveSnapshot(encoded, content.ToArray(), history));
+
+        bool IsHung() => _network.IsHung(machine.Number) || _network.IsHung(to) || cluster.Machines[to] is { HasHungDisk: true };
+
+        // The sender times out if the receiver makes no progress. A receiver that wakes up earlier resets the connection.
+        void FailAfterHang() => cluster.Scheduler.After(TimeSpan.FromMilliseconds(200), () =>
+        {
+            if (IsHung() && cluster.Scheduler.Now < deadline)
+            {
+                FailAfterHang();
+                return;
+            }
+
+            machine.Post(() => IfStarted(_handler, handler => handler.ReportSnapshot(message.To, failed: true)));
+        });
     }
 
     public void AddPeer(ulong id, IReadOnlyList<string> urls) => UpdatePeer(id, urls);
