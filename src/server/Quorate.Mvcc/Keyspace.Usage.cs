@@ -27,6 +27,10 @@ public sealed partial class Keyspace
     /// <inheritdoc cref="KeyIndexView.CountEntries"/>
     internal long CountEntries(ReadOnlySpan<byte> from, byte[]? below) => State.Index.Published.CountEntries(from, below);
 
+    /// <summary>The lengths of the keys that exist in a range.</summary>
+    internal IEnumerable<int> KeyLengths(byte[] from, byte[]? below) =>
+        State.Index.Published.Range(from, below).Where(entry => entry.IsLive).Select(entry => entry.KeyLength);
+
     internal bool HasKey(ReadOnlySpan<byte> key) =>
         State.Index.Published.Find(key) is { } entry && entry.TryGet(long.MaxValue, out _);
 

@@ -6,7 +6,7 @@ namespace Quorate.Storage.Files;
 /// </summary>
 /// <remarks>
 /// The free space that a file system reports can be false: root may use more, and some file systems compress. So it decides only
-/// <see cref="IsLow"/>, which refuses nothing. <see cref="IsFull"/> needs a write that has really failed.
+/// <see cref="IsLow"/>, and refuses only huge deletions. <see cref="IsFull"/> needs a write that has really failed.
 /// </remarks>
 internal sealed class DiskSpace
 {
@@ -31,10 +31,14 @@ internal sealed class DiskSpace
     private readonly string _logDirectory;
     private readonly string _path;
     private readonly Lock _lock = new();
+    private readonly Lock _claiming = new();
     private long _free = long.MaxValue;
     private long _reserved;
     private long _target = LeastReserve;
     private long _freePages;
+
+    /// <summary>The claims since the last update, and since the one before. Their changes may not be committed yet.</summary>
+    private (long New, long Old) _claimed;
     private volatile bool _isLow;
     private volatile bool _needsSpace;
     private volatile bool _hasRunOut;
@@ -82,9 +86,6 @@ internal sealed class DiskSpace
     /// <summary>The bytes of the reserve that a received database may take. It frees the old one afterwards.</summary>
     public long Lendable => Math.Max(0, Volatile.Read(ref _reserved) - CoreReserve);
 
-    /// <summary>The bytes that one change may add to the database. It has no limit until the disk has really run short.</summary>
-    public long RoomForChange => _needsSpace ? Piece + Lendable + Volatile.Read(ref _freePages) : long.MaxValue;
-
     /// <summary>Free pages are of no use to the log, and may be too scattered for a value. They make up at most half.</summary>
     private long Room => Volatile.Read(ref _reserved) + Math.Min(Volatile.Read(ref _reserved), Volatile.Read(ref _freePages));
 
@@ -96,6 +97,11 @@ internal sealed class DiskSpace
         Volatile.Write(ref _target, Math.Clamp(size / 2 / Piece * Piece, LeastReserve, MostReserve));
         Volatile.Write(ref _freePages, freePages);
         Measure();
+        lock (_claiming)
+        {
+            _claimed = (0, _claimed.New);
+        }
+
         try
         {
             if (_isLow && Free >= HighMark)
@@ -131,6 +137,18 @@ internal sealed class DiskSpace
         }
 
         return attempt < MaxAttempts;
+    }
+
+    /// <summary>Returns whether the database can take a change of this many bytes, beside those that are in flight.</summary>
+    public bool TryClaim(long bytes)
+    {
+        lock (_claiming)
+        {
+            long spare = Math.Max(Lendable + Volatile.Read(ref _freePages), Volatile.Read(ref _reserved) / 64);
+            bool fits = _claimed.New + _claimed.Old + bytes - spare <= Free;
+            _claimed.New += fits ? bytes : 0;
+            return fits;
+        }
     }
 
     /// <summary>Like <see cref="TryMakeRoom"/>, for a write whose failure the member survives.</summary>

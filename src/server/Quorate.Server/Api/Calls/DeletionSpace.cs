@@ -1,5 +1,4 @@
 using Quorate.Mvcc;
-using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
 using Quorate.Server.Replication;
@@ -18,7 +17,8 @@ internal static class DeletionSpace
     /// <exception cref="EtcdException">The deletions of the request do not fit.</exception>
     public static void Check(IMember member, InternalRaftRequest request)
     {
-        if (member.Options.Disk?.RoomForChange is < long.MaxValue and long room && SizeOf(member.Keyspace, request) > room)
+        if (member.Options.Disk is { IsNearlyFull: true } disk && SizeOf(member.Keyspace, request) is > 0 and long size
+            && !disk.TryClaim(size))
         {
             throw new EtcdException(EtcdErrors.NoSpace.Code, EtcdErrors.NoSpace.Message)
             {
@@ -31,7 +31,6 @@ internal static class DeletionSpace
         ? TxnSum.Of(txn, operation => SizeOf(keys, operation.RequestDeleteRange), static _ => 0)
         : SizeOf(keys, request.DeleteRange);
 
-    /// <summary>An estimate that takes the first key as typical.</summary>
     private static long SizeOf(Keyspace keys, DeleteRangeRequest? deletion)
     {
         if (deletion is not { RangeEnd.IsEmpty: false })
@@ -39,8 +38,7 @@ internal static class DeletionSpace
             return 0;
         }
 
-        using LazyResponse first =
-            keys.BeginRange(new RangeRequest { Key = deletion.Key, RangeEnd = deletion.RangeEnd, Limit = 1, KeysOnly = true });
-        return first.ToMessage() is RangeResponse { Kvs: [var pair] } all ? all.Count * (TombstoneSize + pair.Key.Length) : 0;
+        byte[]? below = deletion.RangeEnd.Span is [0] ? null : deletion.RangeEnd.ToByteArray();
+        return keys.KeyLengths(deletion.Key.ToByteArray(), below).Sum(length => (long)TombstoneSize + length);
     }
 }
