@@ -4,6 +4,7 @@ namespace Quorate.Fairness;
 internal static class ProcessMemory
 {
     private const int CacheMilliseconds = 1000;
+    private const long LeastMemory = 128 << 20;
 
     private static long s_heap = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
     private static long s_readAt = Environment.TickCount64;
@@ -24,5 +25,5 @@ internal static class ProcessMemory
 
     /// <summary>The heap that a member may plan with, in bytes.</summary>
     /// <param name="memory">The size of the container that it should behave as if it were in; 0 for the actual one.</param>
-    public static long HeapWithin(long memory) => memory > 0 ? Math.Min(Heap, memory / 4 * 3) : Heap;
+    public static long HeapWithin(long memory) => memory > 0 ? Math.Min(Heap, Math.Max(memory, LeastMemory) / 4 * 3) : Heap;
 }

@@ -97,6 +97,9 @@ public sealed class MemoryBudgetTests
         await waiting.WaitAsync(TimeSpan.FromMinutes(1), cancellation);
     }
 
+    [Fact]
+    public void A_member_plans_with_at_least_128_MiB() => Assert.Equal(96 << 20, ProcessMemory.HeapWithin(512));
+
     private Reservation Hold(string account, long bytes, Action? evict = null)
     {
         Reservation reservation = _accounts.Of(account).Reserve(evict ?? (() => { }));
