@@ -37,7 +37,7 @@ internal sealed class KvWriteMethod<TRequest>(
         }
         catch (Exception error)
         {
-            call.End(error);
+            call.End(ErrorTranslation.Translate(error, call));
         }
     }
 
