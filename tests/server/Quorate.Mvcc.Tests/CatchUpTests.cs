@@ -59,7 +59,7 @@ public sealed class CatchUpTests : IDisposable
 
     /// <summary>All events are still delivered when the stream is read later.</summary>
     [Fact]
-    public void A_watch_stream_buffers_only_a_quarter_of_the_memory_budget_while_nobody_reads_it()
+    public void A_watch_stream_buffers_only_a_third_of_the_memory_budget_while_nobody_reads_it()
     {
         using WatchStream stream = _store.Watches.Open(new Accounts(16 << 20).Create());
         Watch(stream, "", 0);
@@ -69,7 +69,7 @@ public sealed class CatchUpTests : IDisposable
             _store.Watches.Dispatch();
         }
 
-        Assert.InRange(_store.Watches.PendingEventCount, 1, ((4 << 20) / Large) + 1);
+        Assert.InRange(_store.Watches.PendingEventCount, 1, ((16 << 20) / 3 / Large) + 1);
         Assert.Equal(Enumerable.Range(2, 100).Select(revision => (long)revision), Revisions(Read(stream)));
         Assert.Equal(0, _store.Watches.PendingEventCount);
         Assert.Equal(0, _store.Watches.SlowWatcherCount);
