@@ -224,7 +224,9 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
         try
         {
-            using BoltReadTransaction copy = await other.SnapshotAsync(cancellation);
+            using var limit = new CancellationTokenSource(s_timeout, cluster.Clock);
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, limit.Token);
+            using BoltReadTransaction copy = await other.SnapshotAsync(either.Token);
             long length = 0;
             copy.CopyTo(part =>
             {
@@ -233,9 +235,9 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             });
             return true;
         }
-        catch (EtcdException)
+        catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {
-            // The member that was asked for its database has just stopped.
+            // The member that was asked for its database has just stopped, hangs, or has lost power.
             return false;
         }
     }
