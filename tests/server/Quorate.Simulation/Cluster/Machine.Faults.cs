@@ -200,7 +200,7 @@ public sealed partial class Machine
     public void FailCall(FailingCall call)
     {
         // A page that cannot be read is damaged, as far as the member can tell.
-        _wasEverDamaged |= call.Failure == CallFailure.InputOutput;
+        _wasEverDamaged |= call.Failure is CallFailure.InputOutput or CallFailure.Hang;
         _disk.FailCall(call.Number, call.Failure);
     }
 
