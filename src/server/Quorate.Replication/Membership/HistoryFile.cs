@@ -14,6 +14,10 @@ internal sealed class HistoryFile(IFileSystem files, string memberDirectory)
     /// <summary>Returns null if the file is missing or does not contain a history.</summary>
     public History? Read() => History.Parse(files.ReadLines(Path).FirstOrDefault());
 
+    /// <summary>Returns why the member must not start, and what lifts that; null if it may. 0.3.0 stored no error.</summary>
+    public (string Advice, string? Error)? ReadFence() =>
+        files.ReadLines(Path) is [_, { Length: > 0 } advice, .. var rest] ? (advice, rest.FirstOrDefault()) : null;
+
     /// <param name="history">Null for a member without a history.</param>
     public void Write(History? history) => files.WriteLines(Path, $"{history}");
 }

@@ -64,7 +64,7 @@ public sealed record DirectoryReport
 
     internal History? History { get; private init; }
 
-    internal bool IsFenced => LocalFileSystem.Instance.ReadLines($"{Path}/member/history") is [_, { Length: > 0 }, ..];
+    internal bool IsFenced { get; private init; }
 
     /// <summary>Why no member can start on this log; null if the log is whole.</summary>
     internal string? Damage { get; private init; }
@@ -200,6 +200,7 @@ public sealed record DirectoryReport
         ClusterView applied = cluster.View;
         ulong commit = Math.Max(contents.HardState.Commit, backend.ConsistentIndex);
         var memberships = PossibleMemberships.Replay(cluster, contents.Entries, backend.ConsistentIndex, commit);
+        var history = new HistoryFile(LocalFileSystem.Instance, $"{path}/member");
         return new DirectoryReport
         {
             Path = path,
@@ -218,7 +219,8 @@ public sealed record DirectoryReport
                 && EntryPayload.TryReadId(entry.Data.Span, out _, out bool isOld) && isOld),
             HasOldKeys = V2Keys.AreIn(before.Snapshot, contents.Entries),
             HasIgnoredOldKeys = new V2LossFile(LocalFileSystem.Instance, path).Exists,
-            History = new HistoryFile(LocalFileSystem.Instance, $"{path}/member").Read(),
+            History = history.Read(),
+            IsFenced = history.ReadFence() is not null,
             Memberships = memberships,
             Entries = contents.Entries,
             Applied = applied,

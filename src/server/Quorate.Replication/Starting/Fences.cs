@@ -19,10 +19,9 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
     /// <summary>Throws if the member must not run with its log.</summary>
     public void CheckRestart()
     {
-        if (!options.ForceNewCluster && _files.ReadLines(_history.Path) is [_, { Length: > 0 } advice, .. var rest])
+        if (!options.ForceNewCluster && _history.ReadFence() is var (advice, error))
         {
-            string error = rest is [{ Length: > 0 } stored, ..] ? stored : Refusals.SecondCluster;
-            throw new BootstrapException(error) { Advice = advice };
+            throw new BootstrapException(error is { Length: > 0 } ? error : Refusals.SecondCluster) { Advice = advice };
         }
     }
 
