@@ -197,12 +197,7 @@ public sealed partial class Machine
     /// <summary>
     /// Makes the file system call with the given sequence number fail. The numbering continues across restarts.
     /// </summary>
-    public void FailCall(FailingCall call)
-    {
-        // A page that cannot be read is damaged, as far as the member can tell.
-        _wasEverDamaged |= call.Failure is CallFailure.InputOutput or CallFailure.Hang;
-        _disk.FailCall(call.Number, call.Failure);
-    }
+    public void FailCall(FailingCall call) => _disk.FailCall(call.Number, call.Failure);
 
     /// <summary>Makes the database unreadable while the machine is down.</summary>
     public void LoseDatabase() => _wasEverDamaged = _isDamaged = _disk.MakeUnreadable($"{Data}/member/snap/db", 0)

@@ -204,8 +204,10 @@ public sealed partial class Machine
             {
                 _member = started;
 
-                // The repair from a peer would hide damage that the member has caused itself.
-                Truth.Expect(_wasEverDamaged || _disk.WrittenOf($"{Data}/member/snap/db.broken") == 0,
+                // The repair from a peer would hide damage that the member has caused itself. It cannot tell a failed read
+                // from damage.
+                bool hasReadFailed = _disk.FailedCall?.StartsWith("read ", StringComparison.Ordinal) == true;
+                Truth.Expect(_wasEverDamaged || hasReadFailed || _disk.WrittenOf($"{Data}/member/snap/db.broken") == 0,
                     $"machine {Number} has repaired a database that no fault has damaged");
 
                 // A successful startup shows that any injected corruption is gone, unless startup left some database pages
