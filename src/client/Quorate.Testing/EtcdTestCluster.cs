@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Quorate.Client;
+using Quorate.Protocol.Verdicts;
 using Quorate.Server.Hosting;
 
 namespace Quorate.Testing;
@@ -63,7 +64,7 @@ public sealed class EtcdTestCluster : IAsyncDisposable
     /// <summary>The client URLs of all members, including those that are stopped.</summary>
     public IReadOnlyList<string> Endpoints => _endpoints;
 
-    private bool HasMajority => _members.Count(member => member.Serving is not null) > _members.Length / 2;
+    private bool HasMajority => _members.HasMajority(member => member.Serving is not null);
 
     /// <summary>Starts a cluster. When the method returns, the cluster accepts requests.</summary>
     /// <param name="members">The number of members.</param>

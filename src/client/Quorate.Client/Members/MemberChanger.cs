@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Client.Members;
 
@@ -300,7 +301,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
 
     /// <summary>How many voters are known to be up beyond the quorum, once a voter is removed.</summary>
     private int SpareWithout(MemberObservation voter) =>
-        Verdict.VotersUp - (voter.IsUp ? 1 : 0) - (((Verdict.Voters - 1) / 2) + 1);
+        Verdict.VotersUp - (voter.IsUp ? 1 : 0) - Majority.Of(Verdict.Voters - 1);
 
     /// <summary>Calls the leader if it has answered, or else another voter.</summary>
     /// <param name="avoided">A member that is called only if no other voter has answered.</param>

@@ -30,7 +30,7 @@ public sealed class ClusterVerdict
     public int VotersUp { get; }
 
     /// <summary>The number of voters that the cluster needs.</summary>
-    public int Quorum => (Voters / 2) + 1;
+    public int Quorum => Majority.Of(Voters);
 
     /// <summary>How many more voters the cluster can lose and still work; -1 if it has no leader.</summary>
     public int FailureTolerance => HasLeader ? Math.Max(0, VotersUp - Quorum) : -1;

@@ -5,6 +5,7 @@ using Quorate.Backup.Undo;
 using Quorate.CommandLine;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Etcdutl.Undo;
 
@@ -86,7 +87,7 @@ internal sealed class TargetChoice(FlagSet flags, (long? Revision, DateTimeOffse
         output.Say($"{Moments.Text(time)} is revision {revision}." + (around == revision ? ""
             : $" Those up to {around} were made within seconds of that time, and count as later."));
         int voters = (await live.Client.ListMembersAsync(cancellation).ConfigureAwait(false)).Count(member => !member.IsLearner);
-        if (2 * times.MembersAt(time) <= voters)
+        if (times.MembersAt(time) < Majority.Of(voters))
         {
             string doubt = $"Only {times.MembersAt(time)} of {voters} members told the revision of that time. It is too early if "
                 + "they were behind or cut off then. Name all members in --endpoints, or check it with `etcdutl changes`.";

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Raft.Quorum;
 

@@ -1,5 +1,5 @@
+using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
-using Quorate.Raft.Quorum;
 
 namespace Quorate.Replication.Loop;
 

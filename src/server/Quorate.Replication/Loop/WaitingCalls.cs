@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
-using Quorate.Raft.Quorum;
 using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Loop;

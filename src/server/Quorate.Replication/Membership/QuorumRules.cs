@@ -1,5 +1,5 @@
 using Quorate.Protocol;
-using Quorate.Raft.Quorum;
+using Quorate.Protocol.Verdicts;
 using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Membership;

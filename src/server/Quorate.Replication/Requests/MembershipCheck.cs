@@ -23,7 +23,7 @@ internal sealed class MembershipCheck(MemberContext local)
     /// </summary>
     public EtcdException? CheckAdd(ClusterMember member) => _options.StrictReconfigCheck
         ? Refused("add", member.Describe(),
-            QuorumRules.CheckAdd(local.Cluster, member.IsLearner, member.IsLearner ? IsConnected : IsConnectedLongEnough))
+            QuorumRules.CheckAdd(local.Cluster, member.IsLearner, member.IsLearner ? local.IsConnected : IsConnectedLongEnough))
         : null;
 
     /// <summary>Checks a request to remove a member. Returns null if it is allowed.</summary>
@@ -35,7 +35,7 @@ internal sealed class MembershipCheck(MemberContext local)
         }
 
         ClusterView view = local.Cluster;
-        return QuorumRules.CheckRemove(view, id, IsConnectedLongEnough, IsConnected(id)) is { } refusal
+        return QuorumRules.CheckRemove(view, id, IsConnectedLongEnough, local.IsConnected(id)) is { } refusal
             ? Refused("remove", id.ToString("x"), refusal)
             : await AskRemainingAsync(view, id, cancellation).ConfigureAwait(false);
     }
@@ -55,8 +55,9 @@ internal sealed class MembershipCheck(MemberContext local)
         ClusterView view = local.Cluster;
         if (single.Type == ConfChangeType.RemoveNode)
         {
-            EtcdException? refusal = QuorumRules.CheckRemove(view, single.NodeId, IsConnected, IsConnected(single.NodeId))
-                ?? (node.Role == RaftRole.Leader ? QuorumRules.CheckRemaining(view, single.NodeId, IsConnected) : null);
+            EtcdException? refusal = QuorumRules.CheckRemove(view, single.NodeId, local.IsConnected,
+                local.IsConnected(single.NodeId))
+                ?? (node.Role == RaftRole.Leader ? QuorumRules.CheckRemaining(view, single.NodeId, local.IsConnected) : null);
             return Refused("remove", single.NodeId.ToString("x"), _options.StrictReconfigCheck ? refusal : null);
         }
 
@@ -86,7 +87,7 @@ internal sealed class MembershipCheck(MemberContext local)
             }
 
             return PromotionCheck.CheckUndisputed(view, single.NodeId) ?? Refused("promote", single.NodeId.ToString("x"),
-                _options.StrictReconfigCheck ? QuorumRules.CheckPromote(view, IsConnected) : null);
+                _options.StrictReconfigCheck ? QuorumRules.CheckPromote(view, local.IsConnected) : null);
         }
 
         if (single.Type == ConfChangeType.AddLearnerNode && PromotionCheck.CheckNoneDisputed(view) is { } dispute)
@@ -97,7 +98,7 @@ internal sealed class MembershipCheck(MemberContext local)
         }
 
         return Refused("add", member.Describe(), _options.StrictReconfigCheck
-            ? QuorumRules.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, IsConnected) : null);
+            ? QuorumRules.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, local.IsConnected) : null);
     }
 
     /// <summary>
@@ -134,12 +135,10 @@ internal sealed class MembershipCheck(MemberContext local)
             return null;
         }
 
-        refusal = refusal.With(QuorumRules.Explain(local.Cluster, answers ?? IsConnected, IsConnectedLongEnough));
+        refusal = refusal.With(QuorumRules.Explain(local.Cluster, answers ?? local.IsConnected, IsConnectedLongEnough));
         LogRefusal(change, requested, refusal);
         return refusal;
     }
-
-    private bool IsConnected(ulong id) => local.IsConnected(id);
 
     /// <summary>Whether a peer has been connected without interruption for some time. The local member always counts.</summary>
     private bool IsConnectedLongEnough(ulong id) =>

@@ -1,5 +1,5 @@
+using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
-using Quorate.Raft.Quorum;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;

@@ -1,6 +1,6 @@
 using Quorate.Diagnostics.Text;
 using Quorate.Protocol;
-using Quorate.Raft.Quorum;
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;

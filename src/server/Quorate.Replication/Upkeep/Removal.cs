@@ -1,4 +1,4 @@
-using Quorate.Raft.Quorum;
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;

@@ -1,7 +1,7 @@
 using System.ComponentModel;
 using Quorate.Mvcc;
 using Quorate.Protocol;
-using Quorate.Raft.Quorum;
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Upkeep.Corruption;
 using Quorate.Server.Logging;
 using Quorate.Server.Membership;

@@ -1,4 +1,4 @@
-using Quorate.Raft.Quorum;
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;

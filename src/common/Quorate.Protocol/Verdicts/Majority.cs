@@ -1,4 +1,4 @@
-namespace Quorate.Raft.Quorum;
+namespace Quorate.Protocol.Verdicts;
 
 /// <summary>More than half of all voters, reachable or not. Any two majorities have a voter in common.</summary>
 internal static class Majority
