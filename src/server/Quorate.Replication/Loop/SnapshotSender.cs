@@ -1,3 +1,4 @@
+using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
 
@@ -21,6 +22,9 @@ internal sealed class SnapshotSender(MemberContext local, RaftNode node, Applier
     private long _holdLogFrom;
     private bool _holdsLog;
 
+    private bool HasQuorumWithoutSnapshots =>
+        node.ConfState.Voters.HasMajority(voter => local.IsConnected(voter) && !_failed.ContainsKey(voter));
+
     /// <summary>
     /// Describes the snapshot that the core wants to send. The applier captures the state only afterwards, at this index or a
     /// later one.
@@ -41,7 +45,7 @@ internal sealed class SnapshotSender(MemberContext local, RaftNode node, Applier
         && local.Divergence.Reason is null
         && !_underWay.Contains(member)
         && !(_failed.TryGetValue(member, out (long Since, TimeSpan Pause) failed)
-            && _time.GetElapsedTime(failed.Since) < failed.Pause)
+            && _time.GetElapsedTime(failed.Since) < (HasQuorumWithoutSnapshots ? failed.Pause : s_firstPause))
         && local.Transport.PrepareSnapshot(member);
 
     public void Begin(Message message)
@@ -69,9 +73,7 @@ internal sealed class SnapshotSender(MemberContext local, RaftNode node, Applier
         _underWay.Remove(member);
         if (failed)
         {
-            TimeSpan last = _failed.TryGetValue(member, out (long Since, TimeSpan Pause) before)
-                ? before.Pause
-                : s_firstPause / 2;
+            (_, TimeSpan last) = _failed.GetValueOrDefault(member, (0, s_firstPause / 2));
             _failed[member] = (_time.GetTimestamp(), 2 * last < s_longestPause ? 2 * last : s_longestPause);
         }
         else
