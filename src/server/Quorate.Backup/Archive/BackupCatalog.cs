@@ -1,4 +1,3 @@
-using System.Text;
 using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Stores;
 using Quorate.CommandLine;
@@ -8,8 +7,6 @@ namespace Quorate.Backup.Archive;
 /// <summary>The histories that one listing of a backup shows. A backup may run meanwhile.</summary>
 internal sealed class BackupCatalog
 {
-    private const string Readme = StoredNames.Readme;
-
     private BackupCatalog(IBackupStore store)
     {
         Store = store;
@@ -19,13 +16,18 @@ internal sealed class BackupCatalog
             .Select(group => (Name: group.Key, History: new BackupHistory(store, FileNames.NumberOfHistory(group.Key),
                 group.ToDictionary(file => file.Parts[1], file => file.Length))))
             .Where(each => each.Name == each.History.Name).Select(each => each.History).OrderBy(history => history.Number)];
+        if (All.SelectMany(history => history.Files.Keys.Where(FileNames.IsOfLaterFormat).Select(history.PathOf))
+            .FirstOrDefault() is { } unknown)
+        {
+            throw new BackupException($"this version cannot read {unknown}, so it might miss the latest state. "
+                + "Use the newer etcdutl that wrote the file, or move the file away if it is not part of the backup");
+        }
+
         Histories = [.. All.Where(history => history.End > 0 || history.LastNumber > 0)];
         Restorable = [.. Histories.Where(history => history.Bases.Count > 0)];
     }
 
     public IBackupStore Store { get; }
-
-    public bool HasReadme => Store.ListTop().Contains(Readme);
 
     /// <summary>The oldest first, with those that have expired.</summary>
     public IReadOnlyList<BackupHistory> All { get; }
@@ -36,26 +38,11 @@ internal sealed class BackupCatalog
     /// <summary>Those with a base snapshot, the oldest first.</summary>
     public IReadOnlyList<BackupHistory> Restorable { get; }
 
-    private static string ReadmeText => $"""
-        {OldReadmeText}
-        Files that end with ".gz" are compressed with gzip, and those with ".enc" are encrypted.
-        "etcdutl backup extract" copies one out as a plain file.
-
-        """.ReplaceLineEndings("\n");
-
-    /// <summary>All that version 0.1 wrote.</summary>
-    private static string OldReadmeText => """
-        This folder is a backup of an etcd cluster, made by "etcdutl backup run".
-        "etcdutl backup list", "verify" and "restore" read it. Each file "base-*.db" is a snapshot
-        that "etcdutl snapshot restore" takes too. Do not change or rename anything in here.
-
-        """.ReplaceLineEndings("\n");
-
-    /// <exception cref="BackupException">The store has no backup.</exception>
+    /// <exception cref="BackupException">The store has no backup, or one that this version cannot read in full.</exception>
     public static BackupCatalog Load(IBackupStore store)
     {
         var catalog = new BackupCatalog(store);
-        return catalog.All.Count > 0 || (catalog.HasReadme && IsReadmeWhole(store)) ? catalog
+        return catalog.All.Count > 0 || Readme.IsIn(store) ? catalog
             : throw new BackupException($"{store.Location} is no backup: it was not made by `etcdutl backup run`"
                 + (store.ListTop().Count == 0 ? ". It is empty; if it is a mount point, mount it" : ""));
     }
@@ -68,8 +55,7 @@ internal sealed class BackupCatalog
     public static IDisposable Claim(IBackupStore store)
     {
         IReadOnlyList<string> names = store.ListTop();
-        bool hasReadme = names.Contains(Readme);
-        if (names.Count > 0 && !names.Any(name => FileNames.NumberOfHistory(name) > 0) && !(hasReadme && IsReadmeWhole(store)))
+        if (names.Count > 0 && !names.Any(name => FileNames.NumberOfHistory(name) > 0) && !Readme.IsIn(store))
         {
             throw new BackupException($"{store.Location} is no backup, and not empty: nothing was changed there");
         }
@@ -77,13 +63,7 @@ internal sealed class BackupCatalog
         IDisposable claim = store.Claim();
         try
         {
-            if (!hasReadme)
-            {
-                using NewFile file = store.Create(Readme);
-                file.Write(Encoding.UTF8.GetBytes(ReadmeText));
-                file.Complete();
-            }
-
+            Readme.Write(store);
             return claim;
         }
         catch
@@ -91,14 +71,6 @@ internal sealed class BackupCatalog
             claim.Dispose();
             throw;
         }
-    }
-
-    public static bool IsReadmeWhole(IBackupStore store)
-    {
-        using Stream file = store.Open(Readme);
-        var start = new byte[ReadmeText.Length + 1];
-        string text = Encoding.UTF8.GetString(start, 0, file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false));
-        return text == ReadmeText || text == OldReadmeText;
     }
 
     /// <exception cref="BackupException">There is no such history.</exception>
@@ -150,6 +122,11 @@ internal sealed class BackupCatalog
 
         if (!history.IsAccepted)
         {
+            if (history.Files.ContainsKey(FileNames.Accepted))
+            {
+                Store.Delete($"{name}/{FileNames.Accepted}");
+            }
+
             var now = new Stamp(time.GetUtcNow().ToUnixTimeMilliseconds(), 0);
             RecordFile.Write(Store, $"{name}/{FileNames.Accepted}", now, new FileHead { ClusterId = history.Head.ClusterId });
         }

@@ -15,29 +15,24 @@ internal sealed class BackupHistory
     /// <summary>A larger file is not opened before it is needed: its server might not wait.</summary>
     private const long SmallFile = 1 << 20;
 
+    private readonly int _lastSegment;
+    private bool? _isAccepted;
+
     /// <param name="files">The stored length of each file, by its name within the history.</param>
     public BackupHistory(IBackupStore store, int number, IReadOnlyDictionary<string, long> files)
     {
         (Store, Number, Files) = (store, number, files);
-        Expiries = [.. files.Keys.Select(ParseExpiry).OfType<Expiry>()
+
+        // A history that has expired as a whole leaves only its mark, which need not be read.
+        Expiries = [.. files.Keys.Select(ParseExpiry).OfType<Expiry>().Where(expiry => files.Count == 1 || IsGenuine(expiry.Name))
             .OrderBy(expiry => (expiry.First.Revision, expiry.First.Number))];
         Current = [.. files.Keys.Where(name => Expiries is not [.., var last] || !last.Covers(name))];
         Bases = [.. Current.Where(name => name.EndsWith(FileNames.SnapshotSuffix, StringComparison.Ordinal))
             .Select(BaseFile.Parse).OfType<BaseFile>().OrderBy(file => (file.Revision, file.Number))];
-        var segments = new List<Segment>();
-        foreach (Segment each in Current.Select(ParseSegment).OfType<Segment>()
-            .OrderBy(each => (each.Number, each.After, each.IsOld ? -each.Through : each.Through)))
-        {
-            // Old segments were written again with further changes, and an interruption may have left both files.
-            if (!each.IsOld || segments is not [.., var before] || each.After >= before.Through || each.Through > before.Through)
-            {
-                segments.Add(each);
-            }
-        }
-
-        Segments = segments;
+        Segments = SegmentOrder.Arrange(Current.Select(ParseSegment).OfType<Segment>());
+        _lastSegment = Segments.LastOrDefault(segment => !segment.IsOld).Number;
         LastNumber = Current.Select(name => FileNames.Parse(name) is (FileNames.Stopped, [var last]) ? (int)last : 0)
-            .Concat(Bases.Select(file => file.Number)).Append(segments.LastOrDefault().Number).Max();
+            .Concat(Bases.Select(file => file.Number)).Append(_lastSegment).Max();
     }
 
     public IBackupStore Store { get; }
@@ -60,14 +55,17 @@ internal sealed class BackupHistory
     /// <summary>The oldest first.</summary>
     public IReadOnlyList<BaseFile> Bases { get; }
 
-    /// <summary>The oldest first. Two may overlap, if a write that seemed to have failed took effect later.</summary>
+    /// <summary>
+    /// The oldest first. Two may overlap, if a write that seemed to have failed took effect later, or after a rollback
+    /// (<see cref="SegmentOrder"/>).
+    /// </summary>
     public IReadOnlyList<Segment> Segments { get; }
 
     /// <summary>The number of the last segment that was written, as far as any file tells.</summary>
     public int LastNumber { get; }
 
     /// <summary>Whether the operator has said that this history replaces those before it.</summary>
-    public bool IsAccepted => Files.ContainsKey(FileNames.Accepted);
+    public bool IsAccepted => _isAccepted ??= Files.ContainsKey(FileNames.Accepted) && IsGenuine(FileNames.Accepted);
 
     /// <summary>The last revision that is here, in a segment or in a base.</summary>
     public long End => Math.Max(Segments is [.., var segment] ? segment.Through : 0, Bases is [.., var file] ? file.Revision : 0);
@@ -78,12 +76,12 @@ internal sealed class BackupHistory
     public string? MissingEnd => Segments switch
     {
         [] => "all its segments are missing",
-        [.., var last] when last.Through < End || last.Number < LastNumber => $"the segments after {last.Name} are missing",
+        [.., var last] when last.Through < End || _lastSegment < LastNumber => $"the segments after {last.Name} are missing",
         _ => null,
     };
 
     /// <summary>The head of the newest file that is whole; an empty one if all are damaged.</summary>
-    public FileHead Head => field ??= Segments.Select(segment => segment.Name).Reverse()
+    public FileHead Head => field ??= Segments.OrderBy(segment => segment.Number).Select(segment => segment.Name).Reverse()
         .Concat(Bases.Select(file => file.InfoName)).Select(name => TryRead(name, record => record.Head is not null)?.Head)
         .FirstOrDefault(head => head is not null) ?? new();
 
@@ -189,6 +187,23 @@ internal sealed class BackupHistory
         return segment?.Name == name ? segment : null;
     }
 
+    /// <summary>
+    /// Whether a mark that lets files expire is intact. Its name alone proves nothing: in an encrypted backup, only the content
+    /// shows that a holder of the key wrote it under this name.
+    /// </summary>
+    private bool IsGenuine(string name)
+    {
+        try
+        {
+            return TryRead(name, record => record.Head is not null) is not null;
+        }
+        catch (UnauthorizedAccessException)
+        {
+            // Root may have left it in the folder of a service. That must not stop the backup.
+            return false;
+        }
+    }
+
     private IEnumerable<Record> Read(string name, Task<Stream>? opened)
     {
         foreach (Record record in opened is null ? Read(name) : RecordFile.Read(opened.GetAwaiter().GetResult(), PathOf(name)))
@@ -202,7 +217,7 @@ internal sealed class BackupHistory
     {
         var position = new Position { Revision = Segments[^1].Through, Sample = new Sample() };
         position.Base = Bases is [.., var newest] ? newest.Name : "";
-        foreach (Record record in Segments.Where(segment => segment.Through == position.Revision)
+        foreach (Record record in Segments.Where(segment => segment.Through == position.Revision).Distinct()
             .SelectMany(segment => Read(segment.Name)))
         {
             position.CompleteUntil = record.Time;

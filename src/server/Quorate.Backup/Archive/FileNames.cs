@@ -14,6 +14,17 @@ internal static class FileNames
     public const string SnapshotSuffix = ".db";
     public const string InfoSuffix = ".info";
 
+    /// <summary>Reserved: a later version adds a file such as "format-3" to a history that this one would misread.</summary>
+    private const string Format = "format";
+
+    /// <summary>
+    /// Whether a name in a history begins like a backup's own, but has an unknown form or suffix. Unfinished files of copying
+    /// tools do not count, and neither do strays such as ".DS_Store".
+    /// </summary>
+    public static bool IsOfLaterFormat(string name) => name.Split('-') is [Changes or Base or Stopped or Expired or Format, _, ..]
+        && Parse(name) is not ((Changes, { Length: 2 or 5 }) or (Stopped, [_]) or (Expired, [_, _, _]))
+        && BaseFile.Parse(name) is null && !IsUnfinishedCopy(Path.GetExtension(name));
+
     public static string OfHistory(int number) => $"{History}-{number.ToString("D4", CultureInfo.InvariantCulture)}";
 
     /// <summary>The number of a history's name; 0 for any other text.</summary>
@@ -38,4 +49,8 @@ internal static class FileNames
 
         return (parts[0], numbers);
     }
+
+    /// <summary>The AWS command line appends eight random hex digits.</summary>
+    private static bool IsUnfinishedCopy(string extension) => extension is ".part" or ".partial" or ".filepart" or ".tmp"
+        || (extension.Length == 9 && extension.Skip(1).All(char.IsAsciiHexDigit));
 }

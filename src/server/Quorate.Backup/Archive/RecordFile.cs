@@ -56,6 +56,7 @@ internal static class RecordFile
     /// made from them counts before the enumeration has ended.
     /// </summary>
     /// <exception cref="DamagedBackupException">The file is not what was written.</exception>
+    /// <exception cref="BackupException">It is intact, but has a kind of record that this version does not know.</exception>
     public static IEnumerable<Record> Read(Stream file, string path)
     {
         using var content = new HashedReader(file, path);
@@ -65,11 +66,19 @@ internal static class RecordFile
             throw new DamagedBackupException(path, "it is no file of this version's backups");
         }
 
+        bool hasUnknown = false;
         while (content.ReadAtLeast(buffer.AsSpan(0, sizeof(int)), sizeof(int), throwOnEndOfStream: false) is > 0 and int count)
         {
             int size = count == sizeof(int) ? BinaryPrimitives.ReadInt32LittleEndian(buffer) : -1;
-            yield return (size >= 0 && Fill(content, ref buffer, size) ? Parse(buffer.AsSpan(0, size)) : null)
+            Record record = (size >= 0 && Fill(content, ref buffer, size) ? Parse(buffer.AsSpan(0, size)) : null)
                 ?? throw new DamagedBackupException(path, "it has bytes that are no record");
+            hasUnknown |= record.ContentCase == Record.ContentOneofCase.None;
+            yield return record;
+        }
+
+        if (hasUnknown)
+        {
+            throw new BackupException($"this version cannot read all of {path}. Use the newer etcdutl that wrote the file");
         }
     }
 

@@ -4,7 +4,6 @@ using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Stores;
 using Quorate.Client;
 using Quorate.Protocol;
-using Quorate.Storage.Files;
 
 namespace Quorate.Backup.Capture;
 
@@ -15,18 +14,16 @@ namespace Quorate.Backup.Capture;
 /// <param name="store">Claimed with <see cref="BackupCatalog.Claim"/>.</param>
 internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunReport report)
 {
-    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(10);
-
-    private (string History, SegmentWriter Writer)? _last;
+    private readonly FailureLog _failures = new(report);
+    private OpenHistory? _open;
     private string? _lost;
     private bool _hasConnected;
     private int _refusals;
-    private string _lastFailure = "";
 
     /// <summary>Runs until it is cancelled. What has come by then is saved.</summary>
     /// <exception cref="EtcdException">All members refuse from the beginning, for a cause that does not pass.</exception>
     /// <exception cref="IOException">The store cannot be read at the start, or the last changes cannot be saved.</exception>
+    /// <exception cref="BackupException">The store needs the operator, or a restart.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
         var catalog = BackupCatalog.LoadClaimed(store);
@@ -35,24 +32,30 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         DeleteLeftovers(catalog);
         await using (run.Retention.ConfigureAwait(false))
         {
-            await FollowInTurnAsync(run, cancellation).ConfigureAwait(false);
+            using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            Task writing = run.Queue.RunAsync(), following = FollowInTurnAsync(run, ended.Token);
+            await Task.WhenAny(writing, following).ConfigureAwait(false);
+            await ended.CancelAsync().ConfigureAwait(false);
+            await following.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            run.Queue.Complete();
+            await Task.WhenAll(writing, following).ConfigureAwait(false);
         }
 
-        if (_last is var (history, writer))
+        if (_open is { HasGrown: true } history)
         {
             // Only this tells that the newest segments were lost, and not just that the backup ended before them.
-            RecordFile.Write(store, $"{history}/{FileNames.Stopped}-{FileNames.Number(writer.Number)}",
-                run.Clock.Now, writer.Head);
+            RecordFile.Write(store, $"{history.Name}/{FileNames.Stopped}-{FileNames.Number(history.Number)}",
+                run.Clock.Now, history.Head);
         }
     }
 
     private async Task FollowInTurnAsync(RunContext run, CancellationToken cancellation)
     {
-        TimeSpan pause = s_firstPause;
+        TimeSpan pause = RetryPause.First;
         for (int member = 0; !cancellation.IsCancellationRequested; member = (member + 1) % options.Sources.Count)
         {
             long started = options.Time.GetTimestamp();
-            bool needsRoom = false;
+            Exception? ofStore = null;
             try
             {
                 await FollowAsync(run, member, cancellation).ConfigureAwait(false);
@@ -74,48 +77,55 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
             }
             catch (Exception error) when (error is EtcdException or RpcException or OperationCanceledException)
             {
-                Explain("source", $"cannot follow {options.Sources[member].Endpoints[0]}",
+                _failures.Add("source", $"cannot follow {options.Sources[member].Endpoints[0]}",
                     (error as RpcException)?.Status.Detail ?? error.Message);
             }
             catch (Exception error) when (!cancellation.IsCancellationRequested
                 && error is IOException or UnauthorizedAccessException)
             {
-                Explain("disk", $"cannot write to {store.Location}", error.Message);
-                needsRoom = FileErrors.IsDiskFull(error) || BucketClient.IsFull(error);
+                _failures.Add("disk", $"cannot write to {store.Location}", error.Message);
+                ofStore = error;
             }
             finally
             {
                 report.IsConnected.Set(0);
             }
 
-            run.Retention.StartIfDue(needsRoom);
-            pause = options.Time.GetElapsedTime(started) > s_longestPause && pause > s_firstPause ? s_firstPause : pause;
+            run.Retention.StartIfDue(ofStore);
+            pause = options.Time.GetElapsedTime(started) > RetryPause.Longest && pause > RetryPause.First ? RetryPause.First : pause;
             await Task.Delay(pause, options.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            pause = TimeSpan.FromTicks(Math.Clamp(2 * pause.Ticks, s_firstPause.Ticks, s_longestPause.Ticks));
+            pause = RetryPause.After(pause);
         }
     }
 
     private async Task FollowAsync(RunContext run, int member, CancellationToken cancellation)
     {
         await using var source = new SourceMember(options.Sources[member]);
-        if (!await TryContinueAsync(run, member, source, cancellation).ConfigureAwait(false))
+        await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
+        _hasConnected = true;
+
+        // If the open history cannot be continued, the store decides which one is.
+        if (_open is not null && _lost is null)
         {
-            await TryContinueAsync(run, member, source, cancellation).ConfigureAwait(false);
+            await ContinueAsync(run, member, source, _open, cancellation).ConfigureAwait(false);
+        }
+
+        await run.Queue.Drained.WaitAsync(cancellation).ConfigureAwait(false);
+        _open = null;
+        _open = await OpenOrBeginAsync(run, source, cancellation).ConfigureAwait(false)
+            ?? await OpenOrBeginAsync(run, source, cancellation).ConfigureAwait(false);
+        if (_open is not null)
+        {
+            await ContinueAsync(run, member, source, _open, cancellation).ConfigureAwait(false);
         }
     }
 
-    /// <summary>Follows the cluster in the newest history. If that is not possible, begins another and returns false.</summary>
-    private async Task<bool> TryContinueAsync(RunContext run, int member, SourceMember source, CancellationToken cancellation)
+    /// <summary>Opens the newest history. If the cluster does not continue it, begins another and returns null.</summary>
+    private async Task<OpenHistory?> OpenOrBeginAsync(RunContext run, SourceMember source, CancellationToken cancellation)
     {
-        await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
-        _hasConnected = true;
         var catalog = BackupCatalog.LoadClaimed(store);
         BackupHistory? history = catalog.Histories.LastOrDefault();
         ReportState(catalog);
-
-        // The watch is opened before the cluster is compared, so that it breaks if the cluster is replaced afterwards. It begins
-        // with the last revision that is here, so that a compaction just there can take no deletion away (spec 02 §1).
-        using WatchReader watch = await source.WatchAsync(Math.Max(history?.End ?? 0, 1), cancellation).ConfigureAwait(false);
         Stamp asked = run.Clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
         Continuation found = await Continuation.FindAsync(history, source, head, cancellation).ConfigureAwait(false);
@@ -124,28 +134,39 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         {
             long keys = await source.CountKeysAsync(head.Revision, cancellation).ConfigureAwait(false);
             Begin(catalog, found, head, keys, asked);
-            return false;
+            return null;
+        }
+
+        var fileHead = new FileHead { ClusterId = head.ClusterId, Unexpected = catalog.WhyUnexpected(history!) ?? "" };
+        return new OpenHistory(history!, fileHead, position, report);
+    }
+
+    /// <summary>Follows the cluster until something fails. Returns only if the cluster does not continue the history.</summary>
+    private async Task ContinueAsync(RunContext run, int member, SourceMember source, OpenHistory history,
+        CancellationToken cancellation)
+    {
+        await run.Queue.WaitForSpaceAsync(cancellation).ConfigureAwait(false);
+
+        // The watch is opened before the cluster is compared, so that it breaks if the cluster is replaced afterwards. It begins
+        // with the last revision that is here, so that a compaction just there can take no deletion away (spec 02 §1).
+        using WatchReader watch = await source.WatchAsync(history.End.Revision, cancellation).ConfigureAwait(false);
+        Stamp asked = run.Clock.Now;
+        ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
+        if (await Continuation.FindAsync(history, source, head, cancellation).ConfigureAwait(false) is not { Position: { } end })
+        {
+            return;
         }
 
         Stamp now = run.Clock.Now;
-        var fileHead = new FileHead { ClusterId = head.ClusterId, Unexpected = catalog.WhyUnexpected(history!) ?? "" };
-        using var writer = new SegmentWriter(store, history!.Name, fileHead, position, history.LastNumber, now);
+        using var writer = new SegmentWriter(store, history.Head, end, history.Number, now);
         await using var jobs = new LongJobs(run, member, history, writer, head.Revision);
-        _lastFailure = "";
+        _failures.Reset();
         report.IsConnected.Set(1);
         report.Info("following the cluster", ("endpoint", source.Endpoint), ("cluster-id", head.ClusterId.ToString("x")),
-            ("after-revision", position.Revision), ("current-revision", head.Revision));
-        var backlog = new Backlog(now with { Wall = position.CompleteUntil }, head.Revision, options.Tick);
-        backlog.Check(asked, head.Revision, position.Revision);
-        try
-        {
-            await new ChangeFollower(run, source, writer, jobs, backlog).RunAsync(watch, cancellation).ConfigureAwait(false);
-            return true;
-        }
-        finally
-        {
-            _last = writer.Number > history.LastNumber ? (history.Name, writer) : _last;
-        }
+            ("after-revision", end.Revision), ("current-revision", head.Revision));
+        var backlog = new Backlog(now with { Wall = end.CompleteUntil }, head.Revision, options.Tick);
+        backlog.Check(asked, head.Revision, end.Revision);
+        await new ChangeFollower(run, source, history, writer, jobs, backlog).RunAsync(watch, cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Makes a history that begins where the cluster is now.</summary>
@@ -162,9 +183,9 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
             Sample = new Sample { Count = keys },
         };
         report.Info("beginning a new history", ("name", name), ("reason", why.Reason), ("revision", head.Revision));
-        using var writer = new SegmentWriter(store, name, new FileHead { ClusterId = head.ClusterId, Unexpected = unexpected },
+        using var writer = new SegmentWriter(store, new FileHead { ClusterId = head.ClusterId, Unexpected = unexpected },
             position, 0, asked);
-        writer.Save(asked);
+        writer.Close(asked).Write(store, name);
         report.NewHistories.Add(catalog.Histories.Count > 0 ? 1 : 0);
         _lost = null;
     }
@@ -200,17 +221,6 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
             {
                 store.Delete($"{history.Name}/{name}");
             }
-        }
-    }
-
-    /// <summary>Logs a lasting failure once, not at every attempt.</summary>
-    private void Explain(string kind, string message, string error)
-    {
-        report.Failures.With(kind).Add();
-        if (error != _lastFailure)
-        {
-            report.Warn($"{message}; trying again", ("error", error));
-            _lastFailure = error;
         }
     }
 }

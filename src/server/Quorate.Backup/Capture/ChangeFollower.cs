@@ -7,7 +7,8 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Backup.Capture;
 
 /// <summary>Follows one member, and appends what it tells to a history, until something fails or it is cancelled.</summary>
-internal sealed class ChangeFollower(RunContext run, SourceMember source, SegmentWriter writer, LongJobs jobs, Backlog backlog)
+internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenHistory history, SegmentWriter writer,
+    LongJobs jobs, Backlog backlog)
 {
     /// <summary>A quiet cluster gets a segment after so many intervals, which says that it has been followed.</summary>
     private const int QuietIntervals = 6;
@@ -28,7 +29,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, Segmen
     /// <param name="watch">Of all keys, from a revision that the history has.</param>
     /// <exception cref="HistoryLostException">The history cannot be continued.</exception>
     /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
-    /// <exception cref="IOException">The store is full or fails.</exception>
+    /// <exception cref="IOException">A temporary file cannot be written.</exception>
     public async Task RunAsync(WatchReader watch, CancellationToken cancellation)
     {
         try
@@ -121,8 +122,6 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, Segmen
                 Save();
                 jobs.StartSavingBase();
             }
-
-            ReportSaved();
         }
         else if (writer.IsFull || (isTick && now - _visitedAt >= interval))
         {
@@ -140,7 +139,8 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, Segmen
 
         jobs.StartIfDue(_metadata.Administration);
         run.Retention.StartIfDue();
-        run.Report.ShowRevision(writer.Revision, writer.Saved);
+        run.Report.ShowRevision(writer.Revision, history.Saved);
+        await run.Queue.WaitForSpaceAsync(cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Asks for all that a watch does not tell.</summary>
@@ -173,27 +173,9 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, Segmen
     {
         _metadata.EndSegment();
         writer.Position.CompleteUntil = backlog.Complete.Wall;
-        long changes = writer.Changes;
+        writer.Position.Base = history.NewestBase?.File.Name ?? writer.Position.Base;
         Stamp now = run.Clock.Now;
-        Segment segment = writer.Save(now);
+        run.Queue.Add(history, writer.Close(now));
         (_savedAt, _savedComplete) = (now.Steady, backlog.Complete.Wall);
-        ReportSaved();
-        run.Report.Segments.Add();
-        run.Report.Changes.Add(changes);
-        if (changes > 0)
-        {
-            run.Report.Info("saved segment", ("from-revision", segment.After + 1), ("to-revision", segment.Through),
-                ("changes", changes), ("file", segment.Name));
-        }
-    }
-
-    /// <summary>Changes count as saved only if there is a base snapshot to apply them to.</summary>
-    private void ReportSaved()
-    {
-        if (jobs.HasBase)
-        {
-            run.Report.Revision.Set(writer.Saved);
-            run.Report.SavedAt.Set(_savedComplete / 1e3);
-        }
     }
 }

@@ -17,27 +17,32 @@ internal sealed record Continuation(Position? Position, string Reason = "", bool
 
     /// <param name="head">Where the cluster is.</param>
     /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
-    public static async Task<Continuation> FindAsync(BackupHistory? history, SourceMember source, ResponseHeader head,
-        CancellationToken cancellation)
+    public static Task<Continuation> FindAsync(BackupHistory? history, SourceMember source, ResponseHeader head,
+        CancellationToken cancellation) => history is null
+        ? Task.FromResult(new Continuation(null, "there is no backup yet"))
+        : FindAsync(history.Head.ClusterId, history.End, () => ReadEnd(history), source, head, cancellation);
+
+    /// <summary>Does the same without reading the store.</summary>
+    public static Task<Continuation> FindAsync(OpenHistory history, SourceMember source, ResponseHeader head,
+        CancellationToken cancellation) =>
+        FindAsync(history.Head.ClusterId, history.End.Revision, history.End.Clone, source, head, cancellation);
+
+    private static async Task<Continuation> FindAsync(ulong cluster, long end, Func<Position> readEnd, SourceMember source,
+        ResponseHeader head, CancellationToken cancellation)
     {
-        if (history is null)
+        if (cluster != 0 && cluster != head.ClusterId)
         {
-            return new Continuation(null, "there is no backup yet");
+            return Unexpected($"the cluster is {head.ClusterId:x} now, and was {cluster:x}");
         }
 
-        if (history.Head.ClusterId is not 0 and var known && known != head.ClusterId)
+        if (head.Revision < end)
         {
-            return Unexpected($"the cluster is {head.ClusterId:x} now, and was {known:x}");
-        }
-
-        if (head.Revision < history.End)
-        {
-            return Unexpected($"the cluster is at revision {head.Revision}, and was at {history.End}: {Restored}");
+            return Unexpected($"the cluster is at revision {head.Revision}, and was at {end}: {Restored}");
         }
 
         try
         {
-            Position position = ReadEnd(history);
+            Position position = readEnd();
             if (head.RaftTerm < position.Term)
             {
                 return Unexpected($"the cluster's term is lower than it was: {Restored}");
@@ -61,9 +66,9 @@ internal sealed record Continuation(Position? Position, string Reason = "", bool
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.Compacted)
         {
-            return head.Revision - history.End >= RaisedByRestore
-                ? Unexpected($"the cluster is at revision {head.Revision}, and was at {history.End}: it was restored")
-                : new Continuation(null, $"the cluster has compacted what comes after revision {history.End}");
+            return head.Revision - end >= RaisedByRestore
+                ? Unexpected($"the cluster is at revision {head.Revision}, and was at {end}: it was restored")
+                : new Continuation(null, $"the cluster has compacted what comes after revision {end}");
         }
     }
 

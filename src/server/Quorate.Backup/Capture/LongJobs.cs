@@ -14,7 +14,7 @@ namespace Quorate.Backup.Capture;
 /// </summary>
 /// <param name="member">The index of the endpoint that is followed. After a failure the others are asked too.</param>
 /// <param name="first">The revision that the cluster had when the backup connected. No earlier one is hashed.</param>
-internal sealed class LongJobs(RunContext run, int member, BackupHistory history, SegmentWriter writer, long first)
+internal sealed class LongJobs(RunContext run, int member, OpenHistory history, SegmentWriter writer, long first)
     : IAsyncDisposable
 {
     private const long HashInterval = 3_600_000;
@@ -29,11 +29,10 @@ internal sealed class LongJobs(RunContext run, int member, BackupHistory history
 
     private readonly CancellationTokenSource _ended = new();
     private Task<Result>? _job;
-    private Stamp? _newestBase = history.Bases is [.., var file] && history.ReadInfo(file) is { } info ? Stamp.Of(info) : null;
     private long _hashDue;
     private long _hashed;
 
-    public bool HasBase { get; private set; } = history.Bases.Count > 0;
+    private bool HasBase => history.NewestBase is not null;
 
     /// <summary>The job; null if there is none, or if its snapshot waits for changes.</summary>
     public Task? Awaited => _job is { IsCompleted: false } || HasResult ? _job : null;
@@ -95,14 +94,10 @@ internal sealed class LongJobs(RunContext run, int member, BackupHistory history
             }
         }
 
-        if (result.SavedBase is var (file, begun))
-        {
-            (position.Base, _newestBase, HasBase, _hashDue) = (file.Name, begun, true, 0);
-        }
-
         if (result.NewBase is { } snapshot)
         {
             KeySample.Fill(position.Sample, snapshot.Content.Sample);
+            _hashDue = 0;
             return true;
         }
 
@@ -110,13 +105,13 @@ internal sealed class LongJobs(RunContext run, int member, BackupHistory history
         return false;
     }
 
-    /// <summary>Writes the downloaded snapshot into the store. All changes up to its revision must be saved.</summary>
+    /// <summary>Writes the downloaded snapshot into the store, after the queued changes up to its revision.</summary>
     public void StartSavingBase()
     {
         SnapshotDownload snapshot = _job!.GetAwaiter().GetResult().NewBase!;
-        var file = new BaseFile(snapshot.Content.Revision, writer.Number);
-        long saved = run.Clock.Now.Steady;
-        Run(run.Bases, run.Store.Location, () => Task.FromResult(SaveBase(snapshot, file, saved)));
+        var file = new BaseFile(snapshot.Content.Revision, history.Number);
+        Task changes = run.Queue.Drained;
+        Run(run.Bases, run.Store.Location, () => SaveBaseAsync(snapshot, file, changes));
     }
 
     public async ValueTask DisposeAsync()
@@ -128,7 +123,8 @@ internal sealed class LongJobs(RunContext run, int member, BackupHistory history
     }
 
     /// <summary>The steady clock misses the time between two runs, and the host's clock may have been set.</summary>
-    private bool IsBaseDue(Stamp now) => _newestBase is not { } last || last.Wall - now.Wall > Future
+    private bool IsBaseDue(Stamp now) => history.NewestBase is not { Begun: { } last } newest
+        || run.Retention.HasFoundDamaged(history.Name, newest.File) || last.Wall - now.Wall > Future
         || Math.Max(now.Wall - last.Wall, now.Steady - last.Steady) >= run.Options.BaseInterval.TotalMilliseconds;
 
     private void Start(JobPace pace, Func<SourceMember, long, Task<Result>> job)
@@ -183,7 +179,7 @@ internal sealed class LongJobs(RunContext run, int member, BackupHistory history
             ("endpoint", source.Endpoint));
         SnapshotDownload snapshot = await SnapshotDownload.RunAsync(source, run.Store, run.Clock, run.Report.ShowSnapshot,
             _ended.Token).ConfigureAwait(false);
-        long start = history.Segments[0].After, revision = snapshot.Content.Revision;
+        long start = history.Start, revision = snapshot.Content.Revision;
         using SnapshotDownload? needless = isBase && revision >= start ? null : snapshot;
         return revision < start
             ? throw new IOException($"the snapshot has revision {revision}, and the changes begin after {start}")
@@ -209,9 +205,11 @@ internal sealed class LongJobs(RunContext run, int member, BackupHistory history
         }
     }
 
-    private Result SaveBase(SnapshotDownload snapshot, BaseFile file, long saved)
+    private async Task<Result> SaveBaseAsync(SnapshotDownload snapshot, BaseFile file, Task changes)
     {
         using SnapshotDownload owned = snapshot;
+        await changes.WaitAsync(_ended.Token).ConfigureAwait(false);
+        long saved = run.Clock.Now.Steady;
         using NewFile target = run.Store.Create($"{history.Name}/{file.Name}");
         snapshot.CopyTo(target, run.Report.ShowSnapshot, _ended.Token);
         long size = snapshot.File.Stream.Length;
@@ -225,14 +223,13 @@ internal sealed class LongJobs(RunContext run, int member, BackupHistory history
         RecordFile.Write(run.Store, $"{history.Name}/{file.InfoName}", snapshot.Begun,
             new FileHead(writer.Head) { After = file.Revision }, new Record { Base = info });
         target.Complete();
-        run.Report.BaseRevision.Set(file.Revision);
-        run.Report.BaseAt.Set(snapshot.Begun.Wall / 1e3);
+        history.NoteSaved(file, snapshot.Begun);
         run.Report.Info("saved base snapshot", ("revision", file.Revision), ("size", GoText.Size(size)),
-            ("path", history.PathOf(file.Name)));
-        return new Result { SavedBase = (file, snapshot.Begun) };
+            ("path", run.Store.PathOf($"{history.Name}/{file.Name}")));
+        return new Result();
     }
 
-    /// <summary>It is empty after a failure.</summary>
+    /// <summary>It is empty after a failure, and after a base snapshot was saved.</summary>
     private sealed record Result
     {
         public ClusterHash? Hash { get; init; }
@@ -240,7 +237,5 @@ internal sealed class LongJobs(RunContext run, int member, BackupHistory history
         public Accounts? Accounts { get; init; }
 
         public SnapshotDownload? NewBase { get; init; }
-
-        public (BaseFile File, Stamp Begun)? SavedBase { get; init; }
     }
 }

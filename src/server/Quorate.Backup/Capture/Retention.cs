@@ -1,13 +1,16 @@
+using System.Collections.Concurrent;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Stores;
+using Quorate.Storage.Files;
 
 namespace Quorate.Backup.Capture;
 
 /// <summary>
 /// Removes what is not needed to restore any moment of the recent past. Ages are those of the steady clock, so neither a wrong
 /// clock nor a backup that stood still can make anything expire early. The last base snapshot of a history and all that follows
-/// it stay until the operator has accepted a later history.
+/// it stay until the operator has accepted a later history. Nothing expires or is deleted before the base snapshot that takes
+/// its place has been read back intact.
 /// </summary>
 /// <param name="keep">How far back every moment can be restored; null for without end.</param>
 internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock clock, RunReport report) : IAsyncDisposable
@@ -18,60 +21,64 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
     private const long LongestPause = 600_000;
 
     private readonly long _keep = (long)(keep?.TotalMilliseconds ?? 0);
+    private readonly Lock _starting = new();
+    private readonly ConcurrentDictionary<(string History, BaseFile File), bool> _damaged = [];
+    private readonly Dictionary<(string History, BaseFile File), long> _intactAt = [];
     private Task _running = Task.CompletedTask;
     private long _due;
     private volatile bool _isEnded;
 
-    /// <summary>Applies the rules in the background, from time to time.</summary>
-    /// <param name="needsRoom">Whether a write has failed, so that expired files are deleted at once.</param>
-    public void StartIfDue(bool needsRoom = false)
-    {
-        long now = clock.Now.Steady;
-        if (keep is null || !_running.IsCompleted || (now < _due && !needsRoom))
-        {
-            return;
-        }
+    private long Grace => Math.Min(_keep, LongestGrace);
 
-        _running.GetAwaiter().GetResult();
-        _due = now + Math.Min(_keep / 4, LongestPause);
-        _running = Task.Run(() =>
+    /// <summary>Applies the rules in the background, from time to time.</summary>
+    /// <param name="failure">That of a write. If it says that the store is full, expired files are deleted at once.</param>
+    public void StartIfDue(Exception? failure = null)
+    {
+        bool needsRoom = failure is not null && (FileErrors.IsDiskFull(failure) || BucketClient.IsFull(failure));
+        long now = clock.Now.Steady;
+        lock (_starting)
         {
-            try
+            if (keep is not null && _running.IsCompleted && (now >= _due || needsRoom))
             {
-                Apply(needsRoom);
+                _running.GetAwaiter().GetResult();
+                _due = now + Math.Min(_keep / 4, LongestPause);
+                _running = Task.Run(() => TryApply(needsRoom));
             }
-            catch (Exception error) when (error is IOException or UnauthorizedAccessException or BackupException)
-            {
-                // After a failed write, the cause has been reported already.
-                if (!needsRoom)
-                {
-                    report.Failures.With("disk").Add();
-                    report.Warn("failed to remove old files; trying again later", ("error", error.Message));
-                }
-            }
-        });
+        }
     }
 
-    /// <inheritdoc cref="StartIfDue"/>
+    public bool HasFoundDamaged(string history, BaseFile file) => _damaged.ContainsKey((history, file));
+
+    /// <param name="needsRoom">Whether expired files are deleted at once.</param>
     public void Apply(bool needsRoom = false)
     {
         var catalog = BackupCatalog.LoadClaimed(store);
-        Stamp now = clock.Now;
+        long now = clock.Now.Steady;
         foreach (BackupHistory history in catalog.All)
         {
-            foreach (Expiry due in history.Expiries.Where(expiry =>
-                needsRoom || now.Steady - expiry.Steady >= Math.Min(_keep, LongestGrace)).TakeLast(1))
+            foreach (Expiry due in history.Expiries
+                .Where(expiry => needsRoom || now - expiry.Steady >= Grace).TakeLast(1))
             {
-                Delete(history, due);
+                if (IsSafe(catalog, history, due))
+                {
+                    Delete(history, due);
+                }
+                else
+                {
+                    // Without the mark, the earlier files are part of the backup again.
+                    store.Delete($"{history.Name}/{due.Name}");
+                }
             }
         }
 
         foreach (BackupHistory history in catalog.Histories)
         {
-            if (FindFirstToKeep(catalog, history, now.Steady - _keep) is { } first && new Expiry(first, now.Steady) is var expiry
-                && history.Current.Any(expiry.Covers))
+            foreach (Expiry expiry in FindFirstToKeep(catalog, history, now - _keep).Select(first => new Expiry(first, now))
+                .TakeWhile(each => history.Current.Any(each.Covers)).Where(each => IsSafe(catalog, history, each)).Take(1))
             {
-                Expire(history, expiry, now, needsRoom);
+                // The check may have taken long, and the grace period begins only now.
+                Stamp marked = clock.Now;
+                Expire(history, expiry with { Steady = marked.Steady }, marked, needsRoom);
             }
         }
     }
@@ -82,19 +89,99 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         await _running.ConfigureAwait(false);
     }
 
-    /// <summary>The last base snapshot that was saved before a limit, unless the whole history may go; null for none.</summary>
-    private static BaseFile? FindFirstToKeep(BackupCatalog catalog, BackupHistory history, long limit)
+    /// <summary>The choices, the best first: nothing if the whole history may go, then the bases saved before a limit.</summary>
+    private static IEnumerable<BaseFile> FindFirstToKeep(BackupCatalog catalog, BackupHistory history, long limit)
     {
         bool isReplaced = catalog.IsReplaced(history);
         bool mayBeUseless = history.Bases.Count == 0 && history != catalog.Histories[^1];
         if ((isReplaced || mayBeUseless) && history.Segments is [.., var last] && history.TryRead(last.Name, _ => true) is { } end
             && Stamp.Of(end).Steady < limit && (isReplaced || end.Position?.Base == ""))
         {
-            return Expiry.Nothing;
+            yield return Expiry.Nothing;
         }
 
-        return history.Bases.Cast<BaseFile?>().LastOrDefault(file =>
-            history.ReadInfo(file!.Value) is { } info && Math.Max(Stamp.Of(info).Steady, info.Base.Saved) <= limit);
+        // A base that version 0.2.0 took after a rollback has no number, so segments that expired before it would seem lost.
+        long numbered = history.Segments.Where(each => !each.IsOld).Select(each => each.Through).FirstOrDefault(long.MaxValue);
+        foreach (BaseFile file in history.Bases.Reverse().Where(file => file.Number > 0 || file.Revision <= numbered))
+        {
+            if (history.ReadInfo(file) is { } info && Math.Max(Stamp.Of(info).Steady, info.Base.Saved) <= limit)
+            {
+                yield return file;
+            }
+        }
+    }
+
+    private void TryApply(bool needsRoom)
+    {
+        try
+        {
+            Apply(needsRoom);
+        }
+        catch (OperationCanceledException) when (_isEnded)
+        {
+            // The next run continues.
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or BackupException)
+        {
+            // After a failed write, the cause has been reported already.
+            if (!needsRoom)
+            {
+                report.Failures.With("disk").Add();
+                report.Warn("failed to remove old files; trying again later", ("error", error.Message));
+            }
+        }
+    }
+
+    /// <summary>Whether an expiry removes no base snapshot, or an intact one takes their place.</summary>
+    private bool IsSafe(BackupCatalog catalog, BackupHistory history, Expiry expiry)
+    {
+        if (!history.Files.Keys.Any(name => name.EndsWith(FileNames.SnapshotSuffix, StringComparison.Ordinal)
+            && expiry.Covers(name)))
+        {
+            return true;
+        }
+
+        return expiry.First != Expiry.Nothing ? IsIntact(history, expiry.First) : catalog.Restorable
+            .Where(later => later.Number > history.Number && catalog.WhyUnexpected(later) is null && !catalog.IsReplaced(later))
+            .Any(later => later.Bases.Reverse().Any(file => IsIntact(later, file)));
+    }
+
+    /// <exception cref="OperationCanceledException">The backup is ending.</exception>
+    private bool IsIntact(BackupHistory history, BaseFile file)
+    {
+        if (HasFoundDamaged(history.Name, file))
+        {
+            return false;
+        }
+
+        // A store that refuses deletions, or is full, must not cause a download at every attempt.
+        if (_intactAt.TryGetValue((history.Name, file), out long last) && clock.Now.Steady - last < Grace)
+        {
+            return true;
+        }
+
+        try
+        {
+            using var content = new HashedReader(history.Open(file.Name), history.PathOf(file.Name));
+            var part = new byte[1 << 16];
+            while (!_isEnded)
+            {
+                if (content.Read(part) == 0)
+                {
+                    _intactAt[(history.Name, file)] = clock.Now.Steady;
+                    return true;
+                }
+            }
+
+            throw new OperationCanceledException();
+        }
+        catch (DamagedBackupException error)
+        {
+            _damaged[(history.Name, file)] = true;
+            report.Failures.With("disk").Add();
+            report.Warn("a base snapshot is damaged, so the files before it are kept", ("error", error.Message));
+            return false;
+        }
     }
 
     private void Expire(BackupHistory history, Expiry expiry, Stamp now, bool needsRoom)

@@ -7,6 +7,8 @@ internal sealed record RunContext(IBackupStore Store, RunOptions Options, RunRep
 {
     public Retention Retention { get; } = new(Store, Options.Keep, Clock, Report);
 
+    public SegmentQueue Queue => field ??= new(Store, Options, Report, Retention);
+
     public JobPace Bases { get; } = new("snapshot", "take a base snapshot");
 
     public JobPace Accounts { get; } = new("snapshot", "copy users and roles");

@@ -13,6 +13,9 @@ internal sealed record RunOptions(IReadOnlyList<EtcdClientOptions> Sources, Time
     /// <summary>The host's clock, and all timers.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
+    /// <summary>How many bytes of changes may wait in memory while the store is unavailable.</summary>
+    public long QueueBytes { get; init; } = Math.Min(256 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4);
+
     /// <summary>How often the cluster is asked for its revision. The times of changes are known about this exactly.</summary>
     public TimeSpan Tick => SaveInterval < TimeSpan.FromSeconds(1) ? SaveInterval : TimeSpan.FromSeconds(1);
 }

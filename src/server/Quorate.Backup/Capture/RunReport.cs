@@ -24,6 +24,9 @@ internal abstract class RunReport
     public Gauge IsUnexpected => field ??= Metrics.Gauge("quorate_backup_unexpected_history",
         "1 if the cluster is not the one that was backed up before, until an operator accepts that; otherwise 0.");
 
+    public Gauge QueuedBytes => field ??= Metrics.Gauge("quorate_backup_queued_bytes",
+        "The size of the segments that wait to be written to the store.");
+
     public Counter Changes => field ??= Metrics.Counter("quorate_backup_changes_total", "Changes of keys that were saved.");
 
     public Counter Segments => field ??= Metrics.Counter("quorate_backup_segments_total", "Segments that were saved.");
@@ -37,7 +40,7 @@ internal abstract class RunReport
     /// <summary>Makes all metrics, so that each is there from the start.</summary>
     public void Prepare()
     {
-        _ = (Revision, SavedAt, BaseRevision, BaseAt, IsConnected, IsUnexpected, Changes, Segments, NewHistories);
+        _ = (Revision, SavedAt, BaseRevision, BaseAt, IsConnected, IsUnexpected, QueuedBytes, Changes, Segments, NewHistories);
         foreach (string kind in (string[])["source", "disk", "snapshot", "hash"])
         {
             Failures.With(kind);

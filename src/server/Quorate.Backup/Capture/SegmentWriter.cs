@@ -6,15 +6,13 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Backup.Capture;
 
 /// <summary>
-/// Appends what a cluster tells to a history. Nothing counts before <see cref="Save"/>, which writes a new file. After an
-/// <see cref="IOException"/>, such as for a full disk, the writer is of no more use; all that was saved is.
+/// Collects what a cluster tells into segments. After an <see cref="IOException"/> of a temporary file, the writer is of no more
+/// use; the segments that it has closed are.
 /// </summary>
-/// <param name="history">Its name.</param>
 /// <param name="head">What each segment begins with, apart from its revision.</param>
 /// <param name="position">Where the history ends, or begins if it is new.</param>
 /// <param name="number">That of the last segment; 0 for none.</param>
-internal sealed class SegmentWriter(IBackupStore store, string history, FileHead head, Position position, int number, Stamp start)
-    : IDisposable
+internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position position, int number, Stamp start) : IDisposable
 {
     /// <summary>The bytes at which a segment should be saved.</summary>
     private const long FullLength = 16 << 20;
@@ -27,6 +25,9 @@ internal sealed class SegmentWriter(IBackupStore store, string history, FileHead
     private Sample _sample = position.Sample;
     private Stamp _from = start;
     private Stamp _last = start;
+    private long _after = position.Revision;
+    private int _number = number;
+    private long _changes;
     private long _wholeLength;
     private long _partial;
     private long _partialChanges;
@@ -38,15 +39,6 @@ internal sealed class SegmentWriter(IBackupStore store, string history, FileHead
 
     /// <summary>The last revision of which all changes were added.</summary>
     public long Revision => position.Revision;
-
-    /// <summary>The last revision that is durable.</summary>
-    public long Saved { get; private set; } = position.Revision;
-
-    /// <summary>That of the last segment that is durable.</summary>
-    public int Number { get; private set; } = number;
-
-    /// <summary>The changes of whole revisions that wait to be saved.</summary>
-    public long Changes { get; private set; }
 
     public bool IsEmpty => _records.Length == 0;
 
@@ -107,26 +99,26 @@ internal sealed class SegmentWriter(IBackupStore store, string history, FileHead
         (_partial, _partialChanges) = (0, 0);
     }
 
-    /// <summary>Makes all that was added durable. It must not be called in the middle of a revision.</summary>
-    public Segment Save(Stamp now)
+    /// <summary>Ends the segment, and begins the next. It must not be called in the middle of a revision.</summary>
+    public ClosedSegment Close(Stamp now)
     {
         long sinceLast = now.Steady - _last.Steady;
         bool wasClockSet = WasClockSet(now);
         Append(new Record { Position = position }, now);
-        var segment = new Segment(Saved, Revision, Number + 1, _from.Wall, _last.Wall);
-        RecordFile.Write(store, $"{history}/{segment.Name}", _records);
-        (Saved, Number, Changes, _wholeLength) = (Revision, segment.Number, 0, 0);
+        var segment = new Segment(_after, Revision, ++_number, _from.Wall, _last.Wall);
+        Stream records = _records is MemoryStream buffer ? new MemoryStream(buffer.ToArray()) : _records;
+        var closed = new ClosedSegment(segment, position.Clone(), _changes, records, _overflow);
+        (_after, _changes, _wholeLength) = (Revision, 0, 0);
 
         // Nobody knows when in between the clock was set, so both segments cover that time.
         _from = _last = wasClockSet ? new Stamp(Math.Max(now.Wall - sinceLast, 0), now.Steady - sinceLast) : _last;
         if (_overflow is not null)
         {
-            Dispose();
             (_records, _overflow) = (new MemoryStream(), null);
         }
 
         _records.SetLength(0);
-        return segment;
+        return closed;
     }
 
     public void Dispose() => ((IDisposable?)_overflow ?? _records).Dispose();
@@ -155,7 +147,7 @@ internal sealed class SegmentWriter(IBackupStore store, string history, FileHead
     private void EndRevision(long revision)
     {
         (position.Revision, position.Sample, _wholeLength) = (revision, _sample, _records.Length);
-        (Changes, _partialChanges, _partial) = (Changes + _partialChanges, 0, 0);
+        (_changes, _partialChanges, _partial) = (_changes + _partialChanges, 0, 0);
     }
 
     /// <summary>Within a segment, time never goes back and never jumps.</summary>
@@ -163,7 +155,7 @@ internal sealed class SegmentWriter(IBackupStore store, string history, FileHead
     {
         if (IsEmpty)
         {
-            RecordFile.Append(_records, _from.Mark(new Record { Head = new FileHead(head) { After = Saved } }));
+            RecordFile.Append(_records, _from.Mark(new Record { Head = new FileHead(head) { After = _after } }));
         }
         else if (_overflow is null && _records.Length > 2 * FullLength)
         {

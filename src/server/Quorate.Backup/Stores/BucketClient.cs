@@ -27,7 +27,11 @@ internal sealed class BucketClient : IDisposable
     private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(5);
 
+    private readonly S3Credentials _credentials;
     private volatile bool _hasAnswered;
+
+    /// <summary>When the credentials were first refused since the last successful request; 0 if they were not.</summary>
+    private long _refusedSince;
 
     /// <param name="location">s3://BUCKET or s3://BUCKET/PREFIX.</param>
     /// <exception cref="BackupException">The location or a setting is wrong.</exception>
@@ -42,7 +46,7 @@ internal sealed class BucketClient : IDisposable
         }
 
         (Name, Prefix, Options) = (parts[0], string.Concat(parts.Skip(1).Select(part => $"{part}/")), options);
-        Client = S3Clients.Create(options);
+        (Client, _credentials) = S3Clients.Create(options);
     }
 
     public string Name { get; }
@@ -69,9 +73,11 @@ internal sealed class BucketClient : IDisposable
     /// <param name="length">The bytes that it uploads.</param>
     /// <param name="retries">False for a request that only cleans up, and must not hold up the caller.</param>
     /// <exception cref="IOException">It did not succeed.</exception>
+    /// <exception cref="BackupException">The credentials have stopped working, and cannot be reloaded.</exception>
     public T Send<T>(string verb, string name, Func<CancellationToken, Task<T>> request, long length = 0, bool retries = true)
     {
         long? failingSince = null;
+        bool hasReloaded = false;
         TimeSpan pause = s_firstPause;
         for (int attempt = 1; ; attempt++)
         {
@@ -81,10 +87,17 @@ internal sealed class BucketClient : IDisposable
             {
                 T result = request(limit.Token).GetAwaiter().GetResult();
                 _hasAnswered = true;
+                Volatile.Write(ref _refusedSince, 0);
                 return result;
             }
             catch (Exception error) when (error is not (FileNotFoundException or BackupException))
             {
+                if (_hasAnswered && !hasReloaded && ConcernsCredentials(error) && _credentials.TryReload())
+                {
+                    hasReloaded = true;
+                    continue;
+                }
+
                 // The SDK lets exceptions of many types through, such as those of parsing an answer that is not from S3.
                 failingSince ??= Options.Time.GetTimestamp();
                 bool gaveUp = _hasAnswered
@@ -92,7 +105,10 @@ internal sealed class BucketClient : IDisposable
                     : attempt == FirstAttempts || IsTimeout(error);
                 if (!retries || gaveUp || !MayPass(error))
                 {
-                    throw new IOException($"cannot {verb} {PathOf(name).TrimEnd('/')}: {Explain(error)}", error);
+                    string message = $"cannot {verb} {PathOf(name).TrimEnd('/')}: {Explain(error)}";
+                    throw retries && NeedsRestart(error)
+                        ? new BackupException($"{message}. Credentials in variables are renewed only by a restart")
+                        : new IOException(message, error);
                 }
             }
 
@@ -119,6 +135,18 @@ internal sealed class BucketClient : IDisposable
             // Only this code counts: a missing bucket, and a proxy without its service, answer with the status 404 too.
             return null;
         }
+        catch (AmazonS3Exception error) when (error.ErrorCode == "AccessDenied")
+        {
+            // Ceph responds like this for a missing object if the permission to list is limited to a prefix.
+            var search = new ListObjectsV2Request { BucketName = Name, Prefix = request.Key, MaxKeys = 1000 };
+            ListObjectsV2Response found = await Client.ListObjectsV2Async(search, cancellation).ConfigureAwait(false);
+            if (found.IsTruncated != false || (found.S3Objects ?? []).Any(each => each.Key == request.Key))
+            {
+                throw;
+            }
+
+            return null;
+        }
     }
 
     /// <summary>Begins a download; null if there is no such file.</summary>
@@ -134,8 +162,17 @@ internal sealed class BucketClient : IDisposable
         UseChunkEncoding = false,
     };
 
-    public void Delete(string name, bool retries = true) =>
-        Send("delete", name, cancellation => Client.DeleteObjectAsync(Name, Prefix + name, cancellation), retries: retries);
+    public void Delete(string name, bool retries = true)
+    {
+        try
+        {
+            Send("delete", name, cancellation => Client.DeleteObjectAsync(Name, Prefix + name, cancellation), retries: retries);
+        }
+        catch (IOException error) when (CodeOf(error) == "NoSuchKey")
+        {
+            // Unlike AWS, Google Cloud Storage reports that the object was not there.
+        }
+    }
 
     public void Dispose() => Client.Dispose();
 
@@ -154,6 +191,18 @@ internal sealed class BucketClient : IDisposable
             || refusal.ErrorCode is "RequestTimeout" or "BadDigest" or "ConditionalRequestConflict" or "OperationAborted",
         _ => error.InnerException is not AuthenticationException,
     };
+
+    /// <summary>The SDK's own exception comes from a source of credentials, such as a role whose source has expired.</summary>
+    private static bool ConcernsCredentials(Exception error) => error is AmazonClientException
+        or AmazonServiceException { StatusCode: HttpStatusCode.Unauthorized }
+        or AmazonServiceException { ErrorCode: "ExpiredToken" or "InvalidToken" or "InvalidTokenId" or "TokenRefreshRequired" }
+        or AmazonServiceException { ErrorCode: "InvalidAccessKeyId" or "SignatureDoesNotMatch" or "AccessDenied" };
+
+    /// <summary>Notes a failure, and returns whether fixed credentials have been refused for the whole retry time.</summary>
+    private bool NeedsRestart(Exception error) => _credentials.AreFixed && error is AmazonServiceException
+        && ConcernsCredentials(error)
+        && Interlocked.CompareExchange(ref _refusedSince, Options.Time.GetTimestamp(), 0) is not 0 and long since
+        && Options.Time.GetElapsedTime(since) >= Options.RetryTime;
 
     private string Explain(Exception error)
     {

@@ -21,7 +21,7 @@ internal sealed class CompressedStore(IBackupStore inner, bool compresses) : IBa
 
     public NewFile Create(string name)
     {
-        bool isCompressed = compresses && name != StoredNames.Readme;
+        bool isCompressed = compresses && !StoredNames.IsReadme(name);
         using Stream? otherKind = StoredNames.TryOpen(inner, isCompressed ? name : name + Suffix);
         if (otherKind is not null)
         {

@@ -28,7 +28,7 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
 
     public Stream Open(string name)
     {
-        if (name == StoredNames.Readme)
+        if (StoredNames.IsReadme(name))
         {
             return inner.Open(name);
         }
@@ -65,11 +65,11 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
         }
     }
 
-    public NewFile Create(string name) => key is null || name == StoredNames.Readme
+    public NewFile Create(string name) => key is null || StoredNames.IsReadme(name)
         ? inner.Create(name)
         : new EncryptingWriter(inner.Create(name + Suffix), key, name);
 
-    public void Delete(string name) => inner.Delete(key is null || name == StoredNames.Readme ? name : name + Suffix);
+    public void Delete(string name) => inner.Delete(key is null || StoredNames.IsReadme(name) ? name : name + Suffix);
 
     public void Dispose() => inner.Dispose();
 

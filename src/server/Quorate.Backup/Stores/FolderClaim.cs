@@ -27,7 +27,7 @@ internal sealed class FolderClaim : IDisposable
 
     /// <summary>Whether a name at the top of a folder belongs to a claim. Version 0.1 also used "lock.part".</summary>
     public static bool Owns(string name) =>
-        name is LockFile or "lock.part" || name.StartsWith(UnfinishedPrefix, StringComparison.Ordinal);
+        name is LockFile or "lock.part" or S3Claim.RequestName || name.StartsWith(UnfinishedPrefix, StringComparison.Ordinal);
 
     /// <exception cref="BackupException">Another backup writes there.</exception>
     public static FolderClaim Take(string folder, Action released)
@@ -64,10 +64,20 @@ internal sealed class FolderClaim : IDisposable
     }
 
     /// <exception cref="IOException">The folder is not the one that was claimed. It may come back.</exception>
+    /// <exception cref="BackupException">The backup is still there, but the claim is not.</exception>
     public void Check()
     {
         if (!Directory.Exists(UnfinishedDirectory))
         {
+            // A share may have come back between these calls, so the listing must lack the directory too.
+            string[] names = Directory.Exists(_folder) ? [.. s_files.List(_folder)] : [];
+            if (!names.Contains(Path.GetFileName(UnfinishedDirectory))
+                && names.Any(name => name.StartsWith(StoredNames.HistoryPrefix, StringComparison.Ordinal)))
+            {
+                throw new BackupException($"this backup has lost its lock on {_folder}: {UnfinishedDirectory} was deleted, "
+                    + "perhaps by another `etcdutl backup run`. Restart the backup");
+            }
+
             throw new IOException($"{_folder} is no longer the folder in which this backup started: it was unmounted, moved "
                 + "or emptied. Bring it back, or restart the backup to use what is there now");
         }

@@ -4,17 +4,22 @@ using Amazon.S3.Model;
 namespace Quorate.Backup.Stores;
 
 /// <summary>
-/// The right to write to a prefix: the object "lock", which names its holder and which the holder renews. A newcomer takes it
-/// only if the holder seems dead. If that was wrong, the holder notices, since it reads the object before it completes a file.
+/// The right to write to a prefix: the object "lock", which names its holder. A newcomer asks the holder to renew it, and takes
+/// it if that does not happen. If the holder was alive after all, it notices, since it reads the lock before it completes a file.
+/// It renews only on request, because a bucket with Object Lock keeps every version.
 /// No clocks are compared, and no conditional writes are needed, which many services lack.
 /// </summary>
 internal sealed class S3Claim : IDisposable
 {
     public const string Name = "lock";
 
+    /// <summary>The object that names the last newcomer.</summary>
+    public const string RequestName = "lock.request";
+
+    /// <summary>How often the holder looks for a request.</summary>
     public static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(10);
 
-    /// <summary>A holder that has not renewed the lock for this long counts as dead.</summary>
+    /// <summary>A holder that has not renewed the lock this long after a request counts as dead.</summary>
     public static readonly TimeSpan Expiry = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan s_pollInterval = TimeSpan.FromSeconds(1);
@@ -25,6 +30,7 @@ internal sealed class S3Claim : IDisposable
     private readonly ITimer _timer;
     private LockHolder _self = LockHolder.ForThisProcess();
     private volatile LockHolder? _successor;
+    private LockHolder? _lastRequest;
     private long _confirmedAt;
     private bool _isReleased;
 
@@ -34,22 +40,23 @@ internal sealed class S3Claim : IDisposable
     {
         (_bucket, _released) = (bucket, released);
         WaitUntilFree();
-        Write(retries: true);
+        Write(Name, retries: true);
         Confirm();
-        _timer = Time.CreateTimer(_ => Renew(), null, RenewalInterval, RenewalInterval);
+        _timer = Time.CreateTimer(_ => Try(RenewIfAsked), null, RenewalInterval, RenewalInterval);
     }
 
     private TimeProvider Time => _bucket.Options.Time;
 
     /// <summary>Asks the service whether this is still the holder.</summary>
-    /// <exception cref="BackupException">Another backup has taken the lock.</exception>
-    /// <exception cref="IOException">That cannot be told now, or the lock is gone.</exception>
+    /// <exception cref="BackupException">Another backup has taken the lock, or it is gone.</exception>
+    /// <exception cref="IOException">That cannot be told now.</exception>
     public void Confirm(bool retries = true)
     {
         if (_successor is null)
         {
-            LockHolder holder = Read(retries) ?? throw new IOException($"{_bucket.PathOf(Name)} is gone: the prefix was emptied, "
-                + "or another backup ran there. Restart the backup to use what is there now");
+            // Only a new run can tell which files there are now.
+            LockHolder holder = Read(Name, retries) ?? throw new BackupException($"{_bucket.PathOf(Name)} is gone: it was "
+                + "deleted, the prefix was emptied, or another backup ran there. Restart the backup to use what is there now");
             _successor ??= holder.Claim == _self.Claim ? null : holder;
         }
 
@@ -79,16 +86,22 @@ internal sealed class S3Claim : IDisposable
             {
                 _isReleased = true;
                 _released();
-                IfStillHeld(() => _bucket.Delete(Name, retries: false));
+                Try(Release);
             }
         }
     }
 
     private void WaitUntilFree()
     {
-        LockHolder? first = Read(retries: true);
+        LockHolder? first = Read(Name, retries: true);
+        if (first is { IsKnownToBeGone: false })
+        {
+            Write(RequestName, retries: true);
+            _lastRequest = _self;
+        }
+
         long started = Time.GetTimestamp();
-        for (LockHolder? holder = first; holder is not null; holder = Read(retries: true))
+        for (LockHolder? holder = first; holder is not null; holder = Read(Name, retries: true))
         {
             if (holder != first)
             {
@@ -104,7 +117,7 @@ internal sealed class S3Claim : IDisposable
         }
     }
 
-    private void Renew()
+    private void RenewIfAsked()
     {
         // A renewal that hangs must not make the following ones queue up.
         if (!_renewing.TryEnter())
@@ -114,10 +127,12 @@ internal sealed class S3Claim : IDisposable
 
         try
         {
-            if (!_isReleased)
+            if (!_isReleased && Read(RequestName, retries: false) is { } request && request != _lastRequest)
             {
+                Confirm(retries: false);
                 _self = _self with { Renewals = _self.Renewals + 1 };
-                IfStillHeld(() => Write(retries: false));
+                Write(Name, retries: false);
+                _lastRequest = request;
             }
         }
         finally
@@ -126,11 +141,21 @@ internal sealed class S3Claim : IDisposable
         }
     }
 
-    private void IfStillHeld(Action change)
+    private void Release()
+    {
+        Confirm(retries: false);
+        if (_lastRequest is not null)
+        {
+            _bucket.Delete(RequestName, retries: false);
+        }
+
+        _bucket.Delete(Name, retries: false);
+    }
+
+    private static void Try(Action change)
     {
         try
         {
-            Confirm(retries: false);
             change();
         }
         catch (Exception error) when (error is IOException or BackupException)
@@ -142,9 +167,9 @@ internal sealed class S3Claim : IDisposable
     private BackupException Refusal(LockHolder holder) =>
         new($"another `etcdutl backup run` writes to {_bucket.Location}: {holder.Describe()}");
 
-    private LockHolder? Read(bool retries) => _bucket.Send("read", Name, async cancellation =>
+    private LockHolder? Read(string name, bool retries) => _bucket.Send("read", name, async cancellation =>
     {
-        using GetObjectResponse? stored = await _bucket.GetAsync(Name, 0, cancellation).ConfigureAwait(false);
+        using GetObjectResponse? stored = await _bucket.GetAsync(name, 0, cancellation).ConfigureAwait(false);
         if (stored is null)
         {
             return null;
@@ -155,6 +180,6 @@ internal sealed class S3Claim : IDisposable
         return LockHolder.Parse(Encoding.UTF8.GetString(text, 0, length));
     }, retries: retries);
 
-    private void Write(bool retries) => _bucket.Send("write", Name,
-        token => _bucket.Client.PutObjectAsync(_bucket.NewPut(Name, Encoding.UTF8.GetBytes(_self.Format())), token), 0, retries);
+    private void Write(string name, bool retries) => _bucket.Send("write", name,
+        token => _bucket.Client.PutObjectAsync(_bucket.NewPut(name, Encoding.UTF8.GetBytes(_self.Format())), token), 0, retries);
 }

@@ -1,11 +1,9 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Net.Security;
 using Amazon;
 using Amazon.Runtime;
 using Amazon.Runtime.CredentialManagement;
-using Amazon.Runtime.Credentials;
+using Amazon.Runtime.CredentialManagement.Internal;
 using Amazon.S3;
-using Amazon.SecurityToken;
 using Quorate.Client.Connections;
 using Quorate.Transport;
 
@@ -14,14 +12,24 @@ namespace Quorate.Backup.Stores;
 /// <summary>Makes a client of the AWS SDK from flags, variables and profile files.</summary>
 internal static class S3Clients
 {
+    private const string DefaultRegion = "us-east-1";
+
     /// <exception cref="BackupException">A setting is wrong, or there are no credentials.</exception>
-    public static AmazonS3Client Create(S3Options options)
+    public static (AmazonS3Client Client, S3Credentials Credentials) Create(S3Options options)
     {
         try
         {
-            var http = new HttpClients(options, ReadTls(options.AuthorityFile ?? Variable("AWS_CA_BUNDLE")));
-            string region = options.Region ?? Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION") ?? ReadProfileRegion()
-                ?? "us-east-1";
+            CredentialProfile? profile = ReadProfile();
+            var http = new HttpClients(options, ReadTls(options.AuthorityFile ?? Variable("AWS_CA_BUNDLE") ?? BundleOf(profile)));
+            string region = options.Region ?? Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION")
+                ?? profile?.Region?.SystemName ?? DefaultRegion;
+            string ofSdk = CustomRegionClient.IsNeededFor(region) ? region.Replace('_', '-').ToLowerInvariant() : region;
+            if (options.Credentials is null)
+            {
+                // For the SDK's client of the token service.
+                (AWSConfigs.HttpClientFactory, AWSConfigs.AWSRegion) = (http, ofSdk);
+            }
+
             var config = new AmazonS3Config
             {
                 HttpClientFactory = http,
@@ -31,8 +39,11 @@ internal static class S3Clients
                 RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
                 ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
             };
-            config.ForcePathStyle = SetEndpoint(config, options.Endpoint, region) && !options.IsVirtualHosted;
-            return new AmazonS3Client(options.Credentials ?? FindCredentials(http, region), config);
+            bool isCustom = SetEndpoint(config, options.Endpoint, ofSdk);
+            config.ForcePathStyle = isCustom && !options.IsVirtualHosted;
+            var credentials = new S3Credentials(options.Credentials);
+            return (isCustom && region != ofSdk ? new CustomRegionClient(credentials, config, region)
+                : new AmazonS3Client(credentials, config), credentials);
         }
         catch (Exception error) when (error is AmazonClientException or ArgumentException or InvalidDataException or IOException
             or InvalidOperationException or UnauthorizedAccessException)
@@ -59,30 +70,27 @@ internal static class S3Clients
         return true;
     }
 
-    /// <summary>
-    /// For a web identity or a role, the SDK makes a client of the token service by reflection and from its global settings.
-    /// The attributes keep that client in a native program.
-    /// </summary>
-    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceClient))]
-    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceConfig))]
-    private static AWSCredentials FindCredentials(HttpClients http, string region)
+    private static CredentialProfile? ReadProfile()
     {
-        (AWSConfigs.HttpClientFactory, AWSConfigs.AWSRegion) = (http, region);
+        string name = Variable("AWS_PROFILE") ?? "default";
         try
         {
-            return DefaultAWSCredentialsIdentityResolver.GetCredentials();
+            return new CredentialProfileStoreChain().TryGetProfile(name, out CredentialProfile profile) ? profile : null;
         }
-        catch (AmazonClientException error)
+        catch (AmazonClientException error) when (error.Message.Contains("region", StringComparison.Ordinal))
         {
-            throw new BackupException("no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.\n"
-                + error.Message.TrimEnd());
+            throw BackupException.InvalidArgument($"the AWS SDK cannot read the profile {name}: {error.Message} "
+                + "Move the region from the profile to --s3-region or AWS_REGION");
         }
     }
 
-    private static string? ReadProfileRegion() =>
-        new CredentialProfileStoreChain().TryGetProfile(Variable("AWS_PROFILE") ?? "default", out CredentialProfile profile)
-            ? profile.Region?.SystemName
-            : null;
+    private static string? BundleOf(CredentialProfile? profile) =>
+        (profile is null ? null : CredentialProfileUtils.GetProperty(profile, "ca_bundle")) switch
+        {
+            ['~', '/', .. var rest] => Path.Join(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), rest),
+            "" => null,
+            var path => path,
+        };
 
     private static FileTlsOptions? ReadTls(string? authorityFile) =>
         authorityFile is null ? null : FileTlsOptions.Read(authorityFile, null, null, null, skipsVerification: false);

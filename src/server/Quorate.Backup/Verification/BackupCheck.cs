@@ -1,5 +1,4 @@
 using Quorate.Backup.Archive;
-using Quorate.Backup.Stores;
 using Quorate.CommandLine;
 
 namespace Quorate.Backup.Verification;
@@ -15,12 +14,8 @@ internal static class BackupCheck
     {
         // The check may take long, and sees only what was listed before it.
         DateTimeOffset listed = time.GetUtcNow();
-        var faults = new List<string>();
-        if (catalog.HasReadme && !BackupCatalog.IsReadmeWhole(catalog.Store))
-        {
-            faults.Add($"{catalog.Store.PathOf(StoredNames.Readme)} is damaged; nothing else depends on it");
-        }
-
+        List<string> faults = [.. Readme.FindDamaged(catalog.Store)
+            .Select(name => $"{catalog.Store.PathOf(name)} is damaged; nothing else depends on it")];
         BackupHistory? before = null;
         foreach (BackupHistory history in catalog.Histories)
         {

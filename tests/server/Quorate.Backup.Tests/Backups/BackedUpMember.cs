@@ -34,6 +34,8 @@ internal sealed class BackedUpMember : IAsyncDisposable
 
     public EtcdClient Client { get; private set; } = null!;
 
+    public bool HasBackupEnded => _run is { Task.IsCompleted: true };
+
     public BackupCatalog Catalog => BackupCatalog.LoadClaimed(Store);
 
     public static async Task<BackedUpMember> StartAsync()
@@ -72,11 +74,11 @@ internal sealed class BackedUpMember : IAsyncDisposable
         });
 
     /// <summary>Starts the backup, and waits until it has caught up with the cluster.</summary>
-    public Task<DateTimeOffset> StartBackupAsync(TimeSpan? keep = null)
+    public Task<DateTimeOffset> StartBackupAsync(TimeSpan? keep = null, long queueBytes = 1 << 28)
     {
-        var options = new RunOptions([new EtcdClientOptions { Endpoints = _server!.ClientUrls, CallTimeout = s_patience }],
-            TimeSpan.FromMilliseconds(20), TimeSpan.FromDays(1), keep)
-        { Time = Clock };
+        var source = new EtcdClientOptions { Endpoints = _server!.ClientUrls, CallTimeout = s_patience };
+        var options = new RunOptions([source], TimeSpan.FromMilliseconds(20), TimeSpan.FromDays(1), keep)
+        { Time = Clock, QueueBytes = queueBytes };
         var stop = new CancellationTokenSource();
         Report = new RecordedReport();
         _run = (stop, Task.Run(async () =>

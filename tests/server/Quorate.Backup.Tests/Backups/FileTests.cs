@@ -29,16 +29,22 @@ public sealed class FileTests
         writer.Add(Puts((3, "c"), (4, "d")), isWhole: false, s_start, 0);
         writer.Add(Puts((4, "e")), isWhole: false, s_start, 0);
         writer.DropPartialRevision();
-        writer.Save(s_start);
+        Save();
         Assert.Equal(["c", "b", "a"], writer.Position.Sample.Keys.Select(sampled => sampled.Key.ToStringUtf8()));
         Assert.Throws<HistoryLostException>(() => writer.Add(Puts((5, "f")), isWhole: true, s_start, 0));
         writer.Add(Puts((4, "d")), isWhole: true, s_start, 0);
-        writer.Save(s_start);
+        Save();
 
         BackupHistory history = BackupCatalog.Load(store).Histories[0];
         Assert.Equal(["2a 3a 3b 3c", "4d"], history.Segments.Select(segment => string.Join(' ', history.Read(segment.Name)
             .SelectMany(record => record.Changes?.Events ?? [])
             .Select(change => $"{change.Kv.ModRevision}{change.Kv.Key.ToStringUtf8()}"))));
+
+        void Save()
+        {
+            using ClosedSegment segment = writer.Close(s_start);
+            segment.Write(store, "history-0001");
+        }
 
         Event[] Puts(params (long Revision, string Key)[] puts) => [.. puts.Select(put => new Event
         {
@@ -88,7 +94,7 @@ public sealed class FileTests
             content[content.Length / 2] ^= 1;
         }
 
-        member.Store.Delete("README");
+        member.Store.Delete("README.txt");
         Assert.Empty(member.Verify().Faults);
     }
 
@@ -181,8 +187,62 @@ public sealed class FileTests
         Assert.Equal(("day=2", ""), (member.KeysAt(new() { Revision = 3 }), member.Verify().Faults));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_last_intact_base_snapshot_does_not_expire(bool isAlreadyMarked)
+    {
+        await using BackedUpMember member = await StartWithBasesAsync(3, keep: null);
+        await member.StopBackupAsync();
+        await using var retention =
+            new Retention(member.Store, s_day, new BackupClock(member.Clock, member.Catalog), member.Report);
+        for (int round = 0; round < 4; round++)
+        {
+            if (round == (isAlreadyMarked ? 1 : 0))
+            {
+                member.Store.Files[$"history-0001/{member.Catalog.Histories[0].Bases[^1].Name}"][100] ^= 1;
+            }
+
+            member.Clock.Pass(2 * s_day);
+            retention.Apply();
+        }
+
+        Assert.Equal([3, 4], member.Catalog.Histories[0].Bases.Select(file => file.Revision));
+        Assert.Equal(("day=3", 1), (member.KeysAt(new()), member.Report.Failures.With("disk").Value));
+    }
+
+    [Fact]
+    public async Task A_running_backup_replaces_a_newest_base_snapshot_that_it_finds_damaged()
+    {
+        await using BackedUpMember member = await StartWithBasesAsync(2, s_day / 4);
+        BaseFile damaged = member.Catalog.Histories[0].Bases[^1];
+        member.Store.Files[$"history-0001/{damaged.Name}"][100] ^= 1;
+        member.Clock.Pass(s_day / 2);
+        await member.UntilAsync(() => member.Catalog.Histories[0].Bases[^1] != damaged);
+        Assert.DoesNotContain("damaged", member.Restore(new()).Notes, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_history_does_not_expire_if_the_acceptance_or_the_base_of_its_successor_is_not_intact(bool isForged)
+    {
+        await using BackedUpMember member = await StartWithBasesAsync(1, keep: null);
+        await member.StopBackupAsync();
+        await member.ReplaceClusterAsync();
+        await member.StartBackupAsync();
+        await member.StopBackupAsync();
+        member.Catalog.Accept("history-0002", member.Clock);
+        member.Store.Files[$"history-0002/{(isForged ? "accepted" : member.Catalog.Histories[1].Bases[0].Name)}"] = [];
+        await using var retention =
+            new Retention(member.Store, s_day, new BackupClock(member.Clock, member.Catalog), member.Report);
+        member.Clock.Pass(2 * s_day);
+        retention.Apply();
+        Assert.Equal("day=1", member.KeysAt(new() { History = "history-0001" }));
+    }
+
     private static SegmentWriter NewWriter(MemoryStore store) =>
-        new(store, "history-0001", new FileHead(), new Position { Revision = 1, Sample = new Sample() }, 0, s_start);
+        new(store, new FileHead(), new Position { Revision = 1, Sample = new Sample() }, 0, s_start);
 
     /// <summary>
     /// Takes one full snapshot per day. In each snapshot, the key "day" holds the number of the day. The first snapshot has

@@ -136,10 +136,10 @@ public sealed class LeasesAndUsersTests
         var (position, time) = history.ReadEnd();
         var pair = new KeyValue { Key = ByteString.CopyFromUtf8("a"), CreateRevision = 2, ModRevision = 2, Version = 1 };
         using (member.Store.Claim())
-        using (var writer = new SegmentWriter(member.Store, history.Name, history.Head, position, history.LastNumber, time))
+        using (var writer = new SegmentWriter(member.Store, history.Head, position, history.LastNumber, time))
         {
             writer.Add(new[] { new Event { Kv = pair } }, isWhole: true, time, notBefore: 0);
-            writer.Save(time);
+            writer.Close(time).Write(member.Store, history.Name);
         }
 
         Assert.Contains("Users and roles were last read at", member.Restore(new()).Notes, StringComparison.Ordinal);

@@ -91,6 +91,18 @@ public sealed class FolderStoreTests : IDisposable
     }
 
     [Fact]
+    [NotOnWindows]
+    public void A_backup_process_ends_if_its_lock_file_was_deleted_and_another_process_took_the_folder()
+    {
+        using FolderStore first = new(Folder), second = new(Folder);
+        first.Claim();
+        first.Write("history-0001/a", "1"u8);
+        File.Delete($"{Folder}/lock");
+        second.Claim();
+        Assert.Contains("lost its lock", Assert.Throws<BackupException>(() => first.Write("history-0001/b", "2"u8)).Message);
+    }
+
+    [Fact]
     public void Reading_a_missing_backup_folder_fails_without_creating_the_folder()
     {
         using IBackupStore store = new StoreOptions(Folder).Open();

@@ -61,13 +61,34 @@ public sealed class S3ClaimTests : S3Fixture
         Assert.Equal(["a", "c"], second.Names());
     }
 
+    /// <summary>A bucket with Object Lock keeps every version of the lock.</summary>
     [Fact]
-    public void A_backup_process_stops_writing_if_all_objects_under_its_S3_prefix_were_deleted()
+    public void The_S3_lock_is_renewed_only_when_another_process_asks_for_it()
+    {
+        using S3Store first = OpenClaimed(), second = Open();
+        int renewals = 0;
+        Service.Fault = (request, answer) =>
+        {
+            renewals += request.Method == HttpMethod.Put && request.RequestUri!.AbsolutePath == "/b/p/lock" ? 1 : 0;
+            return answer();
+        };
+        for (int requests = 0; requests < 3; requests++)
+        {
+            Time.Advance(TimeSpan.FromMinutes(2));
+            Assert.Equal(requests, renewals);
+            Assert.Throws<BackupException>(second.Claim);
+        }
+
+        Assert.Empty(first.ListTop());
+    }
+
+    [Fact]
+    public void A_backup_process_ends_if_all_objects_under_its_S3_prefix_were_deleted()
     {
         using S3Store store = OpenClaimed();
         Service.Objects.Clear();
         Time.Advance(S3Claim.Expiry);
-        Assert.Contains("was emptied", Assert.Throws<IOException>(() => store.Write("a", "1"u8)).Message);
+        Assert.Contains("was emptied", Assert.Throws<BackupException>(() => store.Write("a", "1"u8)).Message);
         Assert.Empty(Service.Objects);
     }
 }

@@ -15,7 +15,7 @@ public abstract class S3Fixture
 
     protected FakeTimeProvider Time { get; } = new PausesPassAtOnce();
 
-    private protected S3Store Open(string location = "s3://b/p") => new(location, new S3Options
+    private protected S3Options Options => new()
     {
         Endpoint = "http://127.0.0.1:1",
         Region = "us-east-1",
@@ -24,7 +24,9 @@ public abstract class S3Fixture
         PageLength = 2,
         Time = Time,
         WrapHandler = _ => Service,
-    });
+    };
+
+    private protected S3Store Open(string location = "s3://b/p") => new(location, Options);
 
     private protected S3Store OpenClaimed()
     {

@@ -77,7 +77,7 @@ public sealed class S3StoreTests : S3Fixture
         {
             // Fail every second request. Exempt the requests for the backup's lock file, because renewing that lock is not
             // retried.
-            if (request.RequestUri!.AbsolutePath.EndsWith("/lock", StringComparison.Ordinal) || requests++ % 2 == 1)
+            if (request.RequestUri!.AbsolutePath.Contains("/lock", StringComparison.Ordinal) || requests++ % 2 == 1)
             {
                 return answer();
             }

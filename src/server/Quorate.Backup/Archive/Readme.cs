@@ -1,0 +1,58 @@
+using System.Text;
+using Quorate.Backup.Stores;
+
+namespace Quorate.Backup.Archive;
+
+/// <summary>The file that tells people, and this program, that a location holds a backup.</summary>
+internal static class Readme
+{
+    private static string Text => $"""
+        {OldText}
+        Files that end with ".gz" are compressed with gzip, and those with ".enc" are encrypted.
+        "etcdutl backup extract" copies one out as a plain file.
+
+        """.ReplaceLineEndings("\n");
+
+    /// <summary>All that version 0.2.0 wrote.</summary>
+    private static string OldText => """
+        This folder is a backup of an etcd cluster, made by "etcdutl backup run".
+        "etcdutl backup list", "verify" and "restore" read it. Each file "base-*.db" is a snapshot
+        that "etcdutl snapshot restore" takes too. Do not change or rename anything in here.
+
+        """.ReplaceLineEndings("\n");
+
+    /// <summary>Whether the store has it under either name, undamaged.</summary>
+    public static bool IsIn(IBackupStore store) => store.ListTop().Where(StoredNames.IsReadme).Any(name => IsWhole(store, name));
+
+    public static IEnumerable<string> FindDamaged(IBackupStore store) =>
+        store.ListTop().Where(name => StoredNames.IsReadme(name) && !IsWhole(store, name));
+
+    /// <summary>
+    /// Writes the file, and removes the one with the old name. Version 0.2.0 overlooks newer files: it would restore an old
+    /// state as the latest, and delete histories as empty. But it refuses a folder without that name, which 0.3.0 does not need.
+    /// </summary>
+    public static void Write(IBackupStore store)
+    {
+        IReadOnlyList<string> names = store.ListTop();
+        if (!names.Contains(StoredNames.Readme))
+        {
+            using NewFile file = store.Create(StoredNames.Readme);
+            file.Write(Encoding.UTF8.GetBytes(Text));
+            file.Complete();
+        }
+
+        if (names.Contains(StoredNames.OldReadme))
+        {
+            // A store that forbids deletions must keep working.
+            FolderFiles.TryCleanUp(() => store.Delete(StoredNames.OldReadme));
+        }
+    }
+
+    private static bool IsWhole(IBackupStore store, string name)
+    {
+        using Stream file = store.Open(name);
+        var start = new byte[Text.Length + 1];
+        string text = Encoding.UTF8.GetString(start, 0, file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false));
+        return text == Text || text == OldText;
+    }
+}

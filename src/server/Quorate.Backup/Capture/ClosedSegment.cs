@@ -1,0 +1,42 @@
+using Quorate.Backup.Archive;
+using Quorate.Backup.Archive.Records;
+using Quorate.Backup.Stores;
+
+namespace Quorate.Backup.Capture;
+
+/// <summary>A complete segment that is not in the store yet.</summary>
+/// <param name="End">Its last record.</param>
+/// <param name="Changes">The number of changes of keys in it.</param>
+/// <param name="Overflow">The file that holds the records, if they are too large for memory.</param>
+internal sealed record ClosedSegment(Segment Segment, Position End, long Changes, Stream Records, ScratchFile? Overflow)
+    : IDisposable
+{
+    /// <summary>About what its objects take in memory, which is more than the records of a quiet cluster.</summary>
+    private const int Overhead = 4096;
+
+    /// <summary>The bytes that it takes while it waits.</summary>
+    public long Size { get; } = Records.Length + Overhead;
+
+    /// <summary>Returns when the file is durable.</summary>
+    /// <param name="isRetry">Whether an earlier attempt has failed. It may have taken effect nonetheless.</param>
+    public void Write(IBackupStore store, string history, bool isRetry = false)
+    {
+        string name = $"{history}/{Segment.Name}";
+        try
+        {
+            if (isRetry && StoredNames.TryOpen(store, name) is { } stored
+                && End.Equals(RecordFile.Read(stored, store.PathOf(name)).LastOrDefault()?.Position))
+            {
+                return;
+            }
+        }
+        catch (DamagedBackupException)
+        {
+            store.Delete(name);
+        }
+
+        RecordFile.Write(store, name, Records);
+    }
+
+    public void Dispose() => Overflow?.Dispose();
+}

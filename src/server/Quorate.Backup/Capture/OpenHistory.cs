@@ -1,0 +1,83 @@
+using Quorate.Backup.Archive;
+using Quorate.Backup.Archive.Records;
+
+namespace Quorate.Backup.Capture;
+
+/// <summary>
+/// The history that a backup appends to, including queued segments. It is kept in memory, so that the backup can move to another
+/// member while the store is unavailable.
+/// </summary>
+internal sealed class OpenHistory(BackupHistory stored, FileHead head, Position end, RunReport report)
+{
+    private readonly Lock _gate = new();
+    private long _savedUntil = end.CompleteUntil;
+
+    public string Name { get; } = stored.Name;
+
+    public FileHead Head => head;
+
+    /// <summary>The revision after which its changes begin.</summary>
+    public long Start { get; } = stored.Segments[0].After;
+
+    /// <summary>The position after the last segment that was queued.</summary>
+    public Position End { get; private set; } = end;
+
+    /// <summary>That of the last segment that was queued.</summary>
+    public int Number { get; private set; } = stored.LastNumber;
+
+    /// <summary>Whether this process has added a segment.</summary>
+    public bool HasGrown { get; private set; }
+
+    /// <summary>The last revision that is durable.</summary>
+    public long Saved { get; private set; } = end.Revision;
+
+    /// <summary>Null if there is no base snapshot yet.</summary>
+    public SavedBase? NewestBase { get; private set; } = stored.Bases is [.., var file] ? Describe(stored, file) : null;
+
+    public void NoteQueued(ClosedSegment closed) => (End, Number, HasGrown) = (closed.End, closed.Segment.Number, true);
+
+    public void NoteSaved(ClosedSegment closed)
+    {
+        Segment segment = closed.Segment;
+        lock (_gate)
+        {
+            (Saved, _savedUntil) = (segment.Through, closed.End.CompleteUntil);
+            ReportSaved();
+        }
+
+        report.Segments.Add();
+        report.Changes.Add(closed.Changes);
+        if (closed.Changes > 0)
+        {
+            report.Info("saved segment", ("from-revision", segment.After + 1), ("to-revision", segment.Through),
+                ("changes", closed.Changes), ("file", segment.Name));
+        }
+    }
+
+    public void NoteSaved(BaseFile file, Stamp begun)
+    {
+        lock (_gate)
+        {
+            NewestBase = new SavedBase(file, begun);
+            report.BaseRevision.Set(file.Revision);
+            report.BaseAt.Set(begun.Wall / 1e3);
+            ReportSaved();
+        }
+    }
+
+    private static SavedBase Describe(BackupHistory stored, BaseFile file) =>
+        new(file, stored.ReadInfo(file) is { } info ? Stamp.Of(info) : null);
+
+    /// <summary>Changes count as saved only if there is a base snapshot to apply them to.</summary>
+    private void ReportSaved()
+    {
+        if (NewestBase is not null)
+        {
+            report.Revision.Set(Saved);
+            report.SavedAt.Set(_savedUntil / 1e3);
+        }
+    }
+
+    /// <param name="Begun">Null if the file that tells it is lost.</param>
+    public sealed record SavedBase(BaseFile File, Stamp? Begun);
+}

@@ -1,0 +1,114 @@
+using System.Threading.Channels;
+using Quorate.Backup.Stores;
+
+namespace Quorate.Backup.Capture;
+
+/// <summary>
+/// Writes segments to the store in order, and retries each until it is durable. Meanwhile the backup keeps following the
+/// cluster, which may compact the changes, or be lost, before the store is back.
+/// </summary>
+internal sealed class SegmentQueue(IBackupStore store, RunOptions options, RunReport report, Retention retention)
+{
+    /// <summary>The bound while the store works, so that a backup that is catching up needs little memory.</summary>
+    private const long UsualBytes = 4 << 20;
+
+    /// <summary>A store that takes longer for a segment counts as unavailable.</summary>
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
+
+    private readonly Channel<Entry> _entries = Channel.CreateUnbounded<Entry>();
+    private readonly TaskCompletionSource _completed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private long _bytes;
+
+    /// <summary>Completes when all segments that were added so far are durable.</summary>
+    public Task Drained { get; private set; } = Task.CompletedTask;
+
+    public void Add(OpenHistory history, ClosedSegment segment)
+    {
+        var entry = new Entry(history, segment, options.Time.GetTimestamp());
+        history.NoteQueued(segment);
+        Count(segment.Size);
+        Drained = entry.Saved.Task;
+        _entries.Writer.TryWrite(entry);
+    }
+
+    /// <summary>Waits until more changes may be received. Until then, only the cluster has them.</summary>
+    public async Task WaitForSpaceAsync(CancellationToken cancellation)
+    {
+        while (_entries.Reader.TryPeek(out Entry? oldest))
+        {
+            long bytes = Volatile.Read(ref _bytes);
+            TimeSpan wait = s_patience - options.Time.GetElapsedTime(oldest.QueuedAt);
+            if (bytes >= options.QueueBytes)
+            {
+                report.Warn("the queue of unsaved changes is full; waiting for the store", ("bytes", bytes));
+                wait = Timeout.InfiniteTimeSpan;
+            }
+            else if (bytes < UsualBytes || wait <= TimeSpan.Zero)
+            {
+                return;
+            }
+
+            await oldest.Saved.Task.WaitAsync(wait, options.Time, cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellation.ThrowIfCancellationRequested();
+        }
+    }
+
+    /// <summary>Says that no more segments come. Each that is queued gets one more attempt.</summary>
+    public void Complete()
+    {
+        _entries.Writer.Complete();
+        _completed.SetResult();
+    }
+
+    /// <summary>Writes segments until the queue is complete and empty.</summary>
+    /// <exception cref="IOException">The store has failed after <see cref="Complete"/>.</exception>
+    /// <exception cref="BackupException">The store needs the operator, or a restart.</exception>
+    public async Task RunAsync()
+    {
+        while (await _entries.Reader.WaitToReadAsync().ConfigureAwait(false) && _entries.Reader.TryPeek(out Entry? entry))
+        {
+            using ClosedSegment segment = entry.Segment;
+            await WriteAsync(entry.History.Name, segment).ConfigureAwait(false);
+            Count(-segment.Size);
+            _entries.Reader.TryRead(out _);
+            entry.History.NoteSaved(segment);
+            entry.Saved.SetResult();
+        }
+    }
+
+    private async Task WriteAsync(string history, ClosedSegment segment)
+    {
+        var failures = new FailureLog(report);
+        for (TimeSpan pause = TimeSpan.Zero; ;)
+        {
+            bool isLast = _completed.Task.IsCompleted;
+            try
+            {
+                segment.Write(store, history, isRetry: pause > TimeSpan.Zero);
+                return;
+            }
+            catch (Exception error) when (!isLast && error is IOException or UnauthorizedAccessException)
+            {
+                failures.Add("disk", $"cannot write to {store.Location}", error.Message);
+                retention.StartIfDue(error);
+            }
+
+            pause = RetryPause.After(pause);
+            await _completed.Task.WaitAsync(pause, options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private void Count(long bytes)
+    {
+        lock (_entries)
+        {
+            report.QueuedBytes.Set(_bytes += bytes);
+        }
+    }
+
+    private sealed record Entry(OpenHistory History, ClosedSegment Segment, long QueuedAt)
+    {
+        public TaskCompletionSource Saved { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
+}
