@@ -73,22 +73,43 @@ public sealed class CallMemoryTests : CallTestBase
         Assert.Contains(StatusOk, await TrailersAsync(1));
     }
 
+    /// <summary>The settings are those of HAProxy 2.6, of a gRPC client that takes no streams, and of another order.</summary>
     [Theory]
-    [InlineData(true, 0)]
-    [InlineData(false, 1)]
-    public async Task The_next_window_opens_early_for_a_client_that_answers_a_ping_but_cannot_send(bool answers, int waiting)
+    [InlineData("000200000000000800000001000300000064", 16 << 20, 1 << 30)]
+    [InlineData("000200000000000300000000", 1024, 256 << 10)]
+    [InlineData("000300000064000200000000", 1024, 256 << 10)]
+    public async Task Only_HAProxy_keeps_wide_windows_while_its_calls_wait(string settings, int ofStreams, int ofConnection)
     {
-        await BeginAsync();
-        await BeginUploadsAsync(PutOf(500_000), count: 2);
-        await PutAsync(5);
-        _time.Advance(MemoryBudget.StallTime / 5);
-        byte[] ping = (await NextAsync(FrameType.Ping)).Payload;
+        await BeginAsync(settings: Convert.FromHexString(settings));
+        await BeginUploadsAsync(PutOf(500_000), count: 6);
+        await CallAsync(13, Put, new PutRequest());
 
-        await (answers ? SendAsync(FrameType.Ping, FrameFlags.Acknowledge, 0, ping) : Task.CompletedTask);
-        await PutAsync(7);
-        _time.Advance(MemoryBudget.StallTime / 5);
+        (int stream, int connection) = (0, ResponseScheduler.DefaultWindow);
+        while (await NextAsync() is { Type: not FrameType.Headers } frame)
+        {
+            if (frame is { Type: FrameType.Settings, Payload: [0, 4, .. var value] })
+            {
+                stream = BinaryPrimitives.ReadInt32BigEndian(value);
+            }
+            else if (frame is { Type: FrameType.WindowUpdate, Stream: 0 })
+            {
+                connection += BinaryPrimitives.ReadInt32BigEndian(frame.Payload);
+            }
+        }
 
-        Assert.Equal(waiting, Budget.Admission.Waiting);
+        Assert.Equal((ofStreams, ofConnection, 5), (stream, connection, Budget.Admission.Waiting));
+    }
+
+    [Fact]
+    public async Task HAProxy_can_send_a_whole_request_while_it_waits_for_admission()
+    {
+        Accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(5 << 20, _time));
+        await BeginAsync(settings: Convert.FromHexString("000200000000000300000064"));
+        await BeginUploadsAsync(PutOf(1_200_000), count: 2);
+        await SendBodyAsync(3, PutOf(1_200_000)[100..]);
+        await CancelAsync(1);
+
+        Assert.Contains(StatusOk, await TrailersAsync(3));
     }
 
     [Fact]

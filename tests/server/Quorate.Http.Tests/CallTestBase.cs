@@ -62,14 +62,15 @@ public abstract class CallTestBase : IAsyncDisposable
     }
 
     /// <summary>Opens a connection.</summary>
-    private protected async Task BeginAsync(uint window = 1 << 20, int unreadLimit = 0, GrpcMethod? only = null)
+    private protected async Task BeginAsync(uint window = 1 << 20, int unreadLimit = 0, GrpcMethod? only = null,
+        byte[]? settings = null)
     {
         _decoder = new HpackDecoder();
         _connections.Add(new TestConnection(head => head.Find("content-type") is null ? null : only ?? Service.Find(head),
             new Http2Limits(), Accounts, unreadLimit));
         byte[] setting = [0, 4, 0, 0, 0, 0];
         BinaryPrimitives.WriteUInt32BigEndian(setting.AsSpan(2), window);
-        await Client.SendAsync([.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(FrameType.Settings, 0, 0, setting)]);
+        await Client.SendAsync([.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(FrameType.Settings, 0, 0, settings ?? setting)]);
         await SendAsync(FrameType.WindowUpdate, 0, 0, 0x3f, 0, 0, 0);
     }
 

@@ -28,7 +28,6 @@ internal sealed class Http2Connection
     private readonly FrameReader _reader;
     private readonly StreamTable _streams;
     private readonly ReceiveWindows _windows;
-    private readonly BlockedUploads _blocked;
     private readonly ResponseScheduler _scheduler;
     private readonly FrameSender _sender;
     private bool _hasSettings;
@@ -46,7 +45,6 @@ internal sealed class Http2Connection
         _sender = new FrameSender(_gate, _writer, _scheduler, channel, context, Accounts.Own);
         Responses = new ResponseWriter(_gate, _writer, _streams, _scheduler, _sender);
         _windows = new ReceiveWindows(_writer, _streams, Accounts.Own.Budget, share);
-        _blocked = new BlockedUploads(_gate, _writer, _streams, _sender, Accounts.Own.Budget.Time);
         Requests = new RequestReceiver(this, _gate, _writer, _streams, _windows, _scheduler, _sender);
     }
 
@@ -196,7 +194,6 @@ internal sealed class Http2Connection
         lock (_gate)
         {
             _windows.CountWaiting(change);
-            _blocked.Watch(_windows.HasWaitingCalls);
         }
 
         _sender.Send();
@@ -238,6 +235,11 @@ internal sealed class Http2Connection
             {
                 var key = (Http2Setting)BinaryPrimitives.ReadUInt16BigEndian(payload);
                 Apply(key, BinaryPrimitives.ReadUInt32BigEndian(payload[2..]), ref window);
+            }
+
+            if (!_hasSettings)
+            {
+                _windows.AdaptTo(frame.Payload);
             }
 
             _scheduler.SetInitialWindow(window);
@@ -303,7 +305,6 @@ internal sealed class Http2Connection
         Http2Frame.RequireLength(frame.Payload.Length == 8);
         if (frame.Has(FrameFlags.Acknowledge))
         {
-            _blocked.ReceivePingAcknowledgement();
             return;
         }
 

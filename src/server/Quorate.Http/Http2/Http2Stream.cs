@@ -22,7 +22,7 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     public long SendWindow { get; set; } = sendWindow;
 
     /// <summary>The number of bytes that the client may still send.</summary>
-    public long ReceiveWindow { get; set; } = ReceiveWindows.StreamWindow;
+    public long ReceiveWindow { get; set; }
 
     /// <summary>The number of bytes that were read but not yet returned to the client's window.</summary>
     public long Unacknowledged { get; set; }

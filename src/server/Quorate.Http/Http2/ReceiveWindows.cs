@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using Quorate.Fairness;
 
 namespace Quorate.Http.Http2;
@@ -11,7 +12,7 @@ namespace Quorate.Http.Http2;
 /// <param name="share">See <see cref="Http2Server.NextShare"/>.</param>
 internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, MemoryBudget budget, long share)
 {
-    /// <summary>The largest initial window of a stream in bytes.</summary>
+    /// <summary>The largest initial window of a stream in bytes, except for HAProxy.</summary>
     public const int StreamWindow = 1 << 20;
 
     /// <summary>
@@ -21,6 +22,8 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
 
     private const int ManyWaiting = 2;
     private const int LargestWindow = 4 << 20;
+    private const int UnpacedStreamWindow = 16 << 20;
+    private const int UnpacedConnectionWindow = 1 << 30;
 
     /// <summary>A client that uses half of its window within this time may be limited by it.</summary>
     private static readonly TimeSpan s_longRoundTrip = TimeSpan.FromMilliseconds(500);
@@ -28,7 +31,9 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
     private long _unacknowledged;
     private long _reopenedAt;
     private int _waiting;
+    private int _wideWindow = (int)Math.Clamp(share, 64 << 10, StreamWindow);
     private bool _isNarrow;
+    private bool _isPaced = true;
 
     /// <summary>
     /// The window of the whole connection in bytes. A client can send this much before it learns of the narrow window, so it is
@@ -37,9 +42,26 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
     public long ConnectionWindow { get; private set; } = LeastWindow(share);
 
     /// <summary>The initial window of each stream in bytes. A request of this size needs no round trip.</summary>
-    public int InitialWindow => _isNarrow ? NarrowWindow : (int)Math.Clamp(share, 64 << 10, StreamWindow);
+    public int InitialWindow => _isNarrow ? NarrowWindow : _wideWindow;
 
-    public bool HasWaitingCalls => _waiting > 0;
+    /// <summary>The bytes that a new stream may send before it gets a WINDOW_UPDATE.</summary>
+    public int EnforcedWindow => Math.Max(_wideWindow, StreamWindow);
+
+    /// <summary>
+    /// Gives HAProxy windows that never close. While one of its streams cannot send, it reads nothing from that client, not even
+    /// the window that a response needs. That response then keeps it from reading our WINDOW_UPDATE or PING. So it cannot be
+    /// probed, and must be recognised beforehand. A client that is mistaken for it only has to fit its bursts into the budget.
+    /// </summary>
+    /// <param name="settings">The payload of the client's first SETTINGS frame.</param>
+    public void AdaptTo(ReadOnlySpan<byte> settings)
+    {
+        if (IsFromHaproxy(settings))
+        {
+            writer.WriteSettings([(Http2Setting.InitialWindowSize, UnpacedStreamWindow)]);
+            writer.WriteWindowUpdate(0, UnpacedConnectionWindow - ConnectionWindow);
+            (_isPaced, _wideWindow, ConnectionWindow) = (false, UnpacedStreamWindow, UnpacedConnectionWindow);
+        }
+    }
 
     /// <summary>Counts received bytes. Returns true if that has written a WINDOW_UPDATE for the connection.</summary>
     /// <param name="stream">Null for data that belongs to no open stream.</param>
@@ -57,8 +79,7 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
             return false;
         }
 
-        bool mayGrow = budget.Time.GetElapsedTime(_reopenedAt) < s_longRoundTrip && budget.Admission.Waiting <= _waiting;
-        long window = Math.Clamp(mayGrow ? ConnectionWindow * 2 : ConnectionWindow / 4 * 3, LeastWindow(share), LargestWindow);
+        long window = _isPaced ? NextConnectionWindow() : ConnectionWindow;
         writer.WriteWindowUpdate(0, _unacknowledged + window - ConnectionWindow);
         (ConnectionWindow, _unacknowledged, _reopenedAt) = (window, 0, budget.Time.GetTimestamp());
         return true;
@@ -85,7 +106,7 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
     public void CountWaiting(int change)
     {
         _waiting += change;
-        if (_isNarrow ? _waiting > 0 : _waiting < ManyWaiting)
+        if (!_isPaced || (_isNarrow ? _waiting > 0 : _waiting < ManyWaiting))
         {
             return;
         }
@@ -98,6 +119,27 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
         {
             Refill(stream, 0);
         }
+    }
+
+    /// <summary>HAProxy first disables push, and still allows the server to open streams. gRPC's libraries do not.</summary>
+    private static bool IsFromHaproxy(ReadOnlySpan<byte> settings)
+    {
+        bool disablesPushFirst = settings is [0, (byte)Http2Setting.EnablePush, 0, 0, 0, 0, ..];
+        for (; disablesPushFirst && !settings.IsEmpty; settings = settings[Http2Frame.SettingLength..])
+        {
+            if (settings is [0, (byte)Http2Setting.MaxConcurrentStreams, .. var value])
+            {
+                return BinaryPrimitives.ReadUInt32BigEndian(value) > 0;
+            }
+        }
+
+        return false;
+    }
+
+    private long NextConnectionWindow()
+    {
+        bool mayGrow = budget.Time.GetElapsedTime(_reopenedAt) < s_longRoundTrip && budget.Admission.Waiting <= _waiting;
+        return Math.Clamp(mayGrow ? ConnectionWindow * 2 : ConnectionWindow / 4 * 3, LeastWindow(share), LargestWindow);
     }
 
     private static long LeastWindow(long share) => Math.Clamp(share, 256 << 10, LargestWindow);

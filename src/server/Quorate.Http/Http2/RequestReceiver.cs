@@ -276,7 +276,7 @@ internal sealed class RequestReceiver(
     private Http2Stream? Open(uint id, RequestHead head)
     {
         // Only this thread changes the initial window. Finding the account may verify a token, so it is done without the lock.
-        var stream = new Http2Stream(connection, id, head, scheduler.InitialWindow);
+        var stream = new Http2Stream(connection, id, head, scheduler.InitialWindow) { ReceiveWindow = windows.EnforcedWindow };
         lock (gate)
         {
             if (!streams.HasRoom)
