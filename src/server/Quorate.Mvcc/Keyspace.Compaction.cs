@@ -3,6 +3,9 @@ namespace Quorate.Mvcc;
 /// <summary>The public side of compaction. <see cref="Compactions"/> does the work.</summary>
 public sealed partial class Keyspace
 {
+    /// <summary>Raised on the applier thread before the history is compacted at a revision.</summary>
+    internal event Action<long>? Compacting;
+
     /// <summary>The number of rows that compactions have removed since the start.</summary>
     public long CompactedRows => _compactions.CompactedRows;
 
@@ -27,6 +30,11 @@ public sealed partial class Keyspace
     /// </summary>
     public Task Compact(long revision)
     {
+        if (revision > _state.Compacted && revision <= _state.Revision)
+        {
+            Compacting?.Invoke(revision);
+        }
+
         _compactions.Schedule(_state, revision);
         return PhysicallyCompacted();
     }

@@ -78,9 +78,9 @@ internal sealed class OldStates(Func<StateView> beginRead)
     /// <summary>Estimates the memory that only these holds keep: committed batches, and parts of the key index.</summary>
     private static long MemoryOf(List<StateHold> holds, StateView newest)
     {
-        (KeyIndexView Index, BackendView View)[] kept =
-            [.. holds.Select(hold => hold.Memory).OfType<(KeyIndexView, BackendView)>()];
-        return IndexGarbage.KeptBy(kept.Select(each => each.Index), newest.Root)
+        (KeyIndexView? Index, BackendView View)[] kept =
+            [.. holds.Select(hold => hold.Memory).OfType<(KeyIndexView?, BackendView)>()];
+        return IndexGarbage.KeptBy(kept.Select(each => each.Index).OfType<KeyIndexView>(), newest.Root)
             + kept.SelectMany(each => (Batch?[])[each.View.Committing, each.View.Current])
                 .Except([newest.Rows.Committing, newest.Rows.Current]).Sum(batch => batch?.MemorySize ?? 0);
     }

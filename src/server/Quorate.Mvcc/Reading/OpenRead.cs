@@ -50,7 +50,7 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
 
     public override BoltReadTransaction? Pages => _view?.Committed;
 
-    public override (KeyIndexView Index, BackendView View)? Memory =>
+    public override (KeyIndexView? Index, BackendView View)? Memory =>
         _index is { } index && _view is { } view ? (index, view) : null;
 
     public override void Touch()

@@ -32,7 +32,7 @@ internal abstract class StateHold : IDisposable
     public abstract BoltReadTransaction? Pages { get; }
 
     /// <summary>What keeps memory; null if nothing does.</summary>
-    public virtual (KeyIndexView Index, BackendView View)? Memory => null;
+    public virtual (KeyIndexView? Index, BackendView View)? Memory => null;
 
     protected Lock Gate { get; } = new();
 

@@ -26,6 +26,8 @@ internal sealed class Backlog(WatchFeed feed, Account account)
     private long _revision;
     private bool _isBusy;
 
+    public bool IsBusy => Volatile.Read(ref _isBusy);
+
     public bool Add(IEnumerator<int> steps)
     {
         lock (_lock)

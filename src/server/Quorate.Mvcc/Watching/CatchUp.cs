@@ -27,6 +27,9 @@ internal sealed class CatchUp(WatchFeed feed)
     private static readonly double s_pauseShare = Math.Max(0, (4.0 / Environment.ProcessorCount) - 1);
 
     private readonly SortedSet<Watcher> _ready = new(LeastBehindFirst);
+
+    /// <summary>The watchers of the current step, which are in no sorted set.</summary>
+    private List<Watcher> _reading = [];
     private long _steps;
     private bool _isRunning;
 
@@ -71,6 +74,12 @@ internal sealed class CatchUp(WatchFeed feed)
             _ = RunAsync();
         }
     }
+
+    /// <summary>Returns the oldest revision from the first on at which a lagging watcher is; null if there is none.</summary>
+    public long? OldestFrom(long first, IEnumerable<WatchStream> streams) =>
+        streams.Select(stream => stream.Lagging).Append(_ready).Where(set => set.Count > 0)
+            .SelectMany(set => set.Reverse().Where(watcher => watcher.Next >= first).Take(1))
+            .Concat(_reading.Where(watcher => watcher.Next >= first)).Min(watcher => (long?)watcher.Next);
 
     /// <summary>Runs a step on this thread. Returns false if no watcher was ready, or if memory was short.</summary>
     public bool StepAtOnce()
@@ -136,10 +145,10 @@ internal sealed class CatchUp(WatchFeed feed)
                 return null;
             }
 
-            part = new HistoryPart(DequeueNext(), feed.Account.HasSpareMemory ? MaxBytes : MaxBytes / 16);
+            part = new HistoryPart(_reading = DequeueNext(), feed.Account.HasSpareMemory ? MaxBytes : MaxBytes / 16);
         }
 
-        part.Read(feed.Hub.Keyspace, feed.Account);
+        part.Read(feed.Hub, feed.Account);
         return part;
     }
 
@@ -150,6 +159,7 @@ internal sealed class CatchUp(WatchFeed feed)
         {
             if (!part.Watchers.TryDequeue(out (Watcher Watcher, long Next) taken))
             {
+                _reading = [];
                 return false;
             }
 
@@ -181,7 +191,7 @@ internal sealed class CatchUp(WatchFeed feed)
             // Its earlier events were evicted in the meantime, or it has to wait for memory.
             Add(watcher);
         }
-        else if (next < part.Compacted)
+        else if (next < part.First || watcher.StartsCompacted)
         {
             watcher.State = WatcherState.Ended;
             queue.AddAnswer(new WatchOutput { WatchId = watcher.Id, Canceled = true, CompactRevision = part.Compacted });

@@ -23,6 +23,9 @@ internal sealed class HistoryPart : IDisposable
     private EventMemory? _memory;
     private long _from = long.MaxValue;
 
+    /// <summary>The last revision that can be read.</summary>
+    private long _last;
+
     /// <summary>The caller must hold the lock of the watchers' feed.</summary>
     /// <param name="maxBytes">The limit in bytes for what is sent. An event counts once for each watcher.</param>
     public HistoryPart(List<Watcher> watchers, long maxBytes)
@@ -50,6 +53,9 @@ internal sealed class HistoryPart : IDisposable
     public long Revision { get; private set; }
 
     public long Compacted { get; private set; }
+
+    /// <summary>The first revision that can be read. In <see cref="CompactedHistory"/> it is before the compaction.</summary>
+    public long First { get; private set; }
 
     /// <summary>The last revision that was read.</summary>
     public long Through { get; private set; }
@@ -83,22 +89,27 @@ internal sealed class HistoryPart : IDisposable
         _memory = null;
     }
 
-    public void Read(Keyspace keyspace, Account account)
+    public void Read(WatchHub hub, Account account)
     {
         const double BytesPerMicrosecond = 250;
         long start = Stopwatch.GetTimestamp();
         try
         {
-            StoreReading reading = keyspace.BeginRead();
+            StoreReading reading = hub.Keyspace.BeginRead();
+            (BackendView Rows, long, long)? kept = _from < reading.Compacted ? hub.History.Find(_from) : null;
             try
             {
-                (Revision, Through, Compacted) = (reading.Revision, reading.Revision, reading.Compacted);
-                long bytes = Math.Min(ReserveAndCollect(reading.Rows, account), _maxBytes);
+                (BackendView rows, First, _last) = kept ?? (reading.Rows, reading.Compacted, reading.Revision);
+
+                // A compaction may have come in between, whose state is newer than the reading.
+                (Revision, Compacted) = (Math.Max(reading.Revision, _last), Math.Max(reading.Compacted, First));
+                long bytes = Math.Min(ReserveAndCollect(rows, account), _maxBytes);
                 Cost = Stopwatch.GetElapsedTime(start) + TimeSpan.FromMicroseconds(bytes / BytesPerMicrosecond);
             }
             finally
             {
                 reading.Rows.Release();
+                kept?.Rows.Release();
             }
         }
         catch (Exception error)
@@ -139,10 +150,10 @@ internal sealed class HistoryPart : IDisposable
         var found = new List<Interest>();
         long last = 0, bytes = 0, size = 0, earlierSize = 0;
         int revisions = 0, rows = 0;
-        Through = Revision;
-        store.VisitRows(Math.Max(_from, Compacted), (main, _, isTombstone, row) =>
+        Through = _last;
+        store.VisitRows(Math.Max(_from, First), (main, _, isTombstone, row) =>
         {
-            if (main > Revision)
+            if (main > _last)
             {
                 return false;
             }

@@ -15,10 +15,7 @@ internal sealed class OutputQueue
     /// </summary>
     private const int MaxRevisions = 128;
 
-    /// <summary>
-    /// From this size in bytes on, the queue takes events only while there is memory to spare. They are worth it: a watcher that
-    /// has to read them from the store is cancelled if a compaction comes first.
-    /// </summary>
+    /// <summary>From this size in bytes on, the queue takes no more events.</summary>
     private const int MaxBytes = 1024 * 1024;
 
     /// <summary>The approximate size in bytes of a response without its events.</summary>
@@ -66,8 +63,7 @@ internal sealed class OutputQueue
     public bool TryAddEvents(Watcher watcher, long revision, EventList events)
     {
         long bytes = Overhead + (events == _lastEvents ? 0 : events.Bytes);
-        MemoryBudget budget = _feed.Account.Budget;
-        bool isFull = (_bytes >= MaxBytes && (budget.Queues.Used >= budget.Limit / 3 || _ownBytes >= budget.Limit / 16))
+        bool isFull = _bytes >= MaxBytes
             || (_outputs.Count >= MaxRevisions && revision - _outputs.Peek().Output.Revision >= MaxRevisions);
         bool isLarge = events.Bytes > EventMemory.SmallSize;
         EventMemory? shared = null;

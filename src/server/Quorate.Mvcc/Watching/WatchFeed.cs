@@ -13,7 +13,7 @@ internal sealed class WatchFeed
     /// The budget expects that what it counts takes several times as much in buffers and garbage. Watchers have neither, so only
     /// this fraction of their size is counted.
     /// </summary>
-    private const int SizeDivisor = 4;
+    private const int SizeDivisor = 2;
 
     /// <summary>The approximate size in bytes of a watcher without its keys.</summary>
     private const int WatcherSize = 280;
@@ -22,8 +22,11 @@ internal sealed class WatchFeed
     private const int StepCost = 128;
 
     private readonly HashSet<WatchStream> _streams = [];
-    private readonly Reservation _watcherMemory;
+    private readonly Charges _watcherMemory;
     private IEnumerator<int>? _work;
+
+    /// <summary>The backlog has nothing before this revision.</summary>
+    private long _reached;
     private long _created;
     private int _watchers;
     private int _synced;
@@ -33,7 +36,7 @@ internal sealed class WatchFeed
         (Hub, Account) = (hub, account);
         Backlog = new Backlog(this, account);
         CatchUp = new CatchUp(this);
-        _watcherMemory = account.Reserve(evict: null);
+        _watcherMemory = account.StartCharges();
     }
 
     public WatchHub Hub { get; }
@@ -85,6 +88,15 @@ internal sealed class WatchFeed
         return stream;
     }
 
+    /// <summary>Whether a watcher may have to read from the store at a revision from the first on, and before the end.</summary>
+    public bool MayRead(long first, long end)
+    {
+        lock (Lock)
+        {
+            return (_reached < end && Backlog.IsBusy) || (_synced < _watchers && CatchUp.OldestFrom(first, _streams) < end);
+        }
+    }
+
     /// <summary>Works off the backlog. Only the one who has found the feed idle may call this, and must hold no lock.</summary>
     public void Run()
     {
@@ -103,33 +115,27 @@ internal sealed class WatchFeed
     /// <summary>Returns a unique number for a new watcher. The caller must hold the lock, as for all following methods.</summary>
     public long NextNumber() => ++_created;
 
-    /// <summary>
-    /// Adds a new watcher; returns false if there is no memory for it. Watchers cannot be evicted. So together they get at most
-    /// half of the budget, and each caller leaves an eighth of what it could take to those who come later.
-    /// </summary>
+    /// <summary>Adds a new watcher; returns false if there is no memory for it. It counts like a stream.</summary>
     public bool TryAdd(Watcher watcher)
     {
-        long bytes = BytesOf(watcher), own = _watcherMemory.Bytes;
-        long available = (Account.Budget.Limit / 2) - (Hub.WatcherBytes - own);
-        if (own + bytes > available - (available / 8) || !_watcherMemory.TryAdd(bytes))
+        if (!_watcherMemory.TryAdd(BytesOf(watcher), Account.Budget.StreamHeadroom))
         {
             return false;
         }
 
         _watchers++;
-        Hub.Register(watcher, this, bytes);
+        Hub.Register(watcher, this);
         Sync(watcher);
         return true;
     }
 
     public void Remove(Watcher watcher)
     {
-        long bytes = BytesOf(watcher);
         Detach(watcher);
         watcher.State = WatcherState.Ended;
         _watchers--;
-        _watcherMemory.Remove(bytes);
-        Hub.Unregister(watcher, bytes);
+        _watcherMemory.Remove(BytesOf(watcher));
+        Hub.Unregister(watcher);
     }
 
     /// <summary>
@@ -167,7 +173,7 @@ internal sealed class WatchFeed
         yield return events.Count / 16;
 
         // Watchers may come and go between steps. One that is visited twice has already moved past the revision.
-        long revision = events[0].Revision;
+        long revision = _reached = events[0].Revision;
         for (int index = group.Count - 1; index >= 0; index = Math.Min(index, group.Count) - 1)
         {
             Watcher watcher = group[index];
@@ -190,6 +196,7 @@ internal sealed class WatchFeed
     /// <summary>The steps that let all synced watchers read some revisions from the store.</summary>
     public IEnumerator<int> FallBehind(long from, Func<long> through)
     {
+        _reached = from;
         foreach (WatchStream stream in _streams.ToArray())
         {
             foreach (Watcher watcher in stream.Watchers.ToArray())

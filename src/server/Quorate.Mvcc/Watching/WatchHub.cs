@@ -17,8 +17,6 @@ namespace Quorate.Mvcc.Watching;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class WatchHub
 {
-    private const int LongQueue = 4096;
-
     private readonly Keyspace _keyspace;
     private readonly Account _ownAccount;
     private readonly ConcurrentQueue<(long Revision, IReadOnlyList<Change> Changes)> _queue = new();
@@ -29,7 +27,6 @@ public sealed class WatchHub
     private readonly Dictionary<Account, WatchFeed> _feeds = [];
     private readonly List<WatchGroup> _found = [];
     private long _dispatched;
-    private long _watcherBytes;
     private int _watchers;
     private volatile bool _isRunning;
 
@@ -41,6 +38,9 @@ public sealed class WatchHub
         _keyspace = keyspace;
         _ownAccount = new Accounts(memory).Create();
         _dispatched = keyspace.Revision;
+        History = new CompactedHistory(keyspace,
+            (first, end) => Dispatched < end - 1 || Feeds().Any(feed => feed.MayRead(first, end)));
+        keyspace.Compacting += OnCompacting;
         keyspace.Changed += Append;
         keyspace.Replaced += OnReplaced;
     }
@@ -64,8 +64,7 @@ public sealed class WatchHub
     /// <summary>The last revision whose events were passed to the feeds, or are being passed.</summary>
     internal long Dispatched => Volatile.Read(ref _dispatched);
 
-    /// <summary>What the watchers of all callers count in the memory budget, in bytes.</summary>
-    internal long WatcherBytes => Volatile.Read(ref _watcherBytes);
+    internal CompactedHistory History { get; }
 
     /// <summary>Opens a stream of watches. The caller must dispose it.</summary>
     public WatchStream Open() => Open(_ownAccount);
@@ -90,7 +89,12 @@ public sealed class WatchHub
             // The member is shutting down.
         }
 
-        _isRunning = false;
+        lock (_lock)
+        {
+            _isRunning = false;
+        }
+
+        History.Clear();
     }
 
     /// <summary>Distributes all changes that are in the queue.</summary>
@@ -153,7 +157,7 @@ public sealed class WatchHub
     /// <summary>
     /// Makes a watcher a member of its group. Its feed gets the events of all revisions after <see cref="Dispatched"/>.
     /// </summary>
-    internal void Register(Watcher watcher, WatchFeed feed, long bytes)
+    internal void Register(Watcher watcher, WatchFeed feed)
     {
         Route route = Route.Of(watcher.Range, out bool isExact);
         lock (_lock)
@@ -167,19 +171,17 @@ public sealed class WatchHub
             group ??= _routes[route] = new WatchGroup(feed) { Following = first };
             group.Members++;
             (watcher.Group, watcher.IsExact) = (group, isExact);
-            _watcherBytes += bytes;
             Interlocked.Increment(ref _watchers);
             watcher.Counter?.Add(1);
         }
     }
 
-    internal void Unregister(Watcher watcher, long bytes)
+    internal void Unregister(Watcher watcher)
     {
         lock (_lock)
         {
             Interlocked.Decrement(ref _watchers);
             watcher.Counter?.Add(-1);
-            _watcherBytes -= bytes;
             WatchGroup group = watcher.Group;
             if (--group.Members > 0)
             {
@@ -230,6 +232,18 @@ public sealed class WatchHub
         }
     }
 
+    private void OnCompacting(long revision)
+    {
+        lock (_lock)
+        {
+            // A timer releases the history, and a hub that is not running uses no other threads.
+            if (_isRunning && _watchers > 0)
+            {
+                History.Keep(revision);
+            }
+        }
+    }
+
     private void Append(long revision, IReadOnlyList<Change> changes)
     {
         if (Volatile.Read(ref _watchers) == 0 && SkipIfUnwatched(revision))
@@ -238,10 +252,7 @@ public sealed class WatchHub
         }
 
         _queue.Enqueue((revision, changes));
-        if (Volatile.Read(ref _watchers) > 0 || _queue.Count > LongQueue)
-        {
-            _signal.Writer.TryWrite(true);
-        }
+        _signal.Writer.TryWrite(true);
     }
 
     /// <summary>

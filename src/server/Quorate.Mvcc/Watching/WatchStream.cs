@@ -120,6 +120,7 @@ public sealed class WatchStream : IDisposable
                 WithPrevious = request.PrevKv,
                 MayFragment = request.Fragment,
                 NotifiesProgress = request.ProgressNotify,
+                StartsCompacted = request.StartRevision > 0 && request.StartRevision < _feed.Hub.Keyspace.CompactedRevision,
                 Next = request.StartRevision > 0 ? request.StartRevision : current + 1,
             };
             if (!_feed.TryAdd(watcher))

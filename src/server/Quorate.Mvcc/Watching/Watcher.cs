@@ -24,6 +24,9 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
 
     public bool NotifiesProgress { get; init; }
 
+    /// <summary>Whether its start was compacted already. It is cancelled even if that history is kept for others.</summary>
+    public bool StartsCompacted { get; init; }
+
     /// <summary>
     /// The first revision whose events were not sent yet. Sorted sets of lagging watchers depend on it, so it may change only
     /// while the watcher is in none of them.

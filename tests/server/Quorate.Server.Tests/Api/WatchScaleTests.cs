@@ -41,7 +41,7 @@ public sealed class WatchScaleTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_slow_watcher_is_cancelled_with_the_compact_revision_when_its_unsent_events_are_compacted()
+    public async Task A_slow_watcher_receives_its_unsent_events_after_they_were_compacted()
     {
         const int Puts = 3000;
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> slow = await WatchAsync();
@@ -52,17 +52,7 @@ public sealed class WatchScaleTests : IAsyncLifetime
         }
 
         await _server.Keys.CompactAsync(new CompactionRequest { Revision = Puts + 1 });
-        long last = 1;
-        while (await slow.ResponseStream.MoveNext(CancellationToken.None) && !slow.ResponseStream.Current.Canceled)
-        {
-            foreach (Protocol.KeyValues.Event one in slow.ResponseStream.Current.Events)
-            {
-                Assert.Equal(++last, one.Kv.ModRevision);
-            }
-        }
-
-        Assert.Equal(Puts + 1, slow.ResponseStream.Current.CompactRevision);
-        Assert.InRange(last, 2, Puts);
+        Assert.Equal(Enumerable.Range(2, Puts).Select(revision => (long)revision), await RevisionsAsync(slow, Puts));
     }
 
     [Fact]
