@@ -36,6 +36,38 @@ public sealed class MemorySizeTests
         }
     }
 
+    /// <summary>The member sees plain files in place of its cgroup, so this works where none can be created.</summary>
+    [Fact]
+    public async Task The_budget_follows_the_limit_in_the_files_of_its_cgroup()
+    {
+        const string Imitate = """
+            mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; mkdir memory
+            echo 536870912 > memory/memory.limit_in_bytes
+            echo 1:memory:/ > cgroup
+            echo 1 1 0:1 / /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory > mountinfo
+            mount --bind cgroup /proc/$$/cgroup; mount --bind mountinfo /proc/$$/mountinfo
+            exec "$@"
+            """;
+        Needs.Require(Environment.UserName == "root", "only root can make a mount namespace");
+        await using var member = new ClusterMember("m1", Host.Loopback(), Programs.Etcd);
+        string url = member.Host.ClientUrl;
+        await using var server = RunningProgram.Start("unshare",
+        [
+            "--mount", "sh", "-ec", Imitate, "sh", Programs.Etcd, "--memory-bytes=800MiB", $"--data-dir={member.DataDirectory}",
+            $"--listen-client-urls={url}", $"--advertise-client-urls={url}", $"--listen-peer-urls={member.Host.PeerUrl}",
+        ]);
+        await server.PrintedAsync("ready to serve");
+        await Ctl.To(member).UntilAsync(_ => true, "get", "ready");
+        await BudgetIsAsync(url, 128);
+        string limit = $"/proc/{server.Id}/cwd/memory/memory.limit_in_bytes";
+        foreach ((long memory, long budget) in ((long, long)[])[(2048, 200), (256, 64)])
+        {
+            await File.WriteAllTextAsync($"{limit}.new", $"{memory << 20}\n");
+            File.Move($"{limit}.new", limit, overwrite: true);
+            await BudgetIsAsync(url, budget);
+        }
+    }
+
     private static async Task BudgetIsAsync(string url, long mebibytes)
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
