@@ -77,7 +77,54 @@ public sealed class RelayTests : IAsyncDisposable
             keys.RangeAsync(new RangeRequest { Limit = Huge }, cancellationToken: Cancellation).ResponseAsync);
 
         Assert.Equal((StatusCode.Unavailable, 1), (error.StatusCode, _member.Ranges));
-        Assert.Equal("grpc-proxy: the member's response broke off", error.Status.Detail);
+        Assert.Contains("REFUSED_STREAM", error.Status.Detail, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(Budget / 16)]
+    [InlineData(Budget / 2)]
+    public async Task A_read_whose_response_fits_into_the_budget_is_retried(int size)
+    {
+        KV.KVClient keys = await StartAsync(mayRelay: true);
+        _member.Status = new Status(StatusCode.Unavailable, "the member stops");
+
+        Assert.Equal(ListOf(size), await keys.RangeAsync(new RangeRequest { Limit = size }, cancellationToken: Cancellation));
+        Assert.Equal(2, _member.Ranges);
+    }
+
+    [Fact]
+    public async Task A_list_in_a_namespace_may_be_nearly_as_large_as_the_budget()
+    {
+        const int Size = Budget / 10 * 9;
+        KV.KVClient keys = await StartAsync(mayRelay: false, prefix: "team/");
+
+        Assert.Equal(ListOf(Size, "key"), await keys.RangeAsync(new() { Limit = Size }, cancellationToken: Cancellation));
+    }
+
+    [Fact]
+    public async Task An_unread_list_in_a_namespace_does_not_block_another()
+    {
+        const int Size = Budget / 3;
+        KV.KVClient keys = await StartAsync(mayRelay: false, prefix: "team/");
+        using AsyncServerStreamingCall<byte[]> unread = await BeginAsync("Range", new RangeRequest { Limit = Size });
+
+        Assert.Equal(ListOf(Size, "key"), await keys.RangeAsync(new() { Limit = Size }, cancellationToken: Cancellation));
+        Assert.True(await unread.ResponseStream.MoveNext(Cancellation));
+    }
+
+    [Fact]
+    public async Task The_cache_forgets_a_write_whose_relayed_response_is_still_unread()
+    {
+        KV.KVClient keys = await StartAsync(mayRelay: true);
+        var read = new RangeRequest { Key = ByteString.CopyFromUtf8("k"), Serializable = true };
+        await keys.RangeAsync(read, cancellationToken: Cancellation);
+        await keys.RangeAsync(read, cancellationToken: Cancellation);
+        Assert.Equal(1, _member.Ranges);
+
+        using IDisposable unread = await BeginAsync("DeleteRange", new DeleteRangeRequest { Key = read.Key });
+        await keys.RangeAsync(read, cancellationToken: Cancellation);
+
+        Assert.Equal(2, _member.Ranges);
     }
 
     public async ValueTask DisposeAsync()
@@ -89,14 +136,26 @@ public sealed class RelayTests : IAsyncDisposable
         }
     }
 
-    private static RangeResponse ListOf(long size)
+    private static RangeResponse ListOf(long size, string key = "team/key")
     {
         byte[] value = new byte[size];
         new Random(1).NextBytes(value);
-        return new RangeResponse { Header = new(), Kvs = { new KeyValue { Value = UnsafeByteOperations.UnsafeWrap(value) } } };
+        var pair = new KeyValue { Key = ByteString.CopyFromUtf8(key), Value = UnsafeByteOperations.UnsafeWrap(value) };
+        return new RangeResponse { Header = new(), Kvs = { pair } };
     }
 
-    private async Task<KV.KVClient> StartAsync(bool mayRelay)
+    /// <summary>Makes a unary call, and returns when its response has begun, without reading it.</summary>
+    private async Task<AsyncServerStreamingCall<byte[]>> BeginAsync(string name, IMessage request)
+    {
+        Marshaller<byte[]> raw = Marshallers.Create(bytes => bytes, bytes => bytes);
+        var method = new Method<byte[], byte[]>(MethodType.ServerStreaming, "etcdserverpb.KV", name, raw, raw);
+        AsyncServerStreamingCall<byte[]> call = _channel!.CreateCallInvoker()
+            .AsyncServerStreamingCall(method, null, new CallOptions(cancellationToken: Cancellation), request.ToByteArray());
+        await call.ResponseHeadersAsync;
+        return call;
+    }
+
+    private async Task<KV.KVClient> StartAsync(bool mayRelay, string prefix = "")
     {
         FakeServer member = await FakeServer.StartAsync(_member);
         var client = new EtcdClient(new EtcdClientOptions
@@ -108,7 +167,8 @@ public sealed class RelayTests : IAsyncDisposable
         var accounts = new Accounts(Budget);
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, Budget, log: null));
         var cache = new RangeCache(new ProxyMetrics(), accounts.Create(), new FakeTimeProvider());
-        KV.BindService(methods, new KvProxy(new Upstream(client, accounts, mayRelay), cache));
+        EtcdClient keys = prefix.Length > 0 ? client.InNamespace(prefix) : client;
+        KV.BindService(methods, new KvProxy(new Upstream(keys, accounts, mayRelay), cache));
         var server = new Http2Server(_ => Task.CompletedTask, new GrpcDispatcher(methods.Methods).Find, new Http2Limits(),
             new AccountFinder(accounts));
 
@@ -126,7 +186,7 @@ public sealed class RelayTests : IAsyncDisposable
     /// <summary>Takes the limit of a request as the size of the response.</summary>
     private sealed class Member : KV.KVBase
     {
-        /// <summary>The status that follows the message of a range.</summary>
+        /// <summary>The status that follows the message of the next range.</summary>
         public Status Status { get; set; }
 
         public int Ranges { get; private set; }
@@ -134,7 +194,7 @@ public sealed class RelayTests : IAsyncDisposable
         public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
         {
             Ranges++;
-            context.Status = Status;
+            (context.Status, Status) = (Status, default);
             return Task.FromResult(ListOf(request.Limit));
         }
 

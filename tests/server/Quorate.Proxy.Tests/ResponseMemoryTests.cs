@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
@@ -38,8 +39,8 @@ public sealed class ResponseMemoryTests
         Account account = _accounts.Create();
         using ResponseMemory first = new(account, Cancellation), second = new(account, Cancellation);
         using var third = new ResponseMemory(account, Cancellation);
-        await ReadPrefixAsync(first, 15 << 20);
-        Task waiting = ReadPrefixAsync(second, 15 << 20);
+        await ReadPrefixAsync(first, 10 << 20);
+        Task waiting = ReadPrefixAsync(second, 10 << 20);
         await ReadPrefixAsync(third, 100);
         Assert.False(waiting.IsCompleted);
         first.Release();
@@ -54,6 +55,19 @@ public sealed class ResponseMemoryTests
         RpcException error = await Assert.ThrowsAsync<RpcException>(() => ReadPrefixAsync(memory, Budget));
         Assert.Equal(StatusCode.ResourceExhausted, error.StatusCode);
     }
+
+    /// <summary>.NET widens a window by measured times, so the test asks it for the limit that it has read.</summary>
+    [Fact]
+    public void The_runtime_takes_the_proxys_limit_for_the_window_of_a_stream()
+    {
+        Type settings = typeof(HttpClient).Assembly.GetType("System.Net.Http.GlobalHttpSettings+SocketsHttpHandler")!;
+
+        Assert.Equal(512 << 10, settings.GetProperty("MaxHttp2StreamWindowSize")!.GetValue(null));
+    }
+
+    /// <summary>As in the proxy, this must come before the first call of the process.</summary>
+    [ModuleInitializer]
+    internal static void LimitWindows() => ResponseMemory.LimitWindows();
 
     private static async Task ReadPrefixAsync(ResponseMemory memory, int size)
     {

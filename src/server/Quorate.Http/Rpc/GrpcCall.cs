@@ -44,8 +44,10 @@ internal sealed class GrpcCall : ClientCall
     /// <summary>What the handler has reserved for the response. It is disposed when the call ends.</summary>
     public IDisposable? ResponseMemory { get; set; }
 
-    /// <summary>Whether a unary handler has sent the message itself, so that only the status is left to send.</summary>
-    public bool HasSentMessage { get; set; }
+    /// <summary>
+    /// What is sent in place of the message that a unary handler returns: an encoded message, or the rest of one.
+    /// </summary>
+    public IBody? EncodedResponse { get; set; }
 
     /// <summary>The trace span of the call; null if it is not traced.</summary>
     public Activity? Span { get; private set; }

@@ -25,10 +25,10 @@ internal class MessageMethod<TRequest, TResponse>(string path, MessageReader<TRe
     /// <summary>Writes the response. Returns null if that is finished, or a task if the rest must wait for the client.</summary>
     protected virtual Task? Answer(GrpcCall call, TResponse response)
     {
-        if (call.HasSentMessage)
+        if (call.EncodedResponse is { } encoded)
         {
-            call.Stream.End();
-            return null;
+            call.EncodedResponse = null;
+            return call.Stream.RespondAsync(encoded, call.CancellationToken);
         }
 
         var message = (IMessage)response;

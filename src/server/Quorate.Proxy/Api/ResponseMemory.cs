@@ -6,9 +6,9 @@ using Quorate.Http.Rpc;
 namespace Quorate.Proxy.Api;
 
 /// <summary>
-/// Receives the large responses of one call from a member, within the memory budget. If the proxy need not look into one, it
-/// passes through to the client as bytes. Otherwise it is received whole when the budget has room. In both cases HTTP/2's flow
-/// control keeps the rest at the member.
+/// Receives the large responses of one call from a member, within the memory budget. A response is received whole if it has room,
+/// so that the call can be retried at another member. Otherwise it is relayed piece by piece, or waits if the proxy must look
+/// into it. HTTP/2's flow control keeps the rest at the member.
 /// </summary>
 internal sealed class ResponseMemory : IDisposable
 {
@@ -29,6 +29,7 @@ internal sealed class ResponseMemory : IDisposable
     private readonly CancellationTokenSource _ending;
     private readonly GrpcCall? _call;
     private byte[]? _received;
+    private ArrayBody? _encoded;
 
     /// <param name="call">The call that gets the responses; null for a watch, which can be reopened at any time.</param>
     public ResponseMemory(Account account, CancellationToken cancellation, GrpcCall? call = null)
@@ -55,10 +56,16 @@ internal sealed class ResponseMemory : IDisposable
     /// <summary>Whether responses may reach the client unchanged.</summary>
     public bool MayRelay { get; init; }
 
+    /// <summary>The type of the responses.</summary>
+    public Type? Type { get; init; }
+
+    /// <summary>The prefix of the proxy's namespace; empty if it has none.</summary>
+    public ReadOnlyMemory<byte> Prefix { get; init; }
+
     /// <summary>Whether the member has begun a large response, and so has applied the request.</summary>
     public bool HasResponded { get; set; }
 
-    /// <summary>Whether the current response goes to the client as bytes. The caller then receives an empty message.</summary>
+    /// <summary>Whether a part of the current response has gone to the client.</summary>
     public bool IsRelayed { get; private set; }
 
     /// <summary>Whether the call was cancelled for lack of memory.</summary>
@@ -68,43 +75,66 @@ internal sealed class ResponseMemory : IDisposable
     public static void LimitWindows() => Environment.SetEnvironmentVariable(
         "DOTNET_SYSTEM_NET_HTTP_SOCKETSHTTPHANDLER_FLOWCONTROL_MAXSTREAMWINDOWSIZE", $"{WidestWindow}");
 
-    /// <summary>Reads a message of a size in bytes. It is either relayed, or kept for <see cref="TakeReceived"/>.</summary>
+    /// <summary>Reads a message of a size in bytes, for <see cref="TakeReceived"/> and <see cref="TakeEncoded"/>.</summary>
     /// <exception cref="RpcException">The response is too large for the budget.</exception>
     /// <exception cref="OperationCanceledException">The call was cancelled or evicted.</exception>
     public async Task ReceiveAsync(Stream body, int size, CancellationToken cancellation)
     {
-        // A whole response is in memory twice, as bytes and as a message. But it can be cached, and retried at another member.
-        long limit = Account.Budget.Limit, bytes = 2L * size;
         Release();
         _call?.Stream.IsResumable = true;
-        if (!_reservation.TryAddSpare(bytes))
+
+        // A parsed response is in memory three times: as received, as a message, and as sent. But it can be cached.
+        bool isSpare = _reservation.TryAddSpare(3L * size), staysEncoded = !isSpare && EncodedKeys.Knows(Type);
+        long limit = Account.Budget.Limit, bytes = staysEncoded ? size : 3L * size;
+        if (!isSpare && MayRelay && _call is not null && !TryReserveFree(bytes))
         {
-            if (MayRelay && _call is not null)
-            {
-                await RelayAsync(body, size, _call, cancellation).ConfigureAwait(false);
-                return;
-            }
-
-            if (bytes > limit)
-            {
-                throw new RpcException(new Status(StatusCode.ResourceExhausted,
-                    $"etcdserver: the member's response of {size} bytes is too large for the proxy's memory"));
-            }
-
-            // Two fifths of the budget are enough to keep out a second huge response.
-            await ReserveAsync(Math.Min(bytes, limit * 2 / 5), cancellation).ConfigureAwait(false);
+            await RelayAsync(body, size, _call, cancellation).ConfigureAwait(false);
+            return;
         }
 
-        byte[] message = GC.AllocateUninitializedArray<byte>(size);
-        for (int length = 0; length < size; Touch())
+        if (bytes > limit)
+        {
+            throw new RpcException(new Status(StatusCode.ResourceExhausted,
+                $"etcdserver: the member's response of {size} bytes is too large for the proxy's memory"));
+        }
+
+        // Two fifths of the budget are enough to keep out a second huge response.
+        await ReserveAsync(Math.Min(bytes, limit * 2 / 5), cancellation).ConfigureAwait(false);
+        int start = staysEncoded ? MessagePrefix.Length : 0;
+        byte[] message = GC.AllocateUninitializedArray<byte>(start + size);
+        for (int length = start; length < message.Length; Touch())
         {
             length += await body.ReadAtLeastAsync(message.AsMemory(length), 1, cancellationToken: cancellation)
                 .ConfigureAwait(false);
         }
 
-        // The caller parses the message next.
+        // The message is parsed or rewritten next.
         await Account.StartJob().TurnAsync();
-        _received = message;
+        _received = staysEncoded ? EncodedKeys.HeaderOf(message.AsSpan(start)) : message;
+        if (staysEncoded)
+        {
+            size = Prefix.IsEmpty ? size : EncodedKeys.RemovePrefix(message.AsSpan(start), Type!, Prefix.Span);
+            MessagePrefix.Write(message, size);
+            _encoded = new ArrayBody(message.AsMemory(0, start + size));
+        }
+    }
+
+    /// <summary>
+    /// Returns the bytes that the client must get in place of the received message, once. That message then has at most a header.
+    /// Null if it is complete.
+    /// </summary>
+    public IBody? TakeEncoded() => Interlocked.Exchange(ref _encoded, null);
+
+    /// <summary>
+    /// Ends a read whose response has broken off. No status can follow a part of a message, and REFUSED_STREAM is the only reset
+    /// that gRPC takes for UNAVAILABLE.
+    /// </summary>
+    public void AskForRetry()
+    {
+        if (IsRelayed && _call?.Stream is Http2Stream stream)
+        {
+            stream.Connection.Responses.Reset(stream, Http2Error.RefusedStream);
+        }
     }
 
     /// <summary>Returns the message that was received last, once; null if there is none.</summary>
@@ -144,13 +174,13 @@ internal sealed class ResponseMemory : IDisposable
         }
         while (!TryAdd());
 
-        bool TryAdd() => _reservation.TryAdd(bytes, headroom: Account.Budget.Limit / 4);
+        bool TryAdd() => _reservation.TryAdd(bytes, Account.Budget.StreamHeadroom);
     }
 
     /// <summary>Gives the memory back, because the response has been passed on.</summary>
     public void Release()
     {
-        IsRelayed = false;
+        (IsRelayed, _encoded) = (false, null);
         if (_reservation.Bytes > 0)
         {
             _reservation.Remove(_reservation.Bytes);
@@ -163,22 +193,31 @@ internal sealed class ResponseMemory : IDisposable
         _ending.Dispose();
     }
 
+    /// <summary>Reserves bytes if that evicts nobody, and leaves room for responses that are relayed.</summary>
+    private bool TryReserveFree(long bytes) =>
+        Account.Budget.Used + _reservation.Owner.SpaceFor(bytes) <= Account.Budget.Limit / 4 * 3 && _reservation.TryAdd(bytes);
+
+    /// <summary>Sends all but the last piece, so that the client has no complete response before the member's status.</summary>
     private async Task RelayAsync(Stream body, int size, GrpcCall call, CancellationToken cancellation)
     {
         await ReserveAsync(Math.Clamp(size, Window, WidestWindow), cancellation).ConfigureAwait(false);
-        IsRelayed = true;
         byte[] piece = new byte[Piece];
         MessagePrefix.Write(piece, size);
-        for (int start = MessagePrefix.Length; size > 0; start = 0)
+        for (int start = MessagePrefix.Length; ; start = 0)
         {
             int count = await body.ReadAtLeastAsync(piece.AsMemory(start, Math.Min(size, Piece - start)), 1,
                 cancellationToken: cancellation).ConfigureAwait(false);
-            await call.Job.TurnAsync();
-            await call.Stream.SendAsync(new ArrayBody(piece.AsMemory(0, start + count)), Token).ConfigureAwait(false);
-            size -= count;
-        }
+            var part = new ArrayBody(piece.AsMemory(0, start + count));
+            if ((size -= count) == 0)
+            {
+                (_received, _encoded) = ([], part);
+                return;
+            }
 
-        _received = [];
+            IsRelayed = true;
+            await call.Job.TurnAsync();
+            await call.Stream.SendAsync(part, Token).ConfigureAwait(false);
+        }
     }
 
     private void Touch()

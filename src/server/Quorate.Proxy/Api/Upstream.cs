@@ -20,10 +20,12 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
 {
     private static readonly string[] s_forwarded = ["token", "authorization", "hasleader", "client-api-version"];
 
+    private readonly ReadOnlyMemory<byte> _prefix = client.FullKey("").Wire.Memory;
+
     public EtcdClient Client => client;
 
     /// <param name="isRead">Whether the call has no side effects, so that it can be repeated at another member.</param>
-    /// <returns>The response; an empty message if <see cref="GrpcCall.HasSentMessage"/> is set.</returns>
+    /// <returns>The response; at most its header if <see cref="GrpcCall.EncodedResponse"/> is set.</returns>
     public async Task<T> CallAsync<T>(ServerCallContext context, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
         bool isRead = false)
     {
@@ -35,22 +37,25 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
 
         TimeSpan? limit = context.Deadline == DateTime.MaxValue ? null : context.Deadline - DateTime.UtcNow;
         Metadata headers = HeadersOf(context);
-        ResponseMemory memory = ResponseMemory.Current = MemoryFor(context);
+        ResponseMemory memory = ResponseMemory.Current = MemoryFor<T>(context);
+        grpc?.EncodedResponse = null;
         grpc?.ResponseMemory?.Dispose();
         grpc?.ResponseMemory = memory;
         try
         {
-            // No retry can follow a part of a response.
-            T response = await client.CallAsync((calls, options) => memory.IsRelayed
-                ? throw new InvalidOperationException("the member's response broke off")
-                : call(calls, options.WithHeaders(headers)), isRead, memory.Token, limit).ConfigureAwait(false);
+            T response = await client.CallAsync(Attempt, isRead, memory.Token, limit).ConfigureAwait(false);
             grpc?.HasWritten |= !isRead;
-            grpc?.HasSentMessage = memory.IsRelayed;
+            grpc?.EncodedResponse = memory.TakeEncoded();
             return response;
         }
         catch (Exception error) when (!context.CancellationToken.IsCancellationRequested
             && (memory.WasEvicted || memory.IsRelayed || (memory.HasResponded && !isRead)))
         {
+            if (isRead)
+            {
+                memory.AskForRetry();
+            }
+
             string cause = memory.WasEvicted ? "the proxy's memory for responses is used up" : error.Message;
             throw new RpcException(
                 new Status(StatusCode.Unavailable, $"{(isRead ? "grpc-proxy" : MemoryBudget.AppliedText)}: {cause}"));
@@ -58,6 +63,17 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         catch (EtcdException error)
         {
             throw ToClient(new Status(error.Code, error.Message), error.Advice);
+        }
+
+        AsyncUnaryCall<T> Attempt(CallInvoker calls, CallOptions options)
+        {
+            if (memory.IsRelayed)
+            {
+                throw new InvalidOperationException("the member's response broke off");
+            }
+
+            memory.Release();
+            return call(calls, options.WithHeaders(headers));
         }
     }
 
@@ -67,7 +83,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         Func<CallInvoker, CallOptions, AsyncServerStreamingCall<T>> call, Action<T>? observe = null)
     {
         Metadata headers = HeadersOf(context);
-        using ResponseMemory memory = ResponseMemory.Current = MemoryFor(context);
+        using ResponseMemory memory = ResponseMemory.Current = MemoryFor<T>(context);
         if (context is GrpcCall grpc && typeof(T) != typeof(LeaderResponse))
         {
             // Observers of an election wait for ever, and get small responses.
@@ -81,7 +97,9 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
             while (await stream.ResponseStream.MoveNext(memory.Token).ConfigureAwait(false))
             {
                 observe?.Invoke(stream.ResponseStream.Current);
-                Task writing = memory.IsRelayed ? Task.CompletedTask : responses.WriteAsync(stream.ResponseStream.Current);
+                Task writing = memory.TakeEncoded() is { } rest
+                    ? ((GrpcCall)context).Stream.SendAsync(rest, memory.Token)
+                    : responses.WriteAsync(stream.ResponseStream.Current);
                 if (!writing.IsCompleted)
                 {
                     // Count what the member sends while the client is slow.
@@ -98,6 +116,8 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         }
         catch (RpcException error)
         {
+            memory.AskForRetry();
+
             // Return the member's error. The client library adds details that concern only the proxy.
             throw ToClient(new Status(error.StatusCode, error.Status.Detail), CallFailure.AdviceOf(error));
         }
@@ -110,8 +130,13 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
     private static bool ReturnsPairs(object? write) =>
         write is TxnRequest or PutRequest { PrevKv: true } or DeleteRangeRequest { PrevKv: true };
 
-    private ResponseMemory MemoryFor(ServerCallContext context) =>
-        new(AccountOf(context), context.CancellationToken, context as GrpcCall) { MayRelay = mayRelay };
+    private ResponseMemory MemoryFor<T>(ServerCallContext context) =>
+        new(AccountOf(context), context.CancellationToken, context as GrpcCall)
+        {
+            MayRelay = mayRelay,
+            Type = context is GrpcCall ? typeof(T) : null,
+            Prefix = _prefix,
+        };
 
     private static RpcException ToClient(Status status, string? advice) => new(status,
         advice is null ? Metadata.Empty : new Metadata { { EtcdException.AdviceTrailer, Encoding.UTF8.GetBytes(advice) } });

@@ -51,7 +51,9 @@ internal sealed class ProxyServer : IAsyncDisposable
 
         // What the proxy may send, it must be able to receive. If that has no limit, the budget is the limit.
         _maxRequestBytes = Math.Clamp(members.Options.MaxSendBytes ?? MaxRequestBytes, UsualRequestBytes, MaxRequestBytes);
-        _accounts = new Accounts(Math.Max(MemoryBudget.DefaultLimit, 4L * (members.Options.MaxSendBytes ?? 0)));
+
+        // The proxy has no keys and no log, so its budget is half of the heap instead of a third.
+        _accounts = new Accounts(Math.Max(MemoryBudget.DefaultLimit / 2 * 3, 4L * (members.Options.MaxSendBytes ?? 0)));
         string prefix = options.Namespace;
         Keys = prefix.Length > 0 ? _client.InNamespace(prefix) : _client;
         _http = new ProxyHttp(_client, Keys, _metrics, options.ServesDiagnostics);
