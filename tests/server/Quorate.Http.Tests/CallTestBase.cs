@@ -70,7 +70,8 @@ public abstract class CallTestBase : IAsyncDisposable
             new Http2Limits(), Accounts, unreadLimit));
         byte[] setting = [0, 4, 0, 0, 0, 0];
         BinaryPrimitives.WriteUInt32BigEndian(setting.AsSpan(2), window);
-        await Client.SendAsync([.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(FrameType.Settings, 0, 0, settings ?? setting)]);
+        settings ??= setting;
+        await Client.SendAsync([.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(FrameType.Settings, 0, 0, settings)]);
         await SendAsync(FrameType.WindowUpdate, 0, 0, 0x3f, 0, 0, 0);
     }
 
