@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
+using Quorate.Protocol;
 
 namespace Quorate.Mvcc;
 
@@ -27,9 +28,21 @@ public sealed partial class Keyspace
     /// <inheritdoc cref="KeyIndexView.CountEntries"/>
     internal long CountEntries(ReadOnlySpan<byte> from, byte[]? below) => State.Index.Published.CountEntries(from, below);
 
-    /// <summary>The lengths of the keys that exist in a range.</summary>
-    internal IEnumerable<int> KeyLengths(byte[] from, byte[]? below) =>
-        State.Index.Published.Range(from, below).Where(entry => entry.IsLive).Select(entry => entry.KeyLength);
+    /// <summary>An upper bound of the bytes that a deletion adds to the database.</summary>
+    internal long TombstoneSize(DeleteRangeRequest? deletion)
+    {
+        if (deletion is not { RangeEnd.IsEmpty: false })
+        {
+            return deletion is not null && HasKey(deletion.Key.Span) ? TombstoneSize(deletion.Key.Length) : 0;
+        }
+
+        byte[]? below = deletion.RangeEnd.Span is [0] ? null : deletion.RangeEnd.ToByteArray();
+        return State.Index.Published.Range(deletion.Key.ToByteArray(), below).Where(entry => entry.IsLive)
+            .Sum(entry => TombstoneSize(entry.KeyLength));
+    }
+
+    /// <summary>The same for one key. Long keys can leave half of each page unused.</summary>
+    internal static long TombstoneSize(int keyLength) => 48 + (2L * keyLength);
 
     internal bool HasKey(ReadOnlySpan<byte> key) =>
         State.Index.Published.Find(key) is { } entry && entry.TryGet(long.MaxValue, out _);

@@ -1,3 +1,4 @@
+using Quorate.Protocol.Verdicts;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -29,6 +30,15 @@ internal static class PeerQuestions
     {
         RemoteCluster? answer = await local.Transport.AskAsync(peer.PeerUrls, cancellation).ConfigureAwait(false);
         return new PeerAnswer(peer, answer, answer?.IsOf(local.ClusterId, local.History) == true);
+    }
+
+    /// <summary>Whether a quorum of other voters has free space, so that the cluster can write without this member.</summary>
+    public static async Task<bool> OthersHaveSpaceAsync(this MemberContext local)
+    {
+        ClusterMember[] voters = local.Cluster.Voters;
+        PeerAnswer[] peers =
+            await local.AskOthersAsync(voters.Where(each => local.IsConnected(each.Id)), local.Ending).ConfigureAwait(false);
+        return local.IsLearner || peers.Count(peer => peer.Cluster is { IsDiskLow: false }) >= Majority.Of(voters.Length);
     }
 
     /// <summary>Asks these members at once, except for the local one.</summary>

@@ -44,7 +44,7 @@ public sealed partial class Backend : IDisposable
         _options = options;
         _indexFiles = indexFiles;
 
-        // On a full disk, a member may have no room for a commit until it has opened its log.
+        // On a full disk, a member may have no space for a commit until it has opened its log.
         if (!ReservingFileSystem.IsLow(files) || !HasAllBuckets(database))
         {
             using BoltWriteTransaction transaction = database.BeginWrite();
@@ -68,7 +68,7 @@ public sealed partial class Backend : IDisposable
     public long Size => _database.Size;
 
     /// <summary>
-    /// The bytes that count towards the quota: those of the data. All other pages are room, also if they are not found yet or a
+    /// The bytes that count towards the quota: those of the data. All other pages are free, also if they are not found yet or a
     /// reader still keeps them. So that such pages cannot fill the disk, at least half of the file counts.
     /// </summary>
     public long QuotaSize => Math.Max(_database.DataSize, Size / 2);

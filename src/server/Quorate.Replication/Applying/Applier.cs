@@ -191,7 +191,8 @@ internal sealed class Applier : Worker
         _batches.TryCapture();
     }
 
-    private CapturedState Describe() =>
+    /// <summary>The state at the last applied entry. Other threads may call it only before the start.</summary>
+    public CapturedState Describe() =>
         new(_applied, _state.AppliedTerm, _configuration.Current, V2Membership.Of(_cluster.View).ToJson(), _backend);
 
     private void InstallNow(Snapshot snapshot)

@@ -45,6 +45,7 @@ internal sealed class DatabaseCommitter : Worker
     private long _lastPurge;
     private double _loggedAtPurge;
     private long _lastCheck;
+    private int _scansSinceCommit;
     private bool _hasPurged;
     private bool _hasFailed;
 
@@ -118,13 +119,18 @@ internal sealed class DatabaseCommitter : Worker
             TimeSpan due = s_checkInterval - _options.Time.GetElapsedTime(_lastCheck);
             Consider(ShouldShrink, s_shrinkInterval - _options.Time.GetElapsedTime(_lastShrink));
             Consider(HasSteps, _steps.DueIn);
-            Consider(_keyspace.CanScanCompacted, _compactionSteps.DueIn);
+            Consider(MayScan, _compactionSteps.DueIn);
             Consider(ReadyDefragmentation is not null, _defragmentationSteps.DueIn);
             return Left(due);
 
             void Consider(bool hasWork, TimeSpan dueIn) => due = hasWork && dueIn < due ? dueIn : due;
         }
     }
+
+    /// <summary>A commit copies the pages from which a compaction removes rows, so a full disk needs small commits.</summary>
+    private bool MayScan => _keyspace.CanScanCompacted
+        && (_scansSinceCommit * 4L * BackgroundPace.BytesPerStep <= (_options.Disk?.Spare ?? long.MaxValue)
+            || (_backend.PendingOperations == 0 && !_keyspace.CanRemoveCompacted));
 
     private bool HasSteps => _backend.IsStoringIndex || _backend.HasUncheckedPages;
 
@@ -156,7 +162,7 @@ internal sealed class DatabaseCommitter : Worker
         if (_options.Time.GetElapsedTime(_lastCheck) >= s_checkInterval)
         {
             _lastCheck = _options.Time.GetTimestamp();
-            UpdateDiskSpace();
+            UpdateDiskSpace(isCommitted: IsIdle && _backend.PendingOperations == 0);
             if (_backend.Recheck())
             {
                 _log.Error("somebody removed the database's file; it was written anew", ("path", _backend.Path));
@@ -164,11 +170,12 @@ internal sealed class DatabaseCommitter : Worker
         }
 
         Shrink();
-        if (_keyspace.CanScanCompacted && _compactionSteps.TryBegin())
+        if (MayScan && _compactionSteps.TryBegin())
         {
             // A step with few large rows gets only its share of the pause for a whole batch.
             double batches = _keyspace.ScanCompacted(_options.CompactionBatchLimit) / (double)_options.CompactionBatchLimit;
             TimeSpan step = _compactionSteps.End(Math.Min(batches, 1) * _options.CompactionSleepInterval);
+            _scansSinceCommit++;
             _options.Metrics.CompactionPause.Observe(step.TotalMilliseconds);
             Applier?.Wake();
         }
@@ -252,12 +259,13 @@ internal sealed class DatabaseCommitter : Worker
 
             Volatile.Write(ref _request, null);
             Applier?.Wake();
-            UpdateDiskSpace();
+            _scansSinceCommit = 0;
+            UpdateDiskSpace(isCommitted: true);
         }
     }
 
-    private void UpdateDiskSpace() =>
-        _options.Disk?.Update(_backend.Size, _backend.HasUncheckedPages ? 0 : _backend.Size - _backend.SizeInUse);
+    private void UpdateDiskSpace(bool isCommitted) =>
+        _options.Disk?.Update(_backend.Size, _backend.HasUncheckedPages ? 0 : _backend.Size - _backend.SizeInUse, isCommitted);
 
     private void ReportPurging()
     {

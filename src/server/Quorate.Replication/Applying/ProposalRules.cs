@@ -3,6 +3,7 @@ using Google.Protobuf.Collections;
 using Quorate.Auth;
 using Quorate.Mvcc;
 using Quorate.Protocol;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -11,12 +12,10 @@ namespace Quorate.Replication.Applying;
 /// <summary>
 /// Refuses requests that members of different versions would apply differently (spec 04 §7.6), before they enter the log. Where
 /// the versions' rules differ, the strictest one decides. It also checks the <see cref="VisitLimit"/> and the
-/// <see cref="KeptValueLimit"/>.
+/// <see cref="KeptValueLimit"/>, and that deletions fit on the disk.
 /// </summary>
-internal sealed class ProposalRules(ReplicatedState stores)
+internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
 {
-    private static readonly IReadOnlyList<byte[]> s_noKeys = [];
-
     private ClusterView Cluster => stores.Cluster.View;
 
     /// <summary>
@@ -35,16 +34,44 @@ internal sealed class ProposalRules(ReplicatedState stores)
         return Refusal(request);
     }
 
+    /// <summary>
+    /// Claims disk space for the tombstones of a checked request, until the result is disposed. A member that cannot store them
+    /// cannot reach the compaction that would free space, so they are refused unless the cluster can do without this member.
+    /// </summary>
+    public async ValueTask<IDisposable?> ClaimSpaceAsync(InternalRaftRequest request)
+    {
+        if (!MayLackSpace(local.Options, request))
+        {
+            return null;
+        }
+
+        Keyspace keys = stores.Keyspace;
+        long size = request switch
+        {
+            { Txn: { } txn } => TxnSum.Of(txn, operation => keys.TombstoneSize(operation.RequestDeleteRange)),
+            { LeaseRevoke: { } revoke } => KeysOf(revoke.ID).Sum(key => Keyspace.TombstoneSize(key.Length)),
+            _ => keys.TombstoneSize(request.DeleteRange),
+        };
+        IDisposable? claim = local.Disk.TryClaim(size, isCompacted: keys.CommittedCompaction == keys.Revision);
+        return claim is not null || await local.OthersHaveSpaceAsync().ConfigureAwait(false) ? claim
+            : throw EtcdErrors.NoSpace.With("no disk space to record the deletion: compact, and delete fewer keys at once");
+    }
+
     /// <summary>Whether a request needs these checks at all. Most do not.</summary>
-    public bool MustCheck(InternalRaftRequest request) => request.Txn is { } txn
-        ? stores.Auth.IsEnabled || MustCheck(Cluster, txn)
-        : stores.Auth.IsEnabled && HasOldMembers(Cluster);
+    public bool MustCheck(InternalRaftRequest request) => MustCheck(local.Options, Cluster, request)
+        || (stores.Auth.IsEnabled && (request.Txn is not null || HasOldMembers(Cluster)));
 
     /// <summary>
-    /// The same for a transaction while auth is off. Up to 3.6, only the proposer checks the revisions of ranges; and before some
-    /// patch releases, puts in nested transactions are applied even if the quota is exceeded.
+    /// The same while auth is off. Up to 3.6, only the proposer checks the revisions of ranges; and before some patch releases,
+    /// puts in nested transactions are applied even if the quota is exceeded.
     /// </summary>
-    public static bool MustCheck(IMember member, TxnRequest txn) => MustCheck(member.Cluster, txn);
+    public static bool MustCheck(MemberOptions options, ClusterView cluster, InternalRaftRequest request) =>
+        MayLackSpace(options, request) || (request.Txn is { } txn && MustCheck(cluster, txn));
+
+    private static bool MayLackSpace(MemberOptions options, InternalRaftRequest request) =>
+        request is not { DeleteRange: null, Txn: null, LeaseRevoke: null } && options.Disk is { IsTight: true };
+
+    private IReadOnlyList<byte[]> KeysOf(long lease) => stores.Leases.Find(lease)?.Keys ?? [];
 
     private static bool MustCheck(ClusterView cluster, TxnRequest txn) => HasLimits(txn) || (HasOldMembers(cluster)
         && Any(txn, operation => operation.RequestRange is { Revision: not 0 } || operation.RequestTxn is not null
@@ -83,9 +110,9 @@ internal sealed class ProposalRules(ReplicatedState stores)
         {
             // The permissions come first, because the outcome of a limit tells something about the keys.
             bool hasLimits = request.Txn is not null && HasLimits(request.Txn);
-            if (hasLimits || HasOldMembers(Cluster))
+            if (hasLimits || HasOldMembers(Cluster) || MayLackSpace(local.Options, request))
             {
-                stores.Auth.CheckApplied(request, lease => stores.Leases.Find(lease)?.Keys ?? s_noKeys);
+                stores.Auth.CheckApplied(request, KeysOf);
             }
 
             if (hasLimits)

@@ -26,7 +26,7 @@ internal sealed class ReplicatedState
             StoresCheckpoints = StoresCheckpoints(cluster.View),
         };
         Keyspace = new Keyspace(backend, Leases);
-        Keyspace.OldStates.PageLimit = () => RoomOf(backend, options) / 8 * 7;
+        Keyspace.OldStates.PageLimit = () => SpaceOf(backend, options) / 8 * 7;
         Keyspace.OldStates.MemoryLimit = () => options.HeapBytes / 6;
         Keyspace.OldStates.Ended += (hold, reason) => log.Warn("ended a slow read that held an old state of the store",
             ("holder", hold.Holder), ("age", hold.Age), ("idle", hold.Idle), ("reason", reason));
@@ -72,22 +72,15 @@ internal sealed class ReplicatedState
 
     /// <summary>
     /// Returns the bytes that the file can have besides its data without raising NOSPACE. It may grow to twice the quota. Some
-    /// room is always granted, because a database that is full already must be copied too.
+    /// space is always granted, because a database that is full already must be copied too.
     /// </summary>
-    private static long RoomOf(Backend backend, MemberOptions options)
+    private static long SpaceOf(Backend backend, MemberOptions options)
     {
-        const long MinRoom = 8 << 20;
+        const long MinSpace = 8 << 20;
         long data = backend.DataSize;
         double byQuota = (2.0 * Math.Max(Quota.Of(options.QuotaBackendBytes), data)) - data;
-        try
-        {
-            double free = options.Files.FreeSpace(Path.GetDirectoryName(backend.Path)!);
-            return (long)Math.Min(byQuota, Math.Max(free + backend.Size - data, MinRoom));
-        }
-        catch (IOException)
-        {
-            return (long)byQuota;
-        }
+        double free = options.Disk?.FreeForDatabase ?? long.MaxValue;
+        return (long)Math.Min(byQuota, Math.Max(free + backend.Size - data, MinSpace));
     }
 
     private void ReplaceDatabase(string path, ulong index)

@@ -173,7 +173,12 @@ internal sealed class MemberLoop : Worker
     /// applier has work that makes room: earlier entries may need later ones to be committed.
     /// </summary>
     private bool HasRoomFor(Message message) => message is not { Type: MessageType.App, Entries.Count: > 0 }
-        || _node.LogEntries.Bytes <= _options.MaxBacklogBytes || _node.LogEntries.Applied >= _node.LogEntries.Committed;
+        || (_node.LogEntries.Bytes <= _options.MaxBacklogBytes && !IsBacklogFillingDisk(_node.LogEntries))
+        || _node.LogEntries.Applied >= _node.LogEntries.Committed;
+
+    /// <summary>Whether the disk is full, or nearly so while entries wait for an applier that has megabytes to do.</summary>
+    private bool IsBacklogFillingDisk(RaftLog log) => _options.Disk is { } disk && (disk.Wait.Reason is not null
+        || (disk.IsNearlyFull && log.Applying < Math.Min(log.Settled, log.Durable) && !log.HasCommitted(maxApplying: 6 << 20)));
 
     private void HandleTicks()
     {

@@ -7,6 +7,7 @@ using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Loop;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 using Quorate.Server.Replication;
 
@@ -59,6 +60,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
         try
         {
             ProposalKind kind = request.LeaseRevoke is null ? ProposalKind.Own : ProposalKind.Expiry;
+            using IDisposable? space = await rules.ClaimSpaceAsync(request).ConfigureAwait(false);
             await Propose(request, kind, onlyInTerm, null, null, local.Ending).ConfigureAwait(false);
             return true;
         }
@@ -74,10 +76,12 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
     }
 
     private async ValueTask<object> ProposeIfAllowedAsync(InternalRaftRequest request, ICall? call,
-        CancellationToken cancellation) =>
-        await rules.CheckAsync(request, reads.WaitAsync, cancellation).ConfigureAwait(false) is { } refusal
-            ? throw refusal
-            : await Propose(request, call, null, cancellation).ConfigureAwait(false);
+        CancellationToken cancellation)
+    {
+        Exception? refusal = await rules.CheckAsync(request, reads.WaitAsync, cancellation).ConfigureAwait(false);
+        using IDisposable? space = refusal is null ? await rules.ClaimSpaceAsync(request).ConfigureAwait(false) : throw refusal;
+        return await Propose(request, call, null, cancellation).ConfigureAwait(false);
+    }
 
     /// <param name="kind">Null to derive it from the request.</param>
     private ValueTask<object> Propose(InternalRaftRequest request, ProposalKind? kind, ulong onlyInTerm, ICall? call,
@@ -88,6 +92,11 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
         if (_state.LastingBacklog > (hasPriority ? 2UL : 1UL) * MemberState.MaxBacklog)
         {
             throw EtcdErrors.TooManyRequests;
+        }
+
+        if (local.Disk.Wait.Reason is { } reason && kind is null && request.ClusterMemberAttrSet is null)
+        {
+            throw (local.IsLeader ? EtcdErrors.NoSpace : EtcdErrors.NoLeader).With(reason);
         }
 
         if (request is { Put: null, Txn: null } ? ForeignText.IsIn(request) : ForeignText.IsIn(request.Header?.Username))

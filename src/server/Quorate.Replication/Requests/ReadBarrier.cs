@@ -1,5 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Replication.Loop;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Requests;
@@ -43,6 +44,11 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
         if (_lifetime.IsLeaving)
         {
             throw EtcdErrors.ServerStopped;
+        }
+
+        if (local.Disk.Wait.Reason is { } reason && !local.IsLeader)
+        {
+            throw EtcdErrors.NoLeader.With(reason);
         }
 
         var read = new PendingRead { Started = _time.GetTimestamp(), Cancellation = cancellation, ApplyLimit = applyLimit };

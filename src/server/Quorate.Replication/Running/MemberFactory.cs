@@ -11,6 +11,7 @@ using Quorate.Replication.Upkeep.Corruption;
 using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Storage.Files;
+using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Running;
 
@@ -62,7 +63,8 @@ internal static class MemberFactory
             MemberParts parts = CreateParts(local, start);
             parts.DivergenceCheck.Recall();
             Subscribe(parts);
-            start.Wal.PurgeIfSpaceIsLow();
+            WalSpace.Shorten(options.Files, options.LogDirectory, start.Wal, start.Snapshots,
+                () => parts.Workers.Applier.Describe().ToSnapshot(), start.HardState);
             return (parts, start);
         }
         catch (Exception error)
@@ -91,7 +93,7 @@ internal static class MemberFactory
 
         var batcher = new ReadIndexBatcher(node, ids, local.Queues.Waiters, options.Time) { Log = local.Log };
         var reads = new ReadBarrier(local, batcher);
-        var proposer = new Proposer(local, ids, new ProposalRules(stores), reads, stores.Leases);
+        var proposer = new Proposer(local, ids, new ProposalRules(local, stores), reads, stores.Leases);
 
         var checkpoints = new LeaseCheckpoints(local, stores.Leases, proposer);
         var tasks = new TickTasks(local, applier, proposer, reads, checkpoints);

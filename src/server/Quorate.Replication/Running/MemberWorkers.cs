@@ -4,6 +4,7 @@ using Quorate.Replication.Loop;
 using Quorate.Replication.Queues;
 using Quorate.Server.Replication;
 using Quorate.Storage;
+using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Running;
 
@@ -46,7 +47,7 @@ internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWri
             return [.. steps.Where(step => step.Duration >= StalledElections * _options.ElectionTimeout)
                 .Select(step => new Stall(step.Part, step.Task, step.Duration)
                 {
-                    IsExpected = step.Task == applier.Name && applier.IsApplying,
+                    IsExpected = step.Task == applier.Name && (applier.IsApplying || local.Disk.Wait.Reason is not null),
                 })];
         }
     }
@@ -55,6 +56,7 @@ internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWri
     {
         if (_options.HasThreads)
         {
+            local.Disk.Wait.Pause = () => !local.Lifetime.IsEnding && !local.Ending.WaitHandle.WaitOne(SpaceWait.Interval);
             foreach (Worker worker in _workers)
             {
                 worker.StartThread();

@@ -122,8 +122,8 @@ public sealed class BackgroundTasks : IAsyncDisposable
         IReadOnlyList<Stall> stalls = _member.Stalls;
         foreach (Stall stall in stalls.Where(stall => _stalled.Add(stall.Task)))
         {
-            Log(LogLevel.Error, "a part of the member makes no progress", ("part", stall.Part), ("task", stall.Task),
-                ("took", stall.Duration));
+            Log(LogLevel.Error, _member.Options.Disk?.Wait.Reason ?? "a part of the member makes no progress",
+                ("part", stall.Part), ("task", stall.Task), ("took", stall.Duration));
         }
 
         foreach (string task in _stalled.Where(task => stalls.All(stall => stall.Task != task)).ToArray())

@@ -4,7 +4,7 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>
-/// Makes a leader hand over when it serves no clients, because it has diverged or applies no entries. It still replicates, so the
+/// Makes a leader hand over when it has diverged, applies no entries or has a full disk. It still replicates, so the
 /// others would never replace it. The successor must prove that it does better: if all members are stuck, nothing happens.
 /// </summary>
 internal sealed class LeaderWatchdog(MemberContext local)
@@ -29,13 +29,15 @@ internal sealed class LeaderWatchdog(MemberContext local)
 
         bool isStuck = _time.GetElapsedTime(_lastProgress) >= StuckElections * local.Options.ElectionTimeout
             && !IsPlanted(Bug.StuckLeaderStays);
-        if (node.Role != RaftRole.Leader || node.Transferee != 0 || (!isStuck && local.Divergence.Reason is null))
+        string? fault = local.Divergence.Reason is null ? null : "has diverged";
+        fault = isStuck ? "applies no entries" : fault;
+        if (node.Role != RaftRole.Leader || node.Transferee != 0 || (fault is null && !local.Disk.IsFull))
         {
             _proofs.Clear();
         }
         else if (node.HandOver(id => _proofs.GetValueOrDefault(id) is { IsCompletedSuccessfully: true } fit && fit.Result) != 0)
         {
-            local.Log.Warn($"this leader {(isStuck ? "applies no entries" : "has diverged")}, and hands over", local.Log.Local,
+            local.Log.Warn($"this leader {fault ?? "has a full disk"}, and hands over", local.Log.Local,
                 ("transferee-member-id", node.Transferee.ToString("x")));
         }
         else if (_time.GetElapsedTime(_lastAsked) >= local.Options.ElectionTimeout)
@@ -44,12 +46,13 @@ internal sealed class LeaderWatchdog(MemberContext local)
             foreach (ClusterMember voter in local.Cluster.Voters.Where(each => each.Id != local.Id && local.IsConnected(each.Id)
                 && _proofs.GetValueOrDefault(each.Id) is not { IsCompleted: false }))
             {
-                _proofs[voter.Id] = IsFitAsync(voter, isStuck);
+                _proofs[voter.Id] = IsFitAsync(voter, isStuck, needsSpace: fault is null);
             }
         }
     }
 
-    private async Task<bool> IsFitAsync(ClusterMember voter, bool mustRead) =>
-        await local.AskAsync(voter, local.Ending).ConfigureAwait(false) is { IsSound: true }
+    private async Task<bool> IsFitAsync(ClusterMember voter, bool mustRead, bool needsSpace) =>
+        await local.AskAsync(voter, local.Ending).ConfigureAwait(false) is { IsSound: true } peer
+        && !(needsSpace && peer.Cluster!.IsDiskLow)
         && (!mustRead || await local.Transport.CanReadAsync(voter, local.Ending).ConfigureAwait(false));
 }

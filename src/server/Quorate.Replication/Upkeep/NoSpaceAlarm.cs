@@ -1,16 +1,14 @@
 using Quorate.Diagnostics.Text;
 using Quorate.Protocol;
-using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Requests;
-using Quorate.Server.Membership;
 
 using static Quorate.Protocol.AlarmRequest.Types;
 
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>
-/// Raises this member's NOSPACE alarm at its quota (spec 03 §5.2) or on a full disk, and disarms it when there is room again.
+/// Raises this member's NOSPACE alarm at its quota (spec 03 §5.2) or on a full disk, and disarms it when there is free space.
 /// </summary>
 internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Proposer proposer)
 {
@@ -24,20 +22,25 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     private long _lastNeeded = local.Options.Time.GetTimestamp();
     private int _isProposing;
     private int _isAsking;
-    private volatile bool _othersHaveRoom;
+    private volatile bool _isUnconfirmed;
+    private volatile bool _othersHaveSpace;
 
     private bool IsRaised => _alarms.All.Any(alarm => alarm.MemberID == local.Id && alarm.Alarm == AlarmType.Nospace);
+
+    /// <summary>A member that waits for free space may never apply its own alarm, which would stop the others for good.</summary>
+    private bool MayHaveOwnAlarm =>
+        local.Disk.Wait.Reason is null ? _alarms.IsAutomatic && IsRaised && local.IsReady : _alarms.IsAutomatic || _isUnconfirmed;
 
     /// <summary>Proposes the alarm, unless it is already raised or being raised. Any thread may call it.</summary>
     public void Raise() => RaiseIf(isNeeded: true, "message exceeded backend quota; raising alarm");
 
     /// <summary>
-    /// Raises the alarm if the disk is full, unless a quorum of other voters has room: then it is better to lose this member than
-    /// the writes of the cluster. Any thread may call it.
+    /// Raises the alarm if the disk is full, unless a quorum of other voters has free space: then it is better to stall this
+    /// member than the writes of the cluster. Any thread may call it.
     /// </summary>
     public void CheckDisk()
     {
-        if (!local.Disk.HasRoom && Interlocked.Exchange(ref _isAsking, 1) == 0)
+        if (!local.Disk.HasSpace && Interlocked.Exchange(ref _isAsking, 1) == 0)
         {
             _ = CheckDiskAsync();
         }
@@ -49,14 +52,14 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
         // The reserve may not outlast a question to a peer that hangs.
         RaiseIfDiskIsFull();
         CheckDisk();
-        if (!_alarms.IsAutomatic || !IsRaised || !local.IsReady || !(local.Disk.HasRoom || _othersHaveRoom)
+        if (!MayHaveOwnAlarm || !(local.Disk.HasSpace || _othersHaveSpace)
             || (local.QuotaBytes > 0 && applier.ReplicatedState.Backend.QuotaSize >= ClearShare * local.QuotaBytes))
         {
             _lastNeeded = _time.GetTimestamp();
         }
         else if (_time.GetElapsedTime(_lastNeeded) >= s_settling && Interlocked.Exchange(ref _isProposing, 1) == 0)
         {
-            local.Log.Info("there is room again; disarming the NOSPACE alarm", local.Log.Local);
+            local.Log.Info("there is free space again; disarming the NOSPACE alarm", local.Log.Local);
             _lastNeeded = _time.GetTimestamp();
             _ = ProposeAsync(AlarmAction.Deactivate);
         }
@@ -66,11 +69,7 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     {
         try
         {
-            ClusterMember[] voters = local.Cluster.Voters;
-            PeerAnswer[] peers =
-                await local.AskOthersAsync(voters.Where(each => local.IsConnected(each.Id)), local.Ending).ConfigureAwait(false);
-            int withRoom = peers.Count(peer => peer.Cluster is { IsDiskLow: false });
-            _othersHaveRoom = local.IsLearner || withRoom >= Majority.Of(voters.Length);
+            _othersHaveSpace = await local.OthersHaveSpaceAsync().ConfigureAwait(false);
             RaiseIfDiskIsFull();
         }
         finally
@@ -79,8 +78,8 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
         }
     }
 
-    private void RaiseIfDiskIsFull() =>
-        RaiseIf(local.Disk.IsFull && !_othersHaveRoom && local.LeaderId != 0, "the disk is full; raising alarm");
+    private void RaiseIfDiskIsFull() => RaiseIf(local.Disk is { IsFull: true, Wait.Reason: null } && !_othersHaveSpace
+        && local.IsReady && local.LeaderId != 0, "the disk is full; raising alarm");
 
     private void RaiseIf(bool isNeeded, string reason)
     {
@@ -97,7 +96,7 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
 
     private async Task ProposeAsync(AlarmAction action)
     {
-        await proposer.TryProposeAsync(new InternalRaftRequest
+        _isUnconfirmed = !await proposer.TryProposeAsync(new InternalRaftRequest
         {
             Header = new RequestHeader { Username = AlarmStore.AutomaticUser },
             Alarm = new AlarmRequest { Action = action, MemberID = local.Id, Alarm = AlarmType.Nospace },

@@ -13,6 +13,7 @@ using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Peers;
 using Quorate.Server.Security;
+using Quorate.Storage.Files;
 
 namespace Quorate.Server.Hosting;
 
@@ -53,10 +54,22 @@ public sealed partial class EtcdServer
         }
 
         _backgroundTasks = new BackgroundTasks(_member, transport, operations);
-        await WaitUnlessStoppedAsync(_member.Ready, cancellation).ConfigureAwait(false);
+        await WaitUnlessStoppedAsync(WaitUntilReadyOrOutOfSpaceAsync(transport), cancellation).ConfigureAwait(false);
         await waiting.DisposeAsync().ConfigureAwait(false);
         await serveClients().ConfigureAwait(false);
         _ = Task.Run(_api.PrepareGateway, CancellationToken.None);
+    }
+
+    /// <summary>
+    /// Without space for its log or for the leader's database, a member cannot become ready. It still serves what it has.
+    /// </summary>
+    private async Task WaitUntilReadyOrOutOfSpaceAsync(PeerTransport transport)
+    {
+        while (!_member.IsReady && !_member.Ending.IsCancellationRequested
+            && !(_member.IsRestart && (_member.Options.Disk?.Wait.Reason ?? transport.Staged?.Space.Refusal) is not null))
+        {
+            await _member.Ready.WaitAsync(SpaceWait.Interval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
     }
 
     private async Task ServePeersAsync(PeerSide side, PeerTransport transport)

@@ -39,7 +39,7 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
             context.Response.Headers[PeerHeaders.Diverged] = "1";
         }
 
-        if (member.Options.Disk is { IsNearlyFull: true })
+        if (member.Options.Disk is { IsNearlyFull: true } or { IsFull: true })
         {
             context.Response.Headers[PeerHeaders.DiskLow] = "1";
         }

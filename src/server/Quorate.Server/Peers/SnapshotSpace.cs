@@ -4,7 +4,7 @@ using Quorate.Storage.Files;
 namespace Quorate.Server.Peers;
 
 /// <summary>
-/// Refuses a leader's database before its transfer if the disk has no room for it. The caller handles one transfer at a time.
+/// Refuses a leader's database before its transfer if the disk has no space for it. The caller handles one transfer at a time.
 /// </summary>
 internal sealed class SnapshotSpace(IFileSystem files, string directory, TimeProvider time)
 {
@@ -38,7 +38,7 @@ internal sealed class SnapshotSpace(IFileSystem files, string directory, TimePro
             return true;
         }
 
-        _refusal = $"no room for the leader's database: it needs at least {ByteSize.Format(needed)}, and {directory} has "
+        _refusal = $"no space for the leader's database: it needs at least {ByteSize.Format(needed)}, and {directory} has "
             + $"{ByteSize.Format(free)} free; free some space, or replace this member";
         return false;
     }

@@ -149,7 +149,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// <summary>Whether the older meta page keeps much of the file from being cut off, until the next commit.</summary>
     internal bool HasJustShrunk => _previousHighWater > _meta.HighWater + (ulong)(2 * GrowthStep / PageSize);
 
-    internal bool IsDiskFull => _files is ReservingFileSystem { Space.NeedsSpace: true };
+    internal bool IsDiskFull => _files is ReservingFileSystem { Space.HasSpace: false };
 
     private long GrowthStep => ReservingFileSystem.IsLow(_files) ? 256 * 1024 : _options.GrowthStep;
 

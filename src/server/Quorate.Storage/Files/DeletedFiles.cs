@@ -24,6 +24,23 @@ internal static class DeletedFiles
     private static readonly Lock s_turn = new();
     private static int s_waiting;
 
+    [ThreadStatic]
+    private static bool t_isUrgent;
+
+    /// <summary>Runs an action whose deletions return their space before it ends.</summary>
+    public static void FreeAtOnce(Action delete)
+    {
+        t_isUrgent = true;
+        try
+        {
+            delete();
+        }
+        finally
+        {
+            t_isUrgent = false;
+        }
+    }
+
     /// <summary>
     /// Runs an action that deletes or replaces a file. The file is emptied only if it had one name before and has none
     /// afterwards, which also shows that the file system counts names. The task ends when the file is closed.
@@ -31,7 +48,7 @@ internal static class DeletedFiles
     public static Task Unlink(string path, Action unlink)
     {
         // While the file is open, it keeps its space.
-        SafeFileHandle? file = OpenIfLarge(path);
+        SafeFileHandle? file = t_isUrgent ? null : OpenIfLarge(path);
         try
         {
             bool hadOneName = file is not null && Posix.CountNames(file) == 1;

@@ -2,7 +2,7 @@ namespace Quorate.Storage.Files;
 
 /// <summary>
 /// Keeps a member working on a disk that fills up. While free space is low, the log shrinks, and a reserve file takes a part of
-/// what that frees. A write that finds the disk full gets its space from the reserve. It is thread-safe.
+/// what that frees. A write that finds the disk full gets its space from the reserve, or else waits. It is thread-safe.
 /// </summary>
 /// <remarks>
 /// The free space that a file system reports can be false: root may use more, and some file systems compress. So it decides only
@@ -16,6 +16,9 @@ internal sealed class DiskSpace
     /// <summary>Free space below this number of bytes is low.</summary>
     public const long LowMark = 256L << 20;
 
+    /// <summary>A write takes this many bytes from the reserve at a time. Another program may get what it leaves over.</summary>
+    public const int Portion = 64 * 1024;
+
     /// <summary>From this number of free bytes on, a log of the usual size does not make the space low again.</summary>
     private const long HighMark = 1L << 30;
 
@@ -24,6 +27,8 @@ internal sealed class DiskSpace
 
     /// <summary>The part of the reserve that is only for the log and small commits.</summary>
     private const long CoreReserve = 8L << 20;
+
+    /// <summary>The reserve grows by this many bytes at a time.</summary>
     private const int Piece = 1 << 20;
 
     private readonly IFileSystem _files;
@@ -31,14 +36,13 @@ internal sealed class DiskSpace
     private readonly string _logDirectory;
     private readonly string _path;
     private readonly Lock _lock = new();
-    private readonly Lock _claiming = new();
+    private readonly SpaceClaims _claims = new();
     private long _free = long.MaxValue;
+    private long _freeForDatabase = long.MaxValue;
+    private long _size;
     private long _reserved;
     private long _target = LeastReserve;
     private long _freePages;
-
-    /// <summary>The claims since the last update, and since the one before. Their changes may not be committed yet.</summary>
-    private (long New, long Old) _claimed;
     private volatile bool _isLow;
     private volatile bool _needsSpace;
     private volatile bool _hasRunOut;
@@ -60,6 +64,8 @@ internal sealed class DiskSpace
     /// <summary>Raised on the writing thread when a write has taken space from the reserve, and the disk is full.</summary>
     public event Action? Filled;
 
+    public SpaceWait Wait { get; } = new();
+
     /// <summary>Whether old files of the log must stay even if space is low.</summary>
     public bool KeepsOldLog { get; init; }
 
@@ -69,37 +75,52 @@ internal sealed class DiskSpace
     /// <summary>The free bytes that were last reported, on the fuller one of the disks of the database and the log.</summary>
     public long Free => Volatile.Read(ref _free);
 
+    /// <summary>The same on the disk of the database alone.</summary>
+    public long FreeForDatabase => Volatile.Read(ref _freeForDatabase);
+
     public bool IsNearlyFull => Free < LowMark;
 
     /// <summary>Whether the member should use as little space as it can: from a nearly full disk until much is free.</summary>
     public bool IsLow => _isLow;
 
-    /// <summary>Whether the disk has no room for the whole reserve.</summary>
-    public bool NeedsSpace => _needsSpace;
-
     /// <summary>Whether what is left is needed for writes in flight, deletions and compactions.</summary>
-    public bool IsFull => _hasRunOut && Room < Volatile.Read(ref _target) / 4 * 3;
+    public bool IsFull => _hasRunOut && Left < Volatile.Read(ref _target) / 4 * 3;
 
     /// <summary>Whether the disk is clearly not full.</summary>
-    public bool HasRoom => !_needsSpace || Room >= Volatile.Read(ref _target);
+    public bool HasSpace => !_needsSpace || Left >= Volatile.Read(ref _target);
 
     /// <summary>The bytes of the reserve that a received database may take. It frees the old one afterwards.</summary>
     public long Lendable => Math.Max(0, Volatile.Read(ref _reserved) - CoreReserve);
 
-    /// <summary>Free pages are of no use to the log, and may be too scattered for a value. They make up at most half.</summary>
-    private long Room => Volatile.Read(ref _reserved) + Math.Min(Volatile.Read(ref _reserved), Volatile.Read(ref _freePages));
+    /// <summary>The bytes that commits can take. Reported free space does not count once a write has disproved it.</summary>
+    public long Spare =>
+        Lendable + Volatile.Read(ref _freePages) + (_needsSpace ? 0 : Math.Min(FreeForDatabase, long.MaxValue / 2));
 
-    /// <summary>Measures the free space, and fills or deletes the reserve. Only one thread may call it.</summary>
+    /// <summary>Whether deletions may need more than is <see cref="Spare"/>. A tombstone is no larger than its row.</summary>
+    public bool IsTight => _needsSpace || Spare < Volatile.Read(ref _size);
+
+    /// <summary>Whether a few small writes will succeed.</summary>
+    public bool HasSomeSpace => Math.Max(Free, CoversLog ? Volatile.Read(ref _reserved) : 0) >= 4 * Portion;
+
+    /// <summary>Free pages are of no use to the log, and may be too scattered for a value. They make up at most half.</summary>
+    private long Left => Volatile.Read(ref _reserved) + Math.Min(Volatile.Read(ref _reserved), Volatile.Read(ref _freePages));
+
+    /// <summary>On a full disk the reserve keeps more of what the member frees, because that may never come back.</summary>
+    private long Ceiling => _target + (Free < LeastReserve ? LeastReserve : 0);
+
+    /// <summary>Measures the free space, and resizes or deletes the reserve. Only one thread may call it.</summary>
     /// <param name="size">The size of the database in bytes.</param>
     /// <param name="freePages">The bytes of the database that its next commit can reuse.</param>
-    public void Update(long size, long freePages)
+    /// <param name="isCommitted">Whether a commit has just ended, or there is nothing to commit.</param>
+    public void Update(long size, long freePages, bool isCommitted = true)
     {
         Volatile.Write(ref _target, Math.Clamp(size / 2 / Piece * Piece, LeastReserve, MostReserve));
         Volatile.Write(ref _freePages, freePages);
+        Volatile.Write(ref _size, size);
         Measure();
-        lock (_claiming)
+        if (isCommitted)
         {
-            _claimed = (0, _claimed.New);
+            _claims.Settle();
         }
 
         try
@@ -109,7 +130,7 @@ internal sealed class DiskSpace
                 DeleteReserve();
             }
 
-            while (_isLow && TryGrow())
+            while (_isLow && TryResize())
             {
             }
         }
@@ -122,11 +143,11 @@ internal sealed class DiskSpace
 
     /// <summary>Frees space for a write that has found the disk full. Returns false if there is nothing to free.</summary>
     /// <param name="attempt">The number of earlier calls for this write.</param>
-    public bool TryMakeRoom(int attempt)
+    public bool TryRelease(int attempt)
     {
         const int MaxAttempts = 200;
         _isLow = true;
-        if (!TryShrink(mustSync: attempt > 0))
+        if (!TryShrink(Portion, mustSync: attempt > 0))
         {
             return attempt < MaxAttempts && _files is LocalFileSystem && DeletedFiles.WaitBriefly();
         }
@@ -139,26 +160,55 @@ internal sealed class DiskSpace
         return attempt < MaxAttempts;
     }
 
-    /// <summary>Returns whether the database can take a change of this many bytes, beside those that are in flight.</summary>
-    public bool TryClaim(long bytes)
+    /// <summary>Like <see cref="TryRelease"/>, for a write whose failure the member survives.</summary>
+    public bool TryLend(int attempt) => attempt < MostReserve / Piece && TryLend(Portion, mustSync: attempt > 0);
+
+    /// <summary>Frees this many bytes of the reserve if they are <see cref="Lendable"/>.</summary>
+    public bool TryLend(long bytes, bool mustSync) => bytes > 0 && Lendable >= bytes && TryShrink(bytes, mustSync);
+
+    /// <summary>Claims space for tombstones, as <see cref="SpaceClaims.TryAdd"/> does.</summary>
+    /// <param name="isCompacted">Whether there is no history. Only a deletion can free space then, so a small one fits.</param>
+    public IDisposable? TryClaim(long bytes, bool isCompacted) =>
+        _claims.TryAdd(bytes, Math.Max(Spare, isCompacted ? Math.Max(Volatile.Read(ref _reserved) / 8, Portion) : 0));
+
+    /// <summary>
+    /// Whether the log should keep this many preallocated bytes. If the reserve has got nothing, another program is taking all
+    /// free space. So the log keeps them until a write needs them, or until they just suffice for a reserve.
+    /// </summary>
+    public bool ShouldKeep(long preallocated) => preallocated > LeastReserve && Volatile.Read(ref _reserved) == 0 && !_hasRunOut;
+
+    /// <summary>Runs an action that frees space, and fills the reserve from that before another program takes it.</summary>
+    public void Reclaim(Action free)
     {
-        lock (_claiming)
+        if (!_needsSpace && Free >= LeastReserve)
         {
-            long spare = Math.Max(Lendable + Volatile.Read(ref _freePages), Volatile.Read(ref _reserved) / 64);
-            bool fits = _claimed.New + _claimed.Old + bytes - spare <= Free;
-            _claimed.New += fits ? bytes : 0;
-            return fits;
+            free();
+            return;
+        }
+
+        lock (_lock)
+        {
+            Measure();
+            long before = FreeForDatabase, most = Ceiling;
+            DeletedFiles.FreeAtOnce(free);
+            Measure();
+            try
+            {
+                Grow(Math.Min(FreeForDatabase - before, most - _reserved), margin: 0);
+            }
+            catch (IOException)
+            {
+                // The next update retries.
+            }
         }
     }
-
-    /// <summary>Like <see cref="TryMakeRoom"/>, for a write whose failure the member survives.</summary>
-    public bool TryLend(int attempt) => Lendable > 0 && attempt < MostReserve / Piece && TryShrink(mustSync: attempt > 0);
 
     private void Measure()
     {
         try
         {
-            Volatile.Write(ref _free, Math.Min(FreeAt(_directory), FreeAt(_logDirectory)));
+            Volatile.Write(ref _freeForDatabase, FreeAt(_directory));
+            Volatile.Write(ref _free, Math.Min(FreeForDatabase, FreeAt(_logDirectory)));
             _isLow |= IsNearlyFull;
         }
         catch (IOException)
@@ -193,41 +243,61 @@ internal sealed class DiskSpace
         }
     }
 
-    /// <summary>Adds a piece to the reserve. Returns false if it is complete, and throws if the disk is full.</summary>
-    private bool TryGrow()
+    /// <summary>Brings the reserve closer to its size. Returns false if it is complete, and throws if the disk is full.</summary>
+    private bool TryResize()
     {
         lock (_lock)
         {
-            if (_reserved >= _target)
+            if (_reserved < _target)
             {
-                _needsSpace = _hasRunOut = false;
-                return false;
-            }
-
-            using IFile reserve = _files.Open(_path, OpenMode.Create);
-            Volatile.Write(ref _reserved, reserve.Length);
-            try
-            {
-                // Not every file system can preallocate, and zeros may be compressed. A second piece proves that some space
-                // stays free for the small files of others.
-                Span<byte> noise = stackalloc byte[Piece / 16];
-                for (int offset = 0; offset < 2 * Piece; offset += noise.Length)
-                {
-                    Random.Shared.NextBytes(noise);
-                    reserve.Write(_reserved + offset, noise);
-                }
-
-                Volatile.Write(ref _reserved, _reserved + Piece);
+                // The margin stays free for the small files of others.
+                Grow(Math.Min(Piece, _target - _reserved), margin: Piece);
                 return true;
             }
-            finally
+
+            if (_reserved > Ceiling)
             {
+                using IFile reserve = _files.Open(_path, OpenMode.Create);
+                Volatile.Write(ref _reserved, Math.Min(reserve.Length, Ceiling));
                 reserve.SetLength(_reserved);
             }
+
+            _needsSpace = _hasRunOut = false;
+            return false;
         }
     }
 
-    private bool TryShrink(bool mustSync)
+    /// <summary>Adds bytes to the reserve, as far as a margin stays free beyond them. Throws if the disk is full.</summary>
+    private void Grow(long bytes, int margin)
+    {
+        if (bytes <= 0)
+        {
+            return;
+        }
+
+        using IFile reserve = _files.Open(_path, OpenMode.Create);
+        long start = reserve.Length, end = start + bytes + margin, written = start;
+        try
+        {
+            // Preallocating is quickest. But not every file system can, and zeros may be compressed.
+            FileErrors.TryAllocate(() => reserve.Preallocate(end));
+            Span<byte> noise = stackalloc byte[Portion];
+            while (written < end)
+            {
+                Span<byte> part = noise[..(int)Math.Min(Portion, end - written)];
+                Random.Shared.NextBytes(part);
+                reserve.Write(written, part);
+                written += part.Length;
+            }
+        }
+        finally
+        {
+            Volatile.Write(ref _reserved, Math.Max(written - margin, start));
+            reserve.SetLength(_reserved);
+        }
+    }
+
+    private bool TryShrink(long bytes, bool mustSync)
     {
         lock (_lock)
         {
@@ -238,7 +308,7 @@ internal sealed class DiskSpace
             }
 
             using IFile reserve = _files.Open(_path, OpenMode.ReadWrite);
-            Volatile.Write(ref _reserved, Math.Max(reserve.Length - Piece, 0));
+            Volatile.Write(ref _reserved, Math.Max(reserve.Length - bytes, 0));
             reserve.SetLength(_reserved);
             if (mustSync)
             {

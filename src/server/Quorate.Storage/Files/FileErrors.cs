@@ -15,7 +15,21 @@ internal static class FileErrors
     public static FileNotFoundException NotFound(string call, string path) =>
         new($"{call} {path}: no such file or directory", path);
 
-    /// <summary>Whether the disk, or the user's quota on it, has no room left.</summary>
+    /// <summary>Runs a call that needs space. Returns false if the disk is full.</summary>
+    public static bool TryAllocate(Action call)
+    {
+        try
+        {
+            call();
+            return true;
+        }
+        catch (IOException error) when (IsDiskFull(error))
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Whether the disk, or the user's quota on it, has no free space.</summary>
     public static bool IsDiskFull(Exception error)
     {
         const int NoSpace = 28;

@@ -2,7 +2,8 @@ namespace Quorate.Storage.Files;
 
 /// <summary>
 /// The file system of a member. If a call finds the disk full, it takes space from the reserve of <see cref="DiskSpace"/> and
-/// retries. It never retries a sync, because a failed one may have dropped its data.
+/// retries. Without a reserve, calls for the database, the log and snapshot files wait for free space, and others fail.
+/// It never retries a sync, because a failed one may have dropped its data.
 /// </summary>
 internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : IFileSystem
 {
@@ -15,11 +16,9 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
 
     public IFile Open(string path, OpenMode mode)
     {
-        ReadOnlySpan<char> name = Path.GetFileName(path.AsSpan());
-        Func<int, bool> makeRoom = name.StartsWith("tmp") || name.StartsWith("db.tmp") ? space.TryLend : space.TryMakeRoom;
         IFile? file = null;
-        Retry(makeRoom, () => file = files.Open(path, mode));
-        return new ReservingFile(file!, makeRoom);
+        Retry(path, () => file = files.Open(path, mode));
+        return new ReservingFile(file!, this);
     }
 
     public bool FileExists(string path) => files.FileExists(path);
@@ -34,13 +33,31 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
 
     public void DeleteDirectory(string path) => files.DeleteDirectory(path);
 
-    public void Move(string from, string to) => Retry(space.TryMakeRoom, () => files.Move(from, to));
+    public void Move(string from, string to) => Retry(to, () => files.Move(from, to));
 
     public void SyncDirectory(string path) => files.SyncDirectory(path);
 
     public long FreeSpace(string path) => files.FreeSpace(path);
 
-    private static void Retry(Func<int, bool> makeRoom, Action call)
+    private void Retry(string path, Action call)
+    {
+        string name = Path.GetFileName(path);
+        bool isCopy = name.StartsWith("tmp", StringComparison.Ordinal) || name.StartsWith("db.tmp", StringComparison.Ordinal);
+        try
+        {
+            UseReserve(isCopy ? space.TryLend : space.TryRelease, call);
+        }
+        catch (IOException error) when (FileErrors.IsDiskFull(error)
+            && (name is "db" or "0.tmp" or "1.tmp" || Path.GetExtension(name) is ".wal" or ".snap"))
+        {
+            if (!space.Wait.Retry(error, () => FileErrors.TryAllocate(() => UseReserve(space.TryRelease, call))))
+            {
+                throw;
+            }
+        }
+    }
+
+    private static void UseReserve(Func<int, bool> release, Action call)
     {
         for (int attempt = 0; ; attempt++)
         {
@@ -51,7 +68,7 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
             }
             catch (IOException error) when (FileErrors.IsDiskFull(error))
             {
-                if (!makeRoom(attempt))
+                if (!release(attempt))
                 {
                     throw;
                 }
@@ -59,7 +76,7 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
         }
     }
 
-    private sealed class ReservingFile(IFile file, Func<int, bool> makeRoom) : IFile
+    private sealed class ReservingFile(IFile file, ReservingFileSystem owner) : IFile
     {
         public string Path => file.Path;
 
@@ -79,17 +96,15 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
             }
         }
 
-        public void SetLength(long length) => Retry(makeRoom, () => file.SetLength(length));
+        public void SetLength(long length) => owner.Retry(Path, () => owner.Space.Reclaim(() => file.SetLength(length)));
 
+        /// <summary>Without enough space, the file grows with its writes instead.</summary>
         public void Preallocate(long length)
         {
-            try
+            if (!FileErrors.TryAllocate(() => file.Preallocate(length)) && owner.Space.CoversLog
+                && owner.Space.TryLend(length - file.Length, mustSync: false))
             {
-                file.Preallocate(length);
-            }
-            catch (IOException error) when (FileErrors.IsDiskFull(error))
-            {
-                // The file grows with its writes instead.
+                FileErrors.TryAllocate(() => file.Preallocate(length));
             }
         }
 
@@ -105,12 +120,12 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
 
         private void WriteInParts(long offset, ReadOnlySpan<byte> data)
         {
-            const int PartSize = 64 * 1024;
+            const int PartSize = DiskSpace.Portion;
             while (!data.IsEmpty)
             {
                 // Parts end at the borders of pages, so a failure tears a record only where a single write could.
                 byte[] part = data[..Math.Min(data.Length, PartSize - (int)(offset % PartSize))].ToArray();
-                Retry(makeRoom, () => file.Write(offset, part));
+                owner.Retry(Path, () => file.Write(offset, part));
                 offset += part.Length;
                 data = data[part.Length..];
             }

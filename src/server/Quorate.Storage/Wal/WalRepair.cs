@@ -5,7 +5,7 @@ namespace Quorate.Storage.Wal;
 /// <summary>Repairs the end of a log after a crash or a failed sync, before anything is appended.</summary>
 internal static class WalRepair
 {
-    /// <summary>Cuts a segment off at an incomplete last record, after keeping a copy of it if there is room.</summary>
+    /// <summary>Cuts a segment off at an incomplete last record, after keeping a copy of it if there is space.</summary>
     public static void RemoveTornRecord(IFileSystem files, IFile segment, long offset)
     {
         if (!ReservingFileSystem.IsLow(files))

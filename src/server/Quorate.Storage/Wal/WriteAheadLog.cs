@@ -70,6 +70,11 @@ public sealed partial class WriteAheadLog : IDisposable
 
     private long Limit => LimitOf(_files, SegmentLimit);
 
+    /// <summary>When free space becomes low, a large segment ends early, and so returns what it has preallocated.</summary>
+    private bool IsSegmentFinished => Limit < SegmentLimit && Current.Length > Limit
+        ? !((ReservingFileSystem)_files).Space.ShouldKeep(Current.Length - _offset)
+        : _offset >= Limit;
+
     /// <summary>
     /// Whether a directory contains a log. This alone decides whether a member starts for the first time or restarts
     /// (spec 05 §1).
@@ -132,9 +137,7 @@ public sealed partial class WriteAheadLog : IDisposable
     {
         Flush();
         SyncCurrent();
-
-        // When free space becomes low, a large segment ends early, and so returns what it has preallocated.
-        if (_offset >= Limit || (Limit < SegmentLimit && Current.Length > Limit))
+        if (IsSegmentFinished)
         {
             Cut();
         }
@@ -169,7 +172,7 @@ public sealed partial class WriteAheadLog : IDisposable
 
         _segments.RemoveRange(0, count);
         PublishSegments();
-        PurgeIfSpaceIsLow();
+        WalSpace.Purge(_files, _directory, _segments.Count);
     }
 
     public void Dispose()
@@ -231,7 +234,7 @@ public sealed partial class WriteAheadLog : IDisposable
     {
         Current.SetLength(_offset);
         SyncCurrent();
-        PurgeIfSpaceIsLow();
+        WalSpace.Purge(_files, _directory, _segments.Count);
         var name = new WalSegmentName(_segments[^1].Name.Sequence + 1, _lastIndex + 1);
         string temporary = $"{_directory}/{name.Sequence % 2}.tmp";
         using (IFile next = _files.Open(temporary, OpenMode.Create))
@@ -260,22 +263,6 @@ public sealed partial class WriteAheadLog : IDisposable
 
     private void PublishSegments() =>
         Volatile.Write(ref _secondSegment, _segments.Count > 1 ? _segments[1].Name.Index : ulong.MaxValue);
-
-    /// <summary>Deletes all segments that a restart does not need, if free space is low.</summary>
-    internal void PurgeIfSpaceIsLow()
-    {
-        try
-        {
-            if (_files is ReservingFileSystem { Space: { IsLow: true, KeepsOldLog: false } })
-            {
-                Purge(_files, _directory, keep: _segments.Count);
-            }
-        }
-        catch (IOException)
-        {
-            // The regular purge may have been quicker. It also reports lasting failures.
-        }
-    }
 
     private static long LimitOf(IFileSystem files, long limit) =>
         files is ReservingFileSystem { Space: { IsLow: true, CoversLog: true } } ? Math.Min(limit, SmallSegmentSize) : limit;

@@ -126,6 +126,19 @@ public sealed class CompactionTests
         Assert.Equal([((double)minute, 1L)], target.Compactions);
     }
 
+    [Fact]
+    public void Periodic_compaction_drops_stored_samples_if_any_is_ahead_of_the_store()
+    {
+        var time = new FakeTimeProvider();
+        var file = new NumberFile(new SimulatedDisk(1).Mount(), "/samples", error => throw error);
+        var compaction = new PeriodicCompaction(new Target { Revision = 5 }, TimeSpan.FromHours(1), time) { File = file };
+        file.Write([compaction.Interval.Ticks, time.GetUtcNow().Ticks, 3, 900]);
+
+        _ = compaction.RunAsync(new CancellationToken(canceled: true));
+
+        Assert.Equal([5], file.Read()[2..]);
+    }
+
     /// <summary>Advances the clock one interval at a time, and adds one revision in each interval.</summary>
     private static async Task TickAsync(PeriodicCompaction compaction, FakeTimeProvider time, Target target, double seconds)
     {

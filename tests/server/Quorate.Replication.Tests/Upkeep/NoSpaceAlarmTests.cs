@@ -27,7 +27,7 @@ public sealed class NoSpaceAlarmTests
     [InlineData(Quota, long.MaxValue, true)]
     [InlineData(0, SmallDisk, false)]
     [InlineData(0, SmallDisk, true)]
-    public void A_member_disarms_its_own_alarm_after_a_compaction_has_made_room(int quota, long disk, bool crashes)
+    public void A_member_disarms_its_own_alarm_after_a_compaction_has_freed_space(int quota, long disk, bool crashes)
     {
         First.Disk.Capacity = disk;
         Start(quota);

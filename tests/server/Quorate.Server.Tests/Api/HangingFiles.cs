@@ -4,19 +4,22 @@ namespace Quorate.Server.Tests.Api;
 
 /// <summary>
 /// The local file system, except that syncing a WAL file hangs from a call of <see cref="Hang"/> until a call of
-/// <see cref="Recover"/>.
+/// <see cref="Recover"/>, and that it can be full.
 /// </summary>
 internal sealed class HangingFiles : IFileSystem
 {
     private readonly LocalFileSystem _files = LocalFileSystem.Instance;
     private readonly ManualResetEventSlim _answers = new(initialState: true);
 
+    /// <summary>Whether writes to WAL files find no space.</summary>
+    public bool IsFull { get; set; }
+
     public void Hang() => _answers.Reset();
 
     public void Recover() => _answers.Set();
 
     public IFile Open(string path, OpenMode mode) =>
-        path.EndsWith(".wal", StringComparison.Ordinal) ? new HangingFile(_files.Open(path, mode), _answers)
+        path.EndsWith(".wal", StringComparison.Ordinal) ? new HangingFile(_files.Open(path, mode), this)
             : _files.Open(path, mode);
 
     public bool FileExists(string path) => _files.FileExists(path);
@@ -37,7 +40,7 @@ internal sealed class HangingFiles : IFileSystem
 
     public long FreeSpace(string path) => _files.FreeSpace(path);
 
-    private sealed class HangingFile(IFile file, ManualResetEventSlim answers) : IFile
+    private sealed class HangingFile(IFile file, HangingFiles owner) : IFile
     {
         public string Path => file.Path;
 
@@ -45,7 +48,15 @@ internal sealed class HangingFiles : IFileSystem
 
         public int Read(long offset, Span<byte> buffer) => file.Read(offset, buffer);
 
-        public void Write(long offset, ReadOnlySpan<byte> data) => file.Write(offset, data);
+        public void Write(long offset, ReadOnlySpan<byte> data)
+        {
+            if (owner.IsFull)
+            {
+                throw new IOException("no space left on device", OperatingSystem.IsWindows() ? unchecked((int)0x80070070) : 28);
+            }
+
+            file.Write(offset, data);
+        }
 
         public void SetLength(long length) => file.SetLength(length);
 
@@ -53,7 +64,7 @@ internal sealed class HangingFiles : IFileSystem
 
         public void Sync()
         {
-            answers.Wait();
+            owner._answers.Wait();
             file.Sync();
         }
 

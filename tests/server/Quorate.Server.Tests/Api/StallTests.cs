@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Grpc.Core;
 using Quorate.Protocol;
 
 namespace Quorate.Server.Tests.Api;
@@ -83,6 +84,42 @@ public sealed class StallTests
         {
             released.Set();
         }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_member_on_a_full_disk_serves_reads_and_status_until_it_gets_free_space_or_stops(bool stops)
+    {
+        CancellationToken token = TestContext.Current.CancellationToken;
+        var files = new HangingFiles();
+        await using TestServer server =
+            await TestServer.StartAsync(options => options with { Files = files, ElectionTimeout = TimeSpan.FromHours(1) });
+        var put = new PutRequest { Key = ByteString.CopyFromUtf8("k") };
+        await server.Keys.PutAsync(put, cancellationToken: token);
+        using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: token);
+
+        files.IsFull = true;
+        Task<PutResponse> waiting = server.Keys.PutAsync(put, cancellationToken: token).ResponseAsync;
+        Task<bool> next = watch.ResponseStream.MoveNext(token);
+        Assert.Same(next, await Task.WhenAny(next, waiting));
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => next)).StatusCode);
+
+        RpcException refusal =
+            await Assert.ThrowsAsync<RpcException>(() => server.Keys.PutAsync(put, cancellationToken: token).ResponseAsync);
+        Assert.Equal(EtcdErrors.NoSpace.Message, refusal.Status.Detail);
+        Assert.Equal(1, (await server.Keys.RangeAsync(new() { Key = put.Key }, cancellationToken: token)).Kvs[0].Version);
+        Assert.Contains("the member waits for free disk space (no space left on device)",
+            (await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new(), cancellationToken: token)).Errors);
+        if (stops)
+        {
+            await ((Server.Replication.Member)server.Member).StopAsync();
+            await Assert.ThrowsAsync<RpcException>(() => waiting);
+            return;
+        }
+
+        files.IsFull = false;
+        Assert.Equal(3, (await waiting).Header.Revision);
     }
 
     [Fact]

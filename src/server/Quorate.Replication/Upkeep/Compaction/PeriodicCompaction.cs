@@ -87,7 +87,7 @@ public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period
     private TimeSpan Resume()
     {
         if (File?.Read() is not [long interval, long sampled, .. { Length: > 0 } samples] || interval != Interval.Ticks
-            || samples[0] > target.Revision)
+            || samples.Max() > target.Revision)
         {
             Sample();
             return Interval;

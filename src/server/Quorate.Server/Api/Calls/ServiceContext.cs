@@ -267,7 +267,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     }
 
     /// <summary>
-    /// Throws an error and raises the NOSPACE alarm if the quota has no room for a request (spec 02 §9). This check comes before
+    /// Throws an error and raises the NOSPACE alarm if the request does not fit the quota (spec 02 §9). This check comes before
     /// all others, even that for an empty key.
     /// </summary>
     public void CheckQuota(long cost)
@@ -280,7 +280,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         }
 
         // The applier would refuse the request too, but only after it has taken space in the log.
-        if (cost > 0 && member.Options.Disk is { HasRoom: false } && member.Alarms.Any(each => each.Alarm == AlarmType.Nospace))
+        if (cost > 0 && member.Options.Disk is { HasSpace: false } && member.Alarms.Any(each => each.Alarm == AlarmType.Nospace))
         {
             throw EtcdErrors.NoSpace;
         }

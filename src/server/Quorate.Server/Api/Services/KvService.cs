@@ -146,7 +146,6 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     /// <summary>Proposes a checked write. Returns null if the callback will receive the outcome.</summary>
     private Task<object>? Propose(InternalRaftRequest proposal, ServerCallContext context, WriteCallback? callback)
     {
-        DeletionSpace.Check(services.Member, proposal);
         if (callback is null || MayWaitBeforeProposing(proposal, context))
         {
             return ProposeAsync(proposal, context);
@@ -159,7 +158,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     /// <summary>Authenticating the caller, and checking limits and the <see cref="ProposalRules"/>, may all wait.</summary>
     private bool MayWaitBeforeProposing(InternalRaftRequest proposal, ServerCallContext context) =>
         services.Member.Auth.IsEnabled || services.Limits.Exist || services.Member.MayLackLogin(CallMetadata.TokenOf(context))
-            || (proposal.Txn is { } txn && ProposalRules.MustCheck(services.Member, txn));
+            || ProposalRules.MustCheck(services.Member.Options, services.Member.Cluster, proposal);
 
     private async Task<object> ProposeAsync(InternalRaftRequest proposal, ServerCallContext context)
     {

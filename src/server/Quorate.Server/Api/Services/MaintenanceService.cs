@@ -95,6 +95,11 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
             response.Errors.Add(divergence);
         }
 
+        if (member.Options.Disk?.Wait.Reason is { } wait)
+        {
+            response.Errors.Add(wait);
+        }
+
         // Operators take any text among the errors for ill health, and may replace the member (spec 03 §4.2).
         response.Notices.AddRange(member.Warnings);
         return response;

@@ -7,6 +7,7 @@ using Quorate.Http.Callers;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Server.Api.Calls;
+using Quorate.Storage.Files;
 
 namespace Quorate.Server.Api.Services;
 
@@ -32,8 +33,9 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
 
     private async Task RunAsync(IAsyncStreamReader<WatchRequest> requestStream, object writer, ServerCallContext context)
     {
+        CancellationToken full = services.Member.Options.Disk?.Wait.Began ?? default;
         using var ended =
-            CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken, services.Member.Divergence.Found);
+            CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken, services.Member.Divergence.Found, full);
         using WatchStream stream = services.Member.Watches.Open(services.AccountOf(context));
         services.CheckCall(context);
         (context as ClientCall)?.Progressed += stream.Queue.Touch;
@@ -53,6 +55,11 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
             // The stream may have been ended by one of the other tasks: wait for the error that it reports.
             await ended.CancelAsync().ConfigureAwait(false);
             services.Member.Divergence.ThrowIfFound();
+            if (full.IsCancellationRequested)
+            {
+                throw SpaceWait.StreamError;
+            }
+
             if (await leaderless.ConfigureAwait(false))
             {
                 throw EtcdErrors.NoLeader;

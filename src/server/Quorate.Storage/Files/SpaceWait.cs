@@ -1,0 +1,82 @@
+using Grpc.Core;
+
+namespace Quorate.Storage.Files;
+
+/// <summary>Lets writes wait for free space, so that a full disk is a slow one and not a broken one. It is thread-safe.</summary>
+internal sealed class SpaceWait
+{
+    /// <summary>The time between two attempts of a write.</summary>
+    public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Shorter waits are not reported, because the member's other threads may be freeing space.</summary>
+    private const int QuietPauses = 10;
+
+    private readonly Lock _lock = new();
+    private volatile CancellationTokenSource _began = new();
+    private volatile string? _reason;
+    private int _writers;
+
+    /// <summary>Waits for one <see cref="Interval"/>. Returns false if the write must fail, which is the default.</summary>
+    public Func<bool> Pause { get; set; } = () => false;
+
+    /// <summary>Why the member is falling behind; null unless a write has been waiting for a second.</summary>
+    public string? Reason => _reason;
+
+    /// <summary>Is cancelled once <see cref="Reason"/> is set. After the wait there is a new token.</summary>
+    public CancellationToken Began => _began.Token;
+
+    /// <summary>The error for a stream that <see cref="Began"/> has ended. Clients resume it on another member.</summary>
+    public static EtcdException StreamError => new(StatusCode.Unavailable, "etcdserver: the member waits for free disk space");
+
+    /// <summary>Retries a write until it succeeds. Returns false if it may wait no longer.</summary>
+    /// <param name="attempt">Returns false if the disk is still full.</param>
+    public bool Retry(IOException error, Func<bool> attempt)
+    {
+        long pauses = 0;
+        try
+        {
+            while (Pause())
+            {
+                if (attempt())
+                {
+                    return true;
+                }
+
+                if (++pauses == QuietPauses)
+                {
+                    Begin(error);
+                }
+            }
+
+            return false;
+        }
+        finally
+        {
+            if (pauses >= QuietPauses)
+            {
+                End();
+            }
+        }
+    }
+
+    private void Begin(IOException error)
+    {
+        lock (_lock)
+        {
+            _writers++;
+            _reason = $"the member waits for free disk space ({error.Message})";
+            _ = _began.CancelAsync();
+        }
+    }
+
+    private void End()
+    {
+        lock (_lock)
+        {
+            if (--_writers == 0)
+            {
+                (_began, _reason) = (new CancellationTokenSource(), null);
+            }
+        }
+    }
+}
