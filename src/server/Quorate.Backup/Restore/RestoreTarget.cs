@@ -1,4 +1,3 @@
-using Quorate.Backup.Offline;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 
@@ -10,81 +9,80 @@ namespace Quorate.Backup.Restore;
 /// </summary>
 internal sealed class RestoreTarget : IDisposable
 {
-    private const string MountedFileSystem = "lost+found";
-
     private static readonly LocalFileSystem s_files = LocalFileSystem.Instance;
 
-    private readonly string _data;
-    private readonly string? _wal;
-    private readonly List<string> _created;
-    private readonly DirectoryOwner? _dataOwner;
-    private readonly DirectoryOwner? _walOwner;
+    private readonly TargetDirectory _data;
+    private readonly TargetDirectory? _separateWal;
+    private readonly string _walName = "wal";
+    private readonly List<string> _placedSegments = [];
     private bool _isComplete;
 
-    private RestoreTarget(string data, string? wal, List<string> created)
+    private RestoreTarget(string data, string wal)
     {
-        _data = data;
-        _wal = wal;
-        _created = created;
-        _dataOwner = DirectoryOwner.Of(data);
-        _walOwner = wal is null ? null : DirectoryOwner.Of(wal);
+        _data = new TargetDirectory(data, RestoredMember.UnfinishedDirectory);
+        if (wal.Length > 0 && RealPath.IsWithin(wal, $"{data}/member"))
+        {
+            // A log below "member" is made with the other files, and moves into place with them.
+            _walName = RealPath.Relative(wal, $"{data}/member");
+        }
+        else if (wal.Length > 0)
+        {
+            _separateWal = new TargetDirectory(wal, "wal.restoring");
+        }
     }
 
     /// <summary>Where the database and the snapshot files are made.</summary>
-    public string SnapshotDirectory => $"{Unfinished}/snap";
+    public string SnapshotDirectory => $"{_data.Staging}/snap";
 
     /// <summary>Where the log is made.</summary>
-    public string WalDirectory => _wal ?? $"{Unfinished}/wal";
-
-    private string Unfinished => $"{_data}/{RestoredMember.UnfinishedDirectory}";
+    public string WalDirectory => $"{(_separateWal ?? _data).Staging}/{_walName}";
 
     /// <summary>Takes two directories that are missing or empty; <see cref="BackupException"/> for others.</summary>
     /// <param name="wal">The directory of the log if it is not in that of the data.</param>
     public static RestoreTarget Claim(string data, string? wal)
     {
-        if (string.IsNullOrEmpty(wal))
+        var target = new RestoreTarget(data, wal ?? "");
+        try
         {
-            wal = null;
-        }
-        else if (RealPath.IsWithin(wal, $"{data}/member"))
-        {
-            // A log below "member" is made with the other files, and moves into place with them.
-            wal = $"{data}/{RestoredMember.UnfinishedDirectory}/{RealPath.Relative(wal, $"{data}/member")}";
-        }
+            if (!target._data.TryClaim())
+            {
+                throw new BackupException($"data-dir \"{data}\" not empty or could not be read");
+            }
 
-        // What an interrupted attempt left is nobody's.
-        if (Directory.Exists($"{data}/{RestoredMember.UnfinishedDirectory}"))
-        {
-            s_files.DeleteDirectory($"{data}/{RestoredMember.UnfinishedDirectory}");
-        }
+            if (target._separateWal?.TryClaim() == false)
+            {
+                throw new BackupException($"wal-dir \"{wal}\" exists and is not empty");
+            }
 
-        if (!IsEmpty(data))
-        {
-            throw new BackupException($"data-dir \"{data}\" not empty or could not be read");
+            target._data.Create();
+            target._separateWal?.Create();
+            return target;
         }
-
-        if (wal is not null && !IsEmpty(wal))
+        catch
         {
-            throw new BackupException($"wal-dir \"{wal}\" exists and is not empty");
+            target.Dispose();
+            throw;
         }
-
-        return new RestoreTarget(data, wal, [.. Missing(data), .. wal is null ? [] : Missing(wal)]);
     }
 
     /// <summary>Lets the member appear. What root has made goes to the owner of the directory in which it was made.</summary>
     public void Complete()
     {
-        _walOwner?.Receive();
-        _dataOwner?.Receive();
-        s_files.Move(Unfinished, $"{_data}/member");
+        if (_separateWal is not null)
+        {
+            PlaceLog(_separateWal);
+        }
+
+        _data.GiveToOwner();
+        s_files.Move(_data.StagingEntry, $"{_data.Location}/member");
         try
         {
-            s_files.SyncDirectory(_data);
+            s_files.SyncDirectory(_data.Location);
         }
         catch (IOException)
         {
             // The restore is reported as failed, so it must not stand in the way of the next attempt.
-            s_files.Move($"{_data}/member", Unfinished);
+            s_files.Move($"{_data.Location}/member", _data.StagingEntry);
             throw;
         }
 
@@ -93,51 +91,28 @@ internal sealed class RestoreTarget : IDisposable
 
     public void Dispose()
     {
-        _dataOwner?.Dispose();
-        _walOwner?.Dispose();
-        if (_isComplete)
+        using (_data)
+        using (_separateWal)
         {
-            return;
-        }
-
-        if (Directory.Exists(Unfinished))
-        {
-            s_files.DeleteDirectory(Unfinished);
-        }
-
-        foreach (string file in _wal is not null && Directory.Exists(_wal) ? Directory.GetFiles(_wal) : [])
-        {
-            s_files.Delete(file);
-        }
-
-        foreach (string directory in _created.OrderByDescending(path => path.Length).Where(Directory.Exists))
-        {
-            Directory.Delete(directory);
+            if (!_isComplete)
+            {
+                _placedSegments.ForEach(File.Delete);
+                _separateWal?.CleanUp();
+                _data.CleanUp();
+            }
         }
     }
 
-    /// <summary>The root of a mounted file system has a directory of the system's, and is empty all the same.</summary>
-    private static bool IsEmpty(string path)
+    private void PlaceLog(TargetDirectory wal)
     {
-        try
+        foreach (string segment in Directory.GetFiles(WalDirectory))
         {
-            return !File.Exists(path) && (!Directory.Exists(path)
-                || Directory.EnumerateFileSystemEntries(path).All(entry => Path.GetFileName(entry) == MountedFileSystem));
+            _placedSegments.Add($"{wal.Location}/{Path.GetFileName(segment)}");
+            File.Move(segment, _placedSegments[^1], overwrite: true);
         }
-        catch (UnauthorizedAccessException)
-        {
-            return false;
-        }
-    }
 
-    /// <summary>The directories of a path that do not exist yet, the innermost first.</summary>
-    private static IEnumerable<string> Missing(string path)
-    {
-        string? each = Path.GetFullPath(path);
-        while (each is not null && !Directory.Exists(each))
-        {
-            yield return each;
-            each = Path.GetDirectoryName(each);
-        }
+        wal.CleanUp();
+        s_files.SyncDirectory(wal.Location);
+        wal.GiveToOwner();
     }
 }

@@ -26,7 +26,7 @@ public sealed class OwnerTests : IDisposable
     }
 
     [Theory]
-    [InlineData("rm -r home/empty; ln -s ../other home/empty; chown -h 4242 home/empty")]
+    [InlineData("mv home/empty home/away; ln -s ../other home/empty; chown -h 4242 home/empty")]
     [InlineData("ln other/file home/empty/link")]
     [InlineData("rm -r home/data/*/wal; ln -s $PWD/other $(echo home/data/*)/wal")]
     public void A_restore_does_not_follow_symbolic_or_hard_links_when_it_sets_the_owner_of_the_restored_files(string change)
@@ -37,11 +37,33 @@ public sealed class OwnerTests : IDisposable
         Assert.EndsWith("home/old other other/file", FilesOfRoot());
     }
 
-    private RestoreTarget Restore(string data, string? wal)
+    [Theory]
+    [InlineData("home/data", true)]
+    [InlineData("home/data", false)]
+    [InlineData("home/data/member.restoring", false)]
+    [InlineData("home/empty", true)]
+    [InlineData("home/empty", false)]
+    public void A_restore_neither_writes_nor_deletes_through_a_link_that_replaces_its_directory(string swapped, bool completes)
+    {
+        string swap = $"mkdir -p {swapped}; mv {swapped} home/away; ln -s $PWD/other {swapped}";
+        using (RestoreTarget target = Restore("home/data", "home/empty", swap))
+        {
+            Assert.Equal("file\n", Shell("ls other"));
+            if (completes)
+            {
+                target.Complete();
+            }
+        }
+
+        Assert.Equal("file\n", Shell("ls other"));
+    }
+
+    private RestoreTarget Restore(string data, string? wal, string afterClaim = "")
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can change an owner");
         Shell("mkdir -p home/empty other; chown -R 4242 home; touch home/old other/file");
         var target = RestoreTarget.Claim($"{_folder}/{data}", wal is null ? null : $"{_folder}/{wal}");
+        Shell(afterClaim);
         File.WriteAllText($"{Directory.CreateDirectory(target.SnapshotDirectory).FullName}/db", "");
         File.WriteAllText($"{Directory.CreateDirectory(target.WalDirectory).FullName}/log", "");
         return target;
