@@ -1,5 +1,5 @@
 import { call, range } from './api.js';
-import { after, compare, endOfPrefix, toBase64 } from './bytes.js';
+import { after, compare, endOfPrefix, fromBase64, show, toBase64 } from './bytes.js';
 
 /**
  * Puts a prefix back to an earlier revision, by the same rules as `etcdutl undo`.
@@ -22,6 +22,16 @@ const BYTES = 1e6;
 
 const CHANGED = 'it was changed later';
 const ENDED = 'its lease has ended';
+
+export const DO_NOT_COMPACT = 'Do not compact to free space: without a backup, that destroys the old values.';
+
+/** @type {(bytes: Uint8Array, start: Uint8Array) => boolean} */
+const startsWith = (bytes, start) => compare(bytes.subarray(0, start.length), start) === 0;
+
+const [REGISTRY, ...HEADERS] = ['/registry/', 'k8s\0', 'k8s:enc:'].map((text) => new TextEncoder().encode(text));
+
+const isOfKubernetes = (/** @type {KeyValue | undefined} */ pair) =>
+  pair && (startsWith(pair.key, REGISTRY) || HEADERS.some((header) => startsWith(pair.value, header)));
 
 const sizeOf = (/** @type {KeyValue | undefined} */ pair) => (pair ? pair.key.length + pair.value.length : 0);
 
@@ -89,6 +99,37 @@ export async function plan(prefix, revisions, signal) {
   }
 
   return steps;
+}
+
+/**
+ * Returns why the page must not write these steps, or an empty text. Deletions are not subtracted from a number of keys.
+ *
+ * @param {Step[]} steps
+ * @param {AbortSignal} signal
+ */
+export async function findObstacle(steps, signal) {
+  if (steps.some(({ now, then }) => isOfKubernetes(then ?? now))) {
+    return 'These keys belong to Kubernetes, whose controllers must be stopped first.';
+  }
+
+  const bytesOf = (/** @type {Step[]} */ part) =>
+    part.some(({ then }) => then) ? part.reduce((sum, { key, then }) => sum + 64 + key.length + (then?.value.length ?? 0), 0) : 0;
+
+  // Go etcd has no limits, and may show its status only to root.
+  const ask = (/** @type {string} */ path) => call(path, {}, { signal }).catch(() => ({}));
+  const [{ limits = [] }, status] = await Promise.all([ask('/v3/limit/list'), ask('/v3/maintenance/status')]);
+  for (const { kind, subject = '', max = 0, used = 0 } of limits) {
+    const prefix = fromBase64(subject);
+    const part = ['BYTES', 'KEYS'].includes(kind) ? steps.filter(({ key }) => startsWith(key, prefix)) : [];
+    const growth = kind === 'BYTES' ? bytesOf(part) : part.filter(({ now }) => !now).length;
+    if (growth > 0 && Number(used) + growth > Number(max)) {
+      return `This plan may exceed the limit of ${max} ${kind.toLowerCase()} for ${show(prefix)}. ${DO_NOT_COMPACT}`;
+    }
+  }
+
+  const [growth, quota] = [1.5 * bytesOf(steps), Number(status.dbSizeQuota)];
+  const isFull = growth > 0 && quota > 0 && Number(status.dbSizeInUse) + growth >= quota;
+  return isFull ? `This plan may exceed the quota of the database. ${DO_NOT_COMPACT}` : '';
 }
 
 /**

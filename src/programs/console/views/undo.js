@@ -10,7 +10,7 @@ import { isReadOnly } from '../parts/mode.js';
 import { confirm } from '../parts/notice.js';
 import { summary } from '../parts/protobuf.js';
 import { link } from '../parts/route.js';
-import { plan, write } from '../parts/undo.js';
+import { DO_NOT_COMPACT, findObstacle, plan, write } from '../parts/undo.js';
 import { toLines } from '../parts/values.js';
 
 /** @typedef {import('../parts/undo.js').Step} Step */
@@ -46,6 +46,7 @@ export async function view(page, parameters, signal) {
   }
 
   const writes = steps.filter((step) => !step.skipped);
+  const obstacle = await findObstacle(writes, signal);
   const count = (/** @type {string} */ kind) => `${steps.filter((step) => kindOf(step) === kind).length} to ${kind}`;
   const counts = `Keys: ${['create', 'update', 'delete', 'skip'].map(count).join(', ')}.`;
   const leased = writes.filter((step) => leaseText(step)).length;
@@ -68,7 +69,7 @@ export async function view(page, parameters, signal) {
       await write(writes, onWritten, signal);
       state.append(h('p', {}, written < writes.length ? 'Done, except for these keys:' : 'Done.'));
     } catch (error) {
-      state.append(faultView(/** @type {Error} */ (error)), h('p', {}, 'Reload the page to continue.'));
+      state.append(faultView(/** @type {Error} */ (error)), h('p', {}, `Reload the page to continue. ${DO_NOT_COMPACT}`));
     }
 
     if (!written) {
@@ -86,7 +87,8 @@ export async function view(page, parameters, signal) {
     until > 0 && h('p', { class: 'hint' }, `Only the changes up to revision ${until} are undone.`),
     h('p', {}, steps.length ? counts : 'There is nothing to undo.'),
     leases && h('p', {}, leases),
-    writes.length > 0 && !isReadOnly && h('p', {}, h('button', { class: 'danger', onclick: run }, 'Undo')),
+    obstacle && h('p', {}, `${obstacle} Use the command at the bottom of the page.`),
+    writes.length > 0 && !obstacle && !isReadOnly && h('p', {}, h('button', { class: 'danger', onclick: run }, 'Undo')),
   );
   drawSteps(list, steps, signal);
 }

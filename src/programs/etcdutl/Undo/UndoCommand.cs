@@ -78,6 +78,17 @@ internal sealed class UndoCommand
             return ExitCodes.Success;
         }
 
+        if (await UndoCapacity.FindObstaclesAsync(client, plan, cancellation).ConfigureAwait(false) is [_, ..] obstacles)
+        {
+            throw new CommandException(ExitCodes.Error, string.Join('\n',
+                ["the plan does not fit, and nothing was written.", .. obstacles, UndoCapacity.CompactionWarning]));
+        }
+
+        if (plan.HasKubernetesObjects)
+        {
+            _output.Say(KubernetesObjects.Warning);
+        }
+
         if (_flags.Boolean("dry-run") || (!_flags.Boolean("yes") && _terminal.Keyboard is null))
         {
             _output.Say($"This command writes the plan, and skips keys that are changed until then:\n{repeat}");
@@ -173,8 +184,13 @@ internal sealed class UndoCommand
         bool isFinished = false;
         try
         {
-            await writer.WriteAsync(plan.Read(), cancellation).ConfigureAwait(false);
+            await writer.WriteAsync(plan, cancellation).ConfigureAwait(false);
             isFinished = true;
+        }
+        catch (EtcdException error) when (error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NoSpace)
+        {
+            throw new CommandException(ExitCodes.Error, $"{error.Message}\n"
+                + $"Raise the limit or the quota, and continue with the first command above. {UndoCapacity.CompactionWarning}");
         }
         finally
         {

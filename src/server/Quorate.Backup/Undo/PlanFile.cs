@@ -10,23 +10,35 @@ namespace Quorate.Backup.Undo;
 internal sealed class PlanFile : IDisposable
 {
     private readonly FileStream _file = Create();
+    private readonly List<(long Created, long Offset)> _puts = [];
+    private readonly List<(long Created, long Offset)> _deletions = [];
 
-    public long Count { get; private set; }
+    public long Count => _puts.Count + _deletions.Count;
+
+    public bool HasKubernetesObjects { get; private set; }
 
     public void Add(UndoStep step)
     {
+        HasKubernetesObjects |= KubernetesObjects.Contain(step);
+        (step.Then is null ? _deletions : _puts).Add(((step.Then ?? step.Now)!.CreateRevision, _file.Position));
         _file.Write([(byte)step.Action, (byte)(step.HasLeaseEnded ? 1 : 0)]);
         new KeyValue { Key = step.Now?.Key ?? ByteString.Empty, ModRevision = step.Now?.ModRevision ?? 0 }
             .WriteDelimitedTo(_file);
         (step.Then ?? new KeyValue()).WriteDelimitedTo(_file);
-        Count++;
     }
 
+    /// <summary>
+    /// Returns the steps in the order in which their keys were created, so that owners precede what they own. Deletions come
+    /// first, to stay within limits of keys. Under Kubernetes they come last: its garbage collector would delete an object that
+    /// still refers to a deleted owner.
+    /// </summary>
     public IEnumerable<UndoStep> Read()
     {
-        _file.Position = 0;
-        for (long index = 0; index < Count; index++)
+        _puts.Sort();
+        _deletions.Sort();
+        foreach ((_, long offset) in HasKubernetesObjects ? _puts.Concat(_deletions) : _deletions.Concat(_puts))
         {
+            _file.Position = offset;
             var action = (UndoAction)_file.ReadByte();
             bool hasLeaseEnded = _file.ReadByte() == 1;
             yield return new UndoStep(action, ReadPair(), ReadPair(), hasLeaseEnded);
@@ -41,7 +53,7 @@ internal sealed class PlanFile : IDisposable
     private static FileStream Create()
     {
         string path = Path.Combine(Path.GetTempPath(), $"etcdutl-undo-{Guid.NewGuid():N}");
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite, BufferSize = 1 << 16 };
+        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite };
         if (OperatingSystem.IsWindows())
         {
             options.Options = FileOptions.DeleteOnClose;

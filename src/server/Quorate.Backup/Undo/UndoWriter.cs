@@ -23,11 +23,13 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
     public long LastRevision { get; private set; }
 
     /// <exception cref="EtcdException">The cluster refused a write or is unavailable. Earlier steps stay written.</exception>
-    public async Task WriteAsync(IEnumerable<UndoStep> steps, CancellationToken cancellation)
+    public async Task WriteAsync(PlanFile plan, CancellationToken cancellation)
     {
+        // A watcher of Kubernetes resumes after the revision of its last event, and would miss the other keys of that revision.
+        _maxSteps = plan.HasKubernetesObjects ? 1 : _maxSteps;
         List<UndoStep> batch = [];
         long bytes = 0;
-        foreach (UndoStep step in steps)
+        foreach (UndoStep step in plan.Read())
         {
             if (batch.Count >= _maxSteps || bytes + SizeOf(step) > _maxBytes)
             {
@@ -78,6 +80,14 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
         {
             // A put with a lease needs the permission for all keys of that lease, also outside the prefix.
             await SplitAsync(batch, UndoAction.SkipDenied, cancellation).ConfigureAwait(false);
+            return;
+        }
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.LimitExceeded
+            && Array.FindIndex(batch, step => step.Then is not null) is > 0 and int firstPut)
+        {
+            // A limit does not subtract the deletions of the same transaction.
+            await WriteBatchAsync(batch[..firstPut], cancellation).ConfigureAwait(false);
+            await WriteBatchAsync(batch[firstPut..], cancellation).ConfigureAwait(false);
             return;
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.LeaseNotFound || IsTooLarge(error)

@@ -38,7 +38,7 @@ public sealed class ConsoleTests
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--max-request-bytes=12000000");
         string printed = await RunAsync(cluster, "quietLog", "edit", "history", "values", "text", "deletion", "links", "keyboard",
             "watch", "recent", "leases", "limits", "load", "commands", "widths", "themes", "delivery", "openToAll", "firstView",
-            "undo", "afterCompaction");
+            "undo", "refusedUndo", "afterCompaction");
         TestContext.Current.TestOutputHelper?.WriteLine(printed);
     }
 

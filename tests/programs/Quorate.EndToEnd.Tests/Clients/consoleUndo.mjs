@@ -63,6 +63,21 @@ export async function undo() {
   assert.deepEqual(await stored('/shop'), ['/shop/later=5', '/shop/raced=theirs']);
 }
 
+/** The page does not write a plan that has objects of Kubernetes, or that would stop at a limit. */
+export async function refusedUndo() {
+  const limits = [{ kind: 'BYTES', subject: base64('/tenant/'), max: 200 }];
+  await call('/v3/limit/set', { limits });
+  for (const [prefix, reason] of Object.entries({ '/registry': 'belong to Kubernetes', '/tenant': 'limit of 200 bytes' })) {
+    const revision = await put(`${prefix}/key`, '1');
+    await call('/v3/kv/deleterange', keysOf(prefix));
+    const page = await open(`undo?prefix=${prefix}/&revision=${revision}`);
+    await page.getByText(reason).waitFor();
+    assert.equal(await button(page, 'Undo').count(), 0);
+  }
+
+  await call('/v3/limit/delete', { limits });
+}
+
 /**
  * After a compaction, the pages show the remaining history, and the commands that they display avoid compacted revisions. Run
  * this scenario after all others that need old revisions.

@@ -87,6 +87,21 @@ public sealed class UndoTests
         Assert.Equal(10, (await etcd.Client.RangeAsync("/q")).Revision);
     }
 
+    [Theory]
+    [InlineData("/registry/", "{}")]
+    [InlineData("/custom/", "k8s\0")]
+    public async Task Undo_writes_each_Kubernetes_object_in_its_own_revision_in_the_order_of_creation(string prefix, string value)
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        long good = await etcd.PutAsync([.. "cabc".Select(name => $"{prefix}{name}={value}")]);
+        await etcd.Client.DeleteAsync(KeyRange.Prefix(prefix));
+        long bad = await etcd.PutAsync($"{prefix}new=1");
+        string plan = await etcd.OutputAsync("undo", prefix, $"--revision={good}", "--dry-run");
+        await etcd.OutputAsync(UndoCluster.CommandsIn(plan).Single());
+        Assert.Equal([bad + 2, bad + 3, bad + 1], (await etcd.Client.GetPrefixAsync("")).Select(pair => pair.ModRevision));
+        Assert.Contains("stop kube-controller-manager", plan);
+    }
+
     [Fact]
     public async Task An_undo_that_fails_midway_prints_a_command_that_completes_it()
     {
@@ -94,11 +109,16 @@ public sealed class UndoTests
         long good = await etcd.PutManyAsync(300);
         string expected = await etcd.StateAsync();
         await etcd.Client.DeleteAsync(KeyRange.Prefix("/p/"));
-        await etcd.Client.SetLimitAsync(LimitKind.Keys, "/p/", 200);
-        (int code, string output, string error) = await etcd.RunAsync("undo", "/p/", $"--revision={good}", "--yes");
+        etcd.Operator = async () =>
+        {
+            await etcd.Client.SetLimitAsync(LimitKind.Keys, "/p/", 200);
+            return "yes";
+        };
+        (int code, string output, string error) = await etcd.RunAsync("undo", "/p/", $"--revision={good}");
         Assert.Equal(1, code);
         Assert.Contains("Wrote 128 of 300 keys.", output);
         Assert.Contains("is limited to 200 keys", error);
+        Assert.Contains("Do not compact", error);
 
         await etcd.Client.DeleteLimitAsync(LimitKind.Keys, "/p/");
         Assert.Contains("Wrote 172 of 172 keys.", await etcd.OutputAsync(UndoCluster.CommandsIn(output)[0]));
