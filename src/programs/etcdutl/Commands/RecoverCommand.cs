@@ -13,6 +13,8 @@ namespace Quorate.Etcdutl.Commands;
 /// </summary>
 internal static class RecoverCommand
 {
+    private static readonly string[] s_bump = ["--bump-revision=1000000000", "--mark-compacted"];
+
     public static void Flags(FlagSet flags) => flags
         .Add("wal-dir", FlagSet.Kind.List, "",
             "WAL directories, if kept outside the data directories. Give one per data directory, in the same order as the data "
@@ -120,17 +122,21 @@ internal static class RecoverCommand
         {
             faults.Add("No log can be used. If that cannot be corrected, restore the database, which lacks only the last writes; "
                 + "add the flags with the member's name and URL:");
-            faults.Add("  " + ShellCommand.Format("etcdutl", "snapshot", "restore", $"{path}/member/snap/db",
-                "--skip-hash-check", "--data-dir", RecoverySteps.Unused($"{path.TrimEnd('/')}-recovered")));
+            faults.Add(RestoreCommand(path, ["snapshot", "restore", $"{path}/member/snap/db", "--skip-hash-check", .. s_bump]));
         }
         else
         {
-            faults.Add("No directory can be used. If that cannot be corrected, restore a snapshot with "
-                + "`etcdutl snapshot restore`");
+            faults.Add("No directory can be used. If that cannot be corrected, restore your continuous backup, which lacks only "
+                + "the last seconds, or else your newest snapshot; add the flags with the member's name and URL:");
+            faults.Add(RestoreCommand(context.Arguments[0], ["backup", "restore", "LOCATION"]));
+            faults.Add(RestoreCommand(context.Arguments[0], ["snapshot", "restore", "FILE", .. s_bump]));
         }
 
         throw new CommandException(ExitCodes.Error, string.Join('\n', faults));
     }
+
+    private static string RestoreCommand(string lost, string[] words) =>
+        "  " + ShellCommand.Format(["etcdutl", .. words, "--data-dir", RecoverySteps.Unused($"{lost.TrimEnd('/')}-recovered")]);
 
     private static bool HasDatabase(string path, TimeSpan timeout) =>
         new DatabaseFile($"{path}/member/snap/db", timeout).HasData();

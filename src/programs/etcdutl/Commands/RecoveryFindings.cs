@@ -18,6 +18,11 @@ internal static class RecoveryFindings
                 yield return $"    Its log is damaged, so the member cannot start ({damage}). Its database and the entries up to "
                     + $"{report.LastIndex} are whole, and can make a new cluster.";
             }
+            else if (report.DatabaseLoss is { } loss)
+            {
+                yield return $"    Its database is lost ({loss}). Its log begins with the cluster's first write, so a new "
+                    + "cluster can rebuild the database from it.";
+            }
             else if (report.IsFenced)
             {
                 yield return "    It is fenced (member/history says why), so the member cannot start, and counts as lost.";
@@ -54,8 +59,9 @@ internal static class RecoveryFindings
         string lag = report.DatabaseIndex < report.LastIndex
             ? $" and {report.LastIndex - report.DatabaseIndex} entries behind"
             : "";
+        string database = report.DatabaseLoss is null ? $"database at revision {report.Revision}{lag}" : "no usable database";
         return $"{report.Path}: member {name} ({report.MemberId:x}), log up to entry {report.LastIndex} of term "
-            + $"{report.LastTerm}, database at revision {report.Revision}{lag}";
+            + $"{report.LastTerm}, {database}";
     }
 
     private static string Count(Survivors survivors)
@@ -94,7 +100,8 @@ internal static class RecoveryFindings
         }
 
         string absent = string.Join(", ", survivors.AbsentVoters.Select(survivors.NameOf).DefaultIfEmpty("other members"));
-        return $"Writes that were acknowledged after entry {survivors.Best.LastIndex} (revision {survivors.Best.Revision} or a "
-            + $"little later) could be lost: {absent} may have agreed on them without the members whose logs are here and whole.";
+        string revision = survivors.Best.DatabaseLoss is null ? $" (revision {survivors.Best.Revision} or a little later)" : "";
+        return $"Writes that were acknowledged after entry {survivors.Best.LastIndex}{revision} could be lost: "
+            + $"{absent} may have agreed on them without the members whose logs are here and whole.";
     }
 }

@@ -1,5 +1,6 @@
 using Quorate.Server.Replication;
 using Quorate.Storage;
+using Quorate.Storage.Bolt;
 
 namespace Quorate.Backup.Offline;
 
@@ -8,7 +9,7 @@ internal static class DirectoryReader
 {
     /// <param name="wal">The member's separate WAL directory; empty if it has none.</param>
     /// <param name="patience">How long to try to read a database that a running member changes; 0 for no limit.</param>
-    /// <param name="salvages">Whether to report what is left of a damaged log.</param>
+    /// <param name="salvages">Whether to report what is left if the log or the database is damaged.</param>
     /// <exception cref="BackupException">It cannot be read; the message says why.</exception>
     public static DirectoryReport Read(string path, string wal, TimeSpan patience, bool salvages = false)
     {
@@ -27,11 +28,27 @@ internal static class DirectoryReader
         {
             var files = new PrivateFiles(patience);
             string? log = wal.Length > 0 ? wal : null;
-            return salvages ? DirectoryReport.ReadOrSalvage(files, path, log) : DirectoryReport.Read(files, path, log);
+            return salvages ? Salvage(files, path, log) : DirectoryReport.Read(files, path, log);
         }
         catch (Exception error) when (error is StorageException or IOException or FormatException or UnauthorizedAccessException)
         {
             throw new BackupException($"{path} cannot be read: {error.Message}");
+        }
+    }
+
+    private static DirectoryReport Salvage(PrivateFiles files, string path, string? wal)
+    {
+        wal ??= $"{path}/member/wal";
+        try
+        {
+            DirectoryReport report = DirectoryReport.ReadOrSalvage(files, path, wal);
+            return report is { Damage: not null, DatabaseIndex: 0 } ? CompleteLog.Read(path, wal, "it is empty") ?? report
+                : report;
+        }
+        catch (Exception error) when (error is BoltException or FileNotFoundException)
+        {
+            return CompleteLog.Read(path, wal, error.Message)
+                ?? throw new StorageException($"{error.Message}; the log is damaged too");
         }
     }
 }

@@ -1,7 +1,12 @@
+using Google.Protobuf;
 using Quorate.Backup.Offline;
 using Quorate.Backup.Restore;
+using Quorate.Mvcc.Backing;
+using Quorate.Protocol;
+using Quorate.Raft;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;
+using Quorate.Storage.Wal;
 
 namespace Quorate.Backup.Recovery;
 
@@ -30,15 +35,43 @@ internal static class QuorumRecovery
     public static void Apply(DirectoryReport best, string log, string output, IReadOnlyList<string> peerUrls)
     {
         using var target = RestoreTarget.Claim(output, wal: null);
+        if (best.DatabaseLoss is null)
+        {
+            CopyFiles(best, log, target);
+        }
+        else
+        {
+            WriteForReplay(best, target);
+        }
+
+        RecoveredMember.Write(LocalFileSystem.Instance, target.WalDirectory, best, peerUrls);
+        target.Complete();
+    }
+
+    private static void CopyFiles(DirectoryReport best, string log, RestoreTarget target)
+    {
         Copy([best.DatabasePath], target.SnapshotDirectory, _ => "db");
         if (!best.NeedsNewLog)
         {
             Copy(Directory.GetFiles($"{best.Path}/member/snap", "*.snap"), target.SnapshotDirectory, Path.GetFileName);
             Copy(Directory.GetFiles(log, "*.wal"), target.WalDirectory, Path.GetFileName);
         }
+    }
 
-        RecoveredMember.Write(LocalFileSystem.Instance, target.WalDirectory, best, peerUrls);
-        target.Complete();
+    /// <summary>Writes an empty database and the log without its snapshots, so that the start applies every entry.</summary>
+    private static void WriteForReplay(DirectoryReport best, RestoreTarget target)
+    {
+        const int EntriesInWrite = 256;
+        LocalFileSystem files = LocalFileSystem.Instance;
+        files.CreateDurableDirectory(target.SnapshotDirectory);
+        Backend.Open(files, $"{target.SnapshotDirectory}/db").Dispose();
+        using WriteAheadLog log = WriteAheadLog.Create(files, target.WalDirectory,
+            new Metadata { NodeID = best.MemberId, ClusterID = best.ClusterId }.ToByteArray());
+        foreach (Entry[] entries in best.Pending.Chunk(EntriesInWrite))
+        {
+            log.Append(best.State with { Commit = Math.Min(best.State.Commit, entries[^1].Index) }, entries);
+            log.Sync();
+        }
     }
 
     private static void Copy(string[] paths, string to, Func<string, string?> nameOf)

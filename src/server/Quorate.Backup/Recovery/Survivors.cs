@@ -30,8 +30,7 @@ internal sealed class Survivors
         Reports = [.. reports.OrderByDescending(report => report.LastTerm).ThenByDescending(report => report.LastIndex)
             .ThenBy(report => report.NeedsNewLog).ThenByDescending(report => report.DatabaseIndex)];
         CheckForSecondCluster();
-        Whole = [.. Reports.Where(report => report is { Damage: null, IsFenced: false } && !WasWiped(report))
-            .DistinctBy(report => report.MemberId)];
+        Whole = [.. WithWholeLog.Where(report => report.DatabaseLoss is null).DistinctBy(report => report.MemberId)];
         Candidate = Whole.Count > 0 ? Whole[0] : Best;
 
         // The candidate needs votes by the membership that it knows, even if another member knows of a later one.
@@ -44,7 +43,7 @@ internal sealed class Survivors
 
     public DirectoryReport Best => Reports[0];
 
-    /// <summary>One directory of each member that can start, because its log is whole.</summary>
+    /// <summary>One directory of each member that can start, because its log and its database are whole.</summary>
     public IReadOnlyList<DirectoryReport> Whole { get; }
 
     /// <summary>The most complete directory on which a member can start, if there is one.</summary>
@@ -68,10 +67,13 @@ internal sealed class Survivors
     /// is here too if fewer than that are missing, under every membership that may have been in force.
     /// </summary>
     public bool MayHaveLost =>
-        Electorates.Any(voters => voters.Count == 0 || voters.Count - CountPresent(voters) >= QuorumOf(voters));
+        Electorates.Any(voters => voters.Count == 0 || voters.Count(LacksLog) >= QuorumOf(voters));
 
     /// <summary>The voters that may have entries which are not here.</summary>
-    public IEnumerable<ulong> AbsentVoters => Electorates.SelectMany(voters => voters).Distinct().Where(id => !IsPresent(id));
+    public IEnumerable<ulong> AbsentVoters => Electorates.SelectMany(voters => voters).Distinct().Where(LacksLog);
+
+    private IEnumerable<DirectoryReport> WithWholeLog =>
+        Reports.Where(report => report is { Damage: null, IsFenced: false } && !WasWiped(report));
 
     private IEnumerable<IReadOnlyList<ulong>> Electorates =>
         Memberships.Select(VotersOf).Append(Candidate.Memberships.FormerVoters).OfType<IReadOnlyList<ulong>>();
@@ -97,6 +99,8 @@ internal sealed class Survivors
             ? own.Name
             : id.ToString("x");
     }
+
+    private bool LacksLog(ulong id) => WithWholeLog.All(report => report.MemberId != id);
 
     /// <summary>One that was already made a cluster by itself must not get a twin.</summary>
     private void CheckForSecondCluster()

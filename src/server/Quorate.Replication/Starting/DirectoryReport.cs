@@ -72,6 +72,9 @@ public sealed record DirectoryReport
     /// <summary>The file of the newest snapshot, if it is missing, damaged or unreadable; otherwise null.</summary>
     internal string? LostSnapshotFile { get; private init; }
 
+    /// <summary>Why the database cannot be used, so that the report comes from the log alone; otherwise null.</summary>
+    internal string? DatabaseLoss { get; init; }
+
     internal PossibleMemberships Memberships { get; private init; } = new([], null);
 
     /// <summary>The file that the database was read from.</summary>
@@ -186,7 +189,7 @@ public sealed record DirectoryReport
         Backend.Open(databases, path, new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
 
     /// <param name="before">The snapshot before the entries, and whether the two have all changes of the membership.</param>
-    private static DirectoryReport Of(string path, Backend backend, WalSnapshot start, WalContents contents,
+    internal static DirectoryReport Of(string path, Backend backend, WalSnapshot start, WalContents contents,
         (Snapshot? Snapshot, bool IsComplete) before)
     {
         Metadata metadata = Metadata.Parser.ParseFrom(contents.Metadata);

@@ -1,0 +1,87 @@
+using Quorate.Backup.Offline;
+using Quorate.Backup.Recovery;
+using Quorate.Backup.Restore;
+using Quorate.Client;
+using Quorate.Etcdutl.Commands;
+using Quorate.Server.Hosting;
+using Quorate.Server.Replication;
+
+namespace Quorate.Backup.Tests;
+
+/// <summary>Tests "etcdutl recover" for a lone member that has lost its database.</summary>
+public sealed class RecoveryFromLogTests : IDisposable
+{
+    private const string PeerUrl = "http://localhost:2380";
+
+    private readonly string _folder = Directory.CreateTempSubdirectory("quorate-recovery-").FullName;
+
+    public void Dispose() => Directory.Delete(_folder, recursive: true);
+
+    [Theory]
+    [InlineData("zeroed")]
+    [InlineData("emptied")]
+    [InlineData("deleted")]
+    public async Task Recover_rebuilds_a_lost_database_from_a_complete_log_and_can_do_so_again(string damage)
+    {
+        await WriteAsync("0", keysBefore: 0);
+        for (int round = 0; round < 2; round++)
+        {
+            DirectoryReport report = DamageAndRead($"{round}", damage);
+            var survivors = new Survivors([report]);
+            Assert.Equal((false, false), (survivors.HasQuorum, survivors.MayHaveLost));
+            QuorumRecovery.Apply(report, $"{report.Path}/member/wal", $"{_folder}/{round + 1}", [PeerUrl]);
+            await WriteAsync($"{round + 1}", keysBefore: 20 * (round + 1));
+        }
+    }
+
+    /// <summary>Such a log begins with entry 1 too, but lacks the restored keys.</summary>
+    [Theory]
+    [InlineData("zeroed")]
+    [InlineData("emptied")]
+    public async Task Recover_refuses_to_rebuild_the_database_of_a_restored_member(string damage)
+    {
+        await WriteAsync("old", keysBefore: 0);
+        using (var target = RestoreTarget.Claim($"{_folder}/new", wal: null))
+        {
+            SnapshotRestore.Run($"{_folder}/old/member/snap/db", target,
+                NewCluster.Parse("default", PeerUrl, $"default={PeerUrl}", "", UtlContext.Log), 0, true, UtlContext.Log);
+        }
+
+        await WriteAsync("new", keysBefore: 20);
+        Assert.Contains("cannot be rebuilt", Assert.Throws<BackupException>(() => DamageAndRead("new", damage)).Message);
+    }
+
+    private DirectoryReport DamageAndRead(string name, string damage)
+    {
+        string path = $"{_folder}/{name}/member/snap/db";
+        byte[] content = File.ReadAllBytes(path);
+        content.AsSpan(2 * Environment.SystemPageSize).Clear();
+        File.Delete(path);
+        if (damage != "deleted")
+        {
+            File.WriteAllBytes(path, damage == "zeroed" ? content : []);
+        }
+
+        return DirectoryReader.Read($"{_folder}/{name}", "", TimeSpan.Zero, salvages: true);
+    }
+
+    private async Task WriteAsync(string name, int keysBefore)
+    {
+        await using EtcdServer server = await EtcdServer.StartAsync(new EtcdServerOptions
+        {
+            DataDirectory = $"{_folder}/{name}",
+            ListenClientUrls = ["http://127.0.0.1:0"],
+            ListenPeerUrls = ["http://127.0.0.1:0"],
+            AdvertisePeerUrls = [PeerUrl],
+            InitialCluster = $"default={PeerUrl}",
+            Flags = { ["unsafe-no-fsync"] = "true", ["snapshot-count"] = "5" },
+        });
+        await using var client =
+            new EtcdClient(new EtcdClientOptions { Endpoints = server.ClientUrls, CallTimeout = TimeSpan.FromMinutes(1) });
+        Assert.Equal(keysBefore, (await client.GetPrefixAsync("")).Count);
+        for (int number = keysBefore; number < keysBefore + 20; number++)
+        {
+            Assert.Equal(number + 2, await client.PutAsync($"key{number}", "value"));
+        }
+    }
+}
