@@ -44,7 +44,8 @@ internal static class BackupRestoreCommand
         RestorePoint? point = flags.IsSet("point") ? null : RestorePoint.Find(catalog, request);
         RestorePlan plan = point is null
             ? RestoreToken.Parse(flags.Text("point"), catalog)
-            : BackupRestore.Plan(catalog, point, flags.Boolean("exact"), cluster.Members.Count, leaseSeconds);
+            : BackupRestore.Plan(catalog, point, flags.Boolean("exact"), cluster.Members.Count, TimeProvider.System,
+                leaseSeconds);
         string data = flags.Text("data-dir");
         BackupRestore.Result result;
         using (var target = RestoreTarget.Claim(data, flags.IsSet("wal-dir") ? flags.Text("wal-dir") : null))

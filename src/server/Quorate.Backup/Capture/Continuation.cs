@@ -12,7 +12,7 @@ internal sealed record Continuation(Position? Position, string Reason = "", bool
 {
     private const string Restored = "it was restored from an older state, or has lost its data";
 
-    /// <summary>A restore raises the revision by a billion and compacts. Writes hardly get half as far in an outage.</summary>
+    /// <summary>A restore raises the revision and the term by a billion. A cluster hardly gets half as far by itself.</summary>
     private const long RaisedByRestore = 500_000_000;
 
     /// <param name="head">Where the cluster is.</param>
@@ -46,6 +46,11 @@ internal sealed record Continuation(Position? Position, string Reason = "", bool
             if (head.RaftTerm < position.Term)
             {
                 return Unexpected($"the cluster's term is lower than it was: {Restored}");
+            }
+
+            if (position.Term > 0 && head.RaftTerm - position.Term >= RaisedByRestore)
+            {
+                return Unexpected($"the cluster is in term {head.RaftTerm}, and was in {position.Term}: it was restored");
             }
 
             if (!await source.HasAsync(position.Sample, position.Revision, cancellation).ConfigureAwait(false))

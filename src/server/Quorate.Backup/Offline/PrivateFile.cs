@@ -82,6 +82,11 @@ internal sealed unsafe partial class PrivateFile : IFile
 
             return file;
         }
+        catch (NotSupportedException) when (file is null)
+        {
+            source.Dispose();
+            throw new BackupException($"{path} is a pipe or a terminal, and this command needs a regular file");
+        }
         catch
         {
             file?.Dispose();

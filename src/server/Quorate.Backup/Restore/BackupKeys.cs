@@ -27,7 +27,7 @@ internal static class BackupKeys
         using var file = ScratchFile.Create(history.Store, SnapshotContent.SizeOf(history, BaseChoice.Candidates(point).First()));
         BaseFile start = BaseChoice.Copy(point, null, file.Stream, [], progress);
         using Backend backend = Backend.Open(file.Files, file.Path, new BoltOptions { UnsafeNoSync = true });
-        ChangeReplay.Run(history, start, point.Revision, backend, null, progress);
+        ChangeReplay.Run(history, start, point.Revision, keptFrom: point.Revision, backend, null, progress);
         using BoltReadTransaction transaction = backend.BeginCopy();
         BoltBucket rows = transaction.Bucket(Buckets.Key)!;
         var range = new KeyRange(key.ToByteArray(), rangeEnd.ToByteArray());

@@ -1,6 +1,7 @@
 using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Stores;
+using Quorate.CommandLine;
 using Quorate.Mvcc.Backing;
 using Quorate.Server.Replication;
 using Quorate.Storage.Bolt;
@@ -25,11 +26,14 @@ internal static class BackupRestore
     private const long RevisionStep = 1_000_000_000;
 
     /// <summary>Decides all that a restore of a point depends on, apart from the base snapshot.</summary>
-    /// <param name="keepsRevision">Whether the restored revision stays the current one. Otherwise it is raised.</param>
+    /// <param name="keepsRevision">
+    /// Whether the restored revision stays the current one, and earlier ones stay readable. Otherwise the revision and the term
+    /// are raised.
+    /// </param>
     /// <param name="members">Those of the new cluster.</param>
     /// <exception cref="BackupException">Other members may have been restored to that point with another revision.</exception>
     public static RestorePlan Plan(BackupCatalog catalog, RestorePoint point, bool keepsRevision, int members,
-        long leaseSeconds = DefaultLeaseSeconds)
+        TimeProvider time, long leaseSeconds = DefaultLeaseSeconds)
     {
         BackupHistory history = point.History;
         var plan = new RestorePlan
@@ -39,6 +43,7 @@ internal static class BackupRestore
             Steady = point.Steady,
             LastSegment = history.LastNumber,
             RaisedRevision = keepsRevision ? 0 : Raise(catalog.Histories),
+            Term = keepsRevision ? 0 : RestoredTerm.OfBackup(catalog, time.GetUtcNow()),
             LeaseSeconds = leaseSeconds,
         };
 
@@ -81,12 +86,25 @@ internal static class BackupRestore
         progress("checking the database");
         using (Backend backend = Backend.Open(LocalFileSystem.Instance, path, new BoltOptions { UnsafeNoSync = true }))
         {
-            time = ChangeReplay.Run(history, start, plan.Revision, backend, metadata, progress).Time;
+            // All revisions before a raised one count as compacted.
+            time = ChangeReplay.Run(history, start, plan.Revision, plan.RaisedRevision, backend, metadata, progress).Time;
             notes.AddRange(metadata.Write(backend, plan.LeaseSeconds));
             if (backend.ReadAll(Buckets.Alarm).Count > 0)
             {
                 notes.Add("An alarm of the old cluster is still on, so that writes may be refused: "
                     + "see `etcdctl alarm list`, and `etcdctl alarm disarm`.");
+            }
+
+            if (plan.RaisedRevision > 0)
+            {
+                progress("removing old revisions");
+                ObsoleteRows.Delete(backend);
+                backend.Defragment();
+            }
+            else
+            {
+                notes.Add($"With all revisions since the snapshot, the database has {GoText.Size(backend.Size)}. If that is near "
+                    + "the quota, run `etcdctl compact` after the start, or restore without --exact.");
             }
 
             using BoltReadTransaction transaction = backend.BeginCopy();
@@ -96,6 +114,7 @@ internal static class BackupRestore
         progress("making the member's files");
         RestoredMember.Write(LocalFileSystem.Instance, target.SnapshotDirectory, target.WalDirectory, cluster.MemberId,
             cluster.Members, plan.RaisedRevision == 0 ? 0 : plan.RaisedRevision - lastRow, (_, _) => { });
+        RestoredTerm.Write(target.WalDirectory, plan.Term);
         target.Complete();
         progress("");
         string token =

@@ -8,32 +8,37 @@ namespace Quorate.Backup.Restore;
 
 /// <summary>
 /// Adds the changes after a snapshot to its database, as the rows that a member would have written for them (spec 05 §5).
+/// A day of changes can be many times as large as the database, so obsolete rows are deleted whenever it has grown by half.
 /// </summary>
 internal sealed class ChangeReplay
 {
     private const int RowsInCommit = 10_000;
-    private const int BytesInCommit = 16 << 20;
+    private const int BytesInCommit = 4 << 20;
 
     private readonly Backend _backend;
     private readonly long _to;
+    private readonly long _keptFrom;
+    private long _prunedSize;
     private long _revision;
     private long _sub;
     private int _rows;
     private long _bytes;
 
-    private ChangeReplay(Backend backend, long from, long to) => (_backend, _revision, _to) = (backend, from, to);
+    private ChangeReplay(Backend backend, long from, long to, long keptFrom) =>
+        (_backend, _revision, _to, _keptFrom, _prunedSize) = (backend, from, to, keptFrom, backend.DataSize);
 
     /// <summary>When the backup received the last revision; null if it came as part of the snapshot.</summary>
     public long? Time { get; private set; }
 
     /// <param name="backend">The database of the base.</param>
     /// <param name="to">The last revision to add.</param>
+    /// <param name="keptFrom">The first revision whose rows are all kept; 0 to delete nothing.</param>
     /// <param name="metadata">Gets the other records; null if only keys matter.</param>
     /// <exception cref="DamagedBackupException">The changes cannot be read, or one is missing.</exception>
-    public static ChangeReplay Run(BackupHistory history, BaseFile start, long to, Backend backend, MetadataReplay? metadata,
-        ShowProgress progress)
+    public static ChangeReplay Run(BackupHistory history, BaseFile start, long to, long keptFrom, Backend backend,
+        MetadataReplay? metadata, ShowProgress progress)
     {
-        var replay = new ChangeReplay(backend, start.Revision, to);
+        var replay = new ChangeReplay(backend, start.Revision, to, keptFrom);
         Segment[] segments = [.. history.Segments.Where(segment => segment.Through > start.Revision
             || (metadata is not null && segment.Through == start.Revision && segment.Number >= start.Number))];
         long total = segments.Where(segment => segment.After < to).Sum(segment => history.Files[segment.Name]), done = 0;
@@ -123,6 +128,11 @@ internal sealed class ChangeReplay
         {
             _backend.Commit();
             (_rows, _bytes) = (0, 0);
+            if (_revision < _keptFrom && _backend.DataSize > _prunedSize + (_prunedSize / 2))
+            {
+                ObsoleteRows.Delete(_backend);
+                _prunedSize = _backend.DataSize;
+            }
         }
     }
 }

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-using System.Security.Cryptography;
 using Google.Protobuf;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
@@ -62,9 +60,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
             return;
         }
 
-        Span<byte> hash = stackalloc byte[SHA256.HashSizeInBytes];
-        SHA256.HashData(change.Kv.Key.Span, hash);
-        UInt128 key = BinaryPrimitives.ReadUInt128LittleEndian(hash);
+        UInt128 key = KeyDigest.Of(change.Kv.Key.Span);
         _leased.Remove(key);
         if (lease != 0)
         {

@@ -1,10 +1,10 @@
 using System.Security.Cryptography;
+using Quorate.Backup.Archive;
 using Quorate.Mvcc.Backing;
 using Quorate.Server.Logging;
 using Quorate.Server.Replication;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
-using Quorate.Storage.Schema;
 
 namespace Quorate.Backup.Restore;
 
@@ -20,8 +20,8 @@ internal static class SnapshotRestore
     private const string Truncated = "the snapshot file may be truncated or damaged";
 
     /// <summary>Writes the files of a member into the target, and completes it.</summary>
-    /// <param name="path">The snapshot file.</param>
-    /// <param name="bump">The number to add to the snapshot's revision; 0 to keep the revision.</param>
+    /// <param name="path">The snapshot file, which may be a pipe; "-" for standard input.</param>
+    /// <param name="bump">The number to add to the snapshot's revision; 0 to raise neither it nor the term.</param>
     /// <param name="skipsCheck">Whether to accept a file whose hash is missing or wrong.</param>
     /// <exception cref="BackupException">The file is missing or damaged, or the bump is too large.</exception>
     public static void Run(string path, RestoreTarget target, NewCluster cluster, long bump, bool skipsCheck, EtcdLog log)
@@ -29,13 +29,10 @@ internal static class SnapshotRestore
         CopyDatabase(path, target.SnapshotDirectory, skipsCheck);
         try
         {
-            if (bump > 0)
-            {
-                CheckBump($"{target.SnapshotDirectory}/db", bump);
-            }
-
+            ulong term = bump > 0 ? ChooseTerm($"{target.SnapshotDirectory}/db", bump) : 0;
             RestoredMember.Write(LocalFileSystem.Instance, target.SnapshotDirectory, target.WalDirectory, cluster.MemberId,
                 cluster.Members, bump, log.Info);
+            RestoredTerm.Write(target.WalDirectory, term);
         }
         catch (BoltException error)
         {
@@ -46,70 +43,70 @@ internal static class SnapshotRestore
         target.Complete();
     }
 
-    private static void CheckBump(string database, long bump)
+    /// <exception cref="BackupException">The bump is too large.</exception>
+    private static ulong ChooseTerm(string database, long bump)
     {
         using Backend backend = Backend.Open(LocalFileSystem.Instance, database);
         using BoltReadTransaction transaction = backend.BeginCopy();
-        BoltCursor cursor = transaction.Bucket(Buckets.Key)!.Cursor();
-        long room = HighestRevision - (cursor.Last() ? RevisionKey.Decode(cursor.Key).Main : 1);
-        if (bump > room)
-        {
-            throw BackupException.InvalidArgument($"--bump-revision must be at most {room}, or the revision would overflow");
-        }
+        long revision = SnapshotContent.LastRow(transaction), most = HighestRevision - revision;
+        return bump <= most ? RestoredTerm.OfSnapshot(backend.ConsistentTerm, revision, bump)
+            : throw BackupException.InvalidArgument($"--bump-revision must be at most {most}, or the revision would overflow");
     }
 
     /// <summary>Copies the database of a snapshot file, and compares its hash.</summary>
-    public static void CopyDatabase(string path, string directory, bool skipsCheck)
+    private static void CopyDatabase(string path, string directory, bool skipsCheck)
     {
-        if (!File.Exists(path))
+        using Stream source = Open(path);
+        if (source.CanSeek)
         {
-            throw new BackupException(
-                Directory.Exists(path) ? $"read {path}: is a directory" : $"open {path}: no such file or directory");
-        }
-
-        using FileStream source = File.OpenRead(path);
-        if (source.Length < HashSize)
-        {
-            throw new BackupException($"{path} has only {source.Length} bytes; {Truncated}");
+            CheckLength(path, source.Length, skipsCheck);
         }
 
         LocalFileSystem.Instance.CreateDurableDirectory(directory);
         using IFile target = LocalFileSystem.Instance.Open($"{directory}/db", OpenMode.Create);
-        bool hasHash = source.Length % Sector == HashSize;
-        if (!hasHash && !skipsCheck)
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var chunk = new byte[2048 * Sector];
+        byte[] stored = [];
+        long length = 0;
+        for (int count = chunk.Length; count == chunk.Length; length += count)
+        {
+            // A database consists of whole sectors, so its hash never spans two chunks.
+            count = source.ReadAtLeast(chunk, chunk.Length, throwOnEndOfStream: false);
+            int data = count % Sector == HashSize ? count - HashSize : count;
+            hash.AppendData(chunk, 0, data);
+            target.Write(length, chunk.AsSpan(0, data));
+            stored = chunk[data..count];
+        }
+
+        CheckLength(path, length, skipsCheck);
+        target.Sync();
+        byte[] computed = hash.GetHashAndReset();
+        if (!skipsCheck && !stored.AsSpan().SequenceEqual(computed))
+        {
+            throw new BackupException(
+                $"expected sha256 [{string.Join(' ', stored)}], got [{string.Join(' ', computed)}]; {Truncated}");
+        }
+    }
+
+    private static Stream Open(string path) => path switch
+    {
+        _ when File.Exists(path) => File.OpenRead(path),
+        "-" => Console.OpenStandardInput(),
+        _ when Directory.Exists(path) => throw new BackupException($"read {path}: is a directory"),
+        _ => throw new BackupException($"open {path}: no such file or directory"),
+    };
+
+    private static void CheckLength(string path, long length, bool skipsCheck)
+    {
+        if (length <= HashSize)
+        {
+            throw new BackupException($"{path} has only {length} bytes; {Truncated}");
+        }
+
+        if (length % Sector != HashSize && !skipsCheck)
         {
             throw new BackupException($"snapshot missing hash but --skip-hash-check=false; {Truncated}, "
                 + "or it was copied from a data directory: then use --skip-hash-check");
-        }
-
-        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        long remaining = hasHash ? source.Length - HashSize : source.Length;
-        var chunk = new byte[1 << 20];
-        for (long offset = 0; remaining > 0;)
-        {
-            int count = source.Read(chunk, 0, (int)Math.Min(chunk.Length, remaining));
-            if (count == 0)
-            {
-                throw new IOException($"{path}: unexpected end");
-            }
-
-            hash.AppendData(chunk, 0, count);
-            target.Write(offset, chunk.AsSpan(0, count));
-            offset += count;
-            remaining -= count;
-        }
-
-        target.Sync();
-        if (hasHash && !skipsCheck)
-        {
-            var stored = new byte[HashSize];
-            source.ReadExactly(stored);
-            byte[] computed = hash.GetHashAndReset();
-            if (!stored.AsSpan().SequenceEqual(computed))
-            {
-                throw new BackupException(
-                    $"expected sha256 [{string.Join(' ', stored)}], got [{string.Join(' ', computed)}]; {Truncated}");
-            }
         }
     }
 }

@@ -167,7 +167,7 @@ internal sealed class HistoryCheck
     {
         try
         {
-            ChangeReplay.Run(_history, file, expected.Revision, backend, null, _progress);
+            ChangeReplay.Run(_history, file, expected.Revision, keptFrom: expected.CompactRevision, backend, null, _progress);
         }
         catch (DamagedBackupException) when (_faults.Count > 0)
         {

@@ -1,6 +1,5 @@
-using System.Buffers.Binary;
-using System.Security.Cryptography;
 using Quorate.Backup.Archive.Records;
+using Quorate.Backup.Restore;
 using Quorate.Mvcc.Backing;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
@@ -23,8 +22,7 @@ internal static class StoreHash
         for (bool more = asked.CompactRevision > 0 && cursor.Last(); more; more = cursor.Previous())
         {
             (long main, long sub, bool isTombstone) = RevisionKey.Decode(cursor.Key);
-            bool isNewest =
-                seen.Add(BinaryPrimitives.ReadUInt128LittleEndian(SHA256.HashData(RowCodec.Decode(cursor.Value).Key)));
+            bool isNewest = seen.Add(KeyDigest.Of(RowCodec.Decode(cursor.Value).Key));
             if (!isNewest && main == asked.Revision)
             {
                 // The key was changed twice in that revision.

@@ -24,17 +24,19 @@ internal sealed class ModelledCluster(Random random, Timeline timeline, Action<s
 
     public string PeerUrl => _host.PeerUrl;
 
-    public EtcdClientOptions Options => new()
-    {
-        Endpoints = [_host.ClientUrl],
-        User = "root",
-        Password = ClusterState.Passwords[0],
-        CallTimeout = TimeSpan.FromMinutes(1),
-    };
+    public EtcdClientOptions Options => OptionsFor(_host.ClientUrl);
 
     private ClusterState State => timeline.Last.State;
 
     private EtcdClient Client => _client!;
+
+    public static EtcdClientOptions OptionsFor(string endpoint) => new()
+    {
+        Endpoints = [endpoint],
+        User = "root",
+        Password = ClusterState.Passwords[0],
+        CallTimeout = TimeSpan.FromMinutes(1),
+    };
 
     /// <summary>Stops the member, and starts a new cluster with the same addresses and IDs on the given data directory.</summary>
     /// <param name="state">The state that the data directory contains.</param>
@@ -122,11 +124,12 @@ internal sealed class ModelledCluster(Random random, Timeline timeline, Action<s
         });
     }
 
-    public async Task CompactAsync()
+    /// <param name="kept">The number of revisions before the current one that stay readable.</param>
+    public async Task CompactAsync(int kept)
     {
-        if (State.Revision > _compacted)
+        if (State.Revision - kept > _compacted)
         {
-            log($"compact {_compacted = State.Revision}");
+            log($"compact {_compacted = State.Revision - kept}");
             await Client.CompactAsync(_compacted, isPhysical: true);
         }
     }

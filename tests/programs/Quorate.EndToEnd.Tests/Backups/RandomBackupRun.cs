@@ -55,10 +55,12 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         [
             (25, _cluster.PutAsync), (5, _cluster.DeleteAsync), (8, _cluster.ChangeLeasesAsync),
             (8, _cluster.ChangeAccountsAsync), (8, () => Do(() => RestoreAnyMoment())), (6, CatchUpAsync), (4, () => Do(Heal)),
+            (6, () => _cluster.CompactAsync(kept: _random.Next(1, 6))),
         ];
         (int Weight, Func<Task> Run)[] faults =
         [
-            (2, _cluster.CompactAsync), (2, RestoreClusterAsync), (1, WipeAsync), (2, () => Do(SetClock)), (2, () => Do(Pause)),
+            (2, () => _cluster.CompactAsync(kept: 0)),
+            (2, RestoreClusterAsync), (1, WipeAsync), (2, () => Do(SetClock)), (2, () => Do(Pause)),
             (2, () => Do(Stall)), (2, () => Do(FailStore)), (2, StopBackupAsync), (3, KillBackupAsync), (1, AcceptAsync),
         ];
 
@@ -157,7 +159,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
     /// Restores the backup to a random point in time. The time is usually recent, because older backup files may have been
     /// deleted.
     /// </summary>
-    private Restorer.Restored? RestoreAnyMoment(bool keepsRevision = true)
+    private Restorer.Restored? RestoreAnyMoment()
     {
         if (_lastRestore is { } first)
         {
@@ -165,6 +167,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         }
 
         (double age, double fraction, bool isByTime) = (_random.NextDouble(), _random.NextDouble(), _random.Next(3) > 0);
+        bool keepsRevision = _random.Next(2) == 0;
         int reach = _random.Next(5) == 0 ? _timeline.Moments.Count : Math.Min(_timeline.Moments.Count, 30);
         Timeline.Moment moment = _timeline.Moments[^(1 + (int)(age * reach))];
         _lastRestore = isByTime
@@ -175,7 +178,10 @@ internal sealed class RandomBackupRun : IAsyncDisposable
 
     private async Task RestoreClusterAsync()
     {
-        if (RestoreAnyMoment(keepsRevision: _random.Next(2) == 0) is { } restored)
+        _restorer.Writes = false;
+        Restorer.Restored? restored = RestoreAnyMoment();
+        _restorer.Writes = true;
+        if (restored is not null)
         {
             long revision = Math.Max(restored.Plan.Revision, restored.Plan.RaisedRevision);
             Note($"replace the cluster by that restore, at revision {revision}");

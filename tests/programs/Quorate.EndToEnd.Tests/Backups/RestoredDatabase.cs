@@ -15,7 +15,8 @@ internal static class RestoredDatabase
 {
     private static readonly ConcurrentDictionary<string, string> s_passwords = [];
 
-    public static ClusterState Read(string directory)
+    /// <param name="hasHistory">If false, there must be one row for each key, and one that raises the revision.</param>
+    public static ClusterState Read(string directory, bool hasHistory)
     {
         using Backend backend = Backend.Open(LocalFileSystem.Instance, $"{directory}/member/snap/db");
         var keys = ClusterState.Empty.Keys.ToBuilder();
@@ -33,6 +34,7 @@ internal static class RestoredDatabase
             }
         }
 
+        Assert.True(hasHistory || backend.ReadAll(Buckets.Key).Count == keys.Count + 1, "the database has obsolete rows");
         var leases = backend.ReadAll(Buckets.Lease).Select(row => Protocol.Leases.Lease.Parser.ParseFrom(row.Value))
             .ToImmutableSortedDictionary(lease => lease.ID, lease => lease.TTL);
         return new ClusterState(revision, keys.ToImmutable(), leases, ClusterState.Empty.Accounts.Union(ReadAccounts(backend)));

@@ -3,6 +3,8 @@ using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Restore;
 using Quorate.Backup.Stores;
+using Quorate.Client;
+using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
 
 namespace Quorate.EndToEnd.Tests.Backups;
@@ -18,11 +20,15 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
     /// <summary>The directory that contains the result of the last restore.</summary>
     public string DataDirectory => $"{folder}/restored";
 
+    /// <summary>Whether to start each restored member and write to it. Otherwise the caller does that.</summary>
+    public bool Writes { get; set; } = true;
+
     public Restored Run(RestoreRequest request, bool keepsRevision = true)
     {
         var catalog = BackupCatalog.Load(store);
         var point = RestorePoint.Find(catalog, request);
-        return Run(catalog, BackupRestore.Plan(catalog, point, keepsRevision, members: 1)) with { Point = point };
+        RestorePlan plan = BackupRestore.Plan(catalog, point, keepsRevision, members: 1, TimeProvider.System);
+        return Run(catalog, plan) with { Point = point };
     }
 
     public Restored Run(string token)
@@ -40,10 +46,32 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
 
         using var target = RestoreTarget.Claim(DataDirectory, wal: null);
         BackupRestore.Result result = BackupRestore.Run(catalog, plan, target, _cluster, (_, _, _) => { });
-        ClusterState state = RestoredDatabase.Read(DataDirectory);
+        ClusterState state = RestoredDatabase.Read(DataDirectory, hasHistory: plan.RaisedRevision == 0);
         Assert.Equal(Math.Max(plan.Revision, plan.RaisedRevision), state.Revision);
-        return new Restored(state with { Revision = plan.Revision }, plan, result,
-            File.ReadAllText($"{DataDirectory}/member/history"));
+        string identity = File.ReadAllText($"{DataDirectory}/member/history");
+        if (Writes)
+        {
+            Task.Run(() => WriteAsync(state)).GetAwaiter().GetResult();
+        }
+
+        return new Restored(state with { Revision = plan.Revision }, plan, result, identity);
+    }
+
+    private async Task WriteAsync(ClusterState state)
+    {
+        await using EtcdServer server = await EtcdServer.StartAsync(new EtcdServerOptions
+        {
+            Name = ModelledCluster.Name,
+            DataDirectory = DataDirectory,
+            ListenClientUrls = ["http://127.0.0.1:0"],
+            ListenPeerUrls = ["http://127.0.0.1:0"],
+            AdvertisePeerUrls = [peerUrl],
+            Flags = { ["unsafe-no-fsync"] = "true" },
+        });
+        await using var client = new EtcdClient(ModelledCluster.OptionsFor(server.ClientUrls[0]));
+        Assert.Equal(state.Revision + 1, await client.PutAsync("written", ""));
+        Assert.Equal([.. state.Keys.Values.Select(pair => pair.Modified), state.Revision + 1],
+            (await client.GetPrefixAsync("")).Select(pair => pair.ModRevision));
     }
 
     /// <param name="State">The restored cluster state. Its revision does not include any revision bump.</param>

@@ -77,6 +77,22 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
         }
     }
 
+    [Theory]
+    [LinuxOnly]
+    [InlineData("cat s.db | $0 snapshot restore /dev/stdin", 0, "restored snapshot")]
+    [InlineData("cat s.db | $0 snapshot restore -", 0, "restored snapshot")]
+    [InlineData("head -c 8192 s.db | $0 snapshot restore -", 1, "snapshot missing hash")]
+    [InlineData("head -c 8224 s.db | $0 snapshot restore -", 1, "expected sha256")]
+    [InlineData("cat s.db | $0 snapshot status /dev/stdin", 1, "needs a regular file")]
+    public async Task Etcdutl_restores_a_complete_snapshot_from_a_pipe(string command, int code, string message)
+    {
+        string folder = Directory.CreateDirectory($"{member.DataDirectory}.{Guid.NewGuid()}").FullName;
+        await member.Ctl.RunAsync("snapshot", "save", $"{folder}/s.db");
+        Command result = await Command.RunAsync("sh", ["-c", $"cd {folder}; {command}", Programs.Etcdutl]);
+        Assert.Contains(message, result.Error, StringComparison.Ordinal);
+        Assert.Equal((code, code == 0), (result.ExitCode, Directory.Exists($"{folder}/default.etcd")));
+    }
+
     [Fact]
     public async Task Etcdutl_reads_the_database_of_a_running_member()
     {

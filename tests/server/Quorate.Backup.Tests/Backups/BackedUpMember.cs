@@ -129,7 +129,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
     {
         BackupCatalog catalog = Catalog;
         var point = RestorePoint.Find(catalog, request);
-        Restored restored = RestoreAs(BackupRestore.Plan(catalog, point, isExact, members));
+        Restored restored = RestoreAs(BackupRestore.Plan(catalog, point, isExact, members, Clock));
         return restored with { Notes = string.Join('\n', [.. point.Notes, restored.Notes]) };
     }
 

@@ -1,0 +1,52 @@
+using Quorate.Backup.Archive;
+using Quorate.Raft;
+using Quorate.Storage.Files;
+using Quorate.Storage.Wal;
+
+namespace Quorate.Backup.Restore;
+
+/// <summary>
+/// The Raft term in which a restored cluster starts. It usually has the ID of the old cluster, and clients such as Patroni reject
+/// every response that has this ID and a lower term than they have seen.
+/// </summary>
+internal static class RestoredTerm
+{
+    /// <summary>More elections than the old cluster can have held after its last recorded term.</summary>
+    private const long Margin = 1_000_000_000;
+
+    /// <summary>Depends only on the file and the flags, so that all hosts compute the same term.</summary>
+    /// <param name="stored">The term in the snapshot. etcd 3.4 stores none; earlier restores show in the revision too.</param>
+    public static ulong OfSnapshot(ulong stored, long revision, long bump) =>
+        Math.Max(stored, (ulong)revision) + (ulong)Math.Max(bump, Margin);
+
+    /// <summary>
+    /// Grows by one each second, so that it also exceeds the terms of earlier restores that the backup has never followed.
+    /// </summary>
+    public static ulong OfBackup(BackupCatalog catalog, DateTimeOffset now) =>
+        catalog.Histories.Max(LastRecorded) + (ulong)Math.Max(now.ToUnixTimeSeconds(), Margin);
+
+    /// <summary>
+    /// Sets the current term of a restored member, as if elections had failed until then. Its entries keep term 1, by which
+    /// members recognize a log that has never had a leader.
+    /// </summary>
+    /// <param name="term">0 to leave the log as it is.</param>
+    public static void Write(string walDirectory, ulong term)
+    {
+        if (term == 0)
+        {
+            return;
+        }
+
+        (WriteAheadLog log, WalContents contents) = WriteAheadLog.Open(LocalFileSystem.Instance, walDirectory, default);
+        using (log)
+        {
+            log.Append(new HardState(term, 0, contents.HardState.Commit), []);
+            log.Sync();
+        }
+    }
+
+    /// <summary>0 if no intact segment has a term.</summary>
+    private static ulong LastRecorded(BackupHistory history) => history.Segments.Reverse()
+        .Select(segment => history.TryRead(segment.Name, record => record is { Position: not null } or { Followed: not null }))
+        .Select(record => record?.Position?.Term ?? record?.Followed.Term).FirstOrDefault(term => term is not null) ?? 0;
+}
