@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using Quorate.EndToEnd.Tests.Clients.Kubernetes;
 using Quorate.EndToEnd.Tests.Processes;
 
@@ -15,10 +14,7 @@ public sealed class KubernetesManifestTests : IDisposable
     [Fact]
     public async Task The_Kubernetes_API_server_accepts_Quorates_manifests_under_the_restricted_Pod_Security_Standard()
     {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        Directory.CreateDirectory($"{_folder}/pki");
-        await File.WriteAllTextAsync($"{_folder}/pki/sa.key", key.ExportECPrivateKeyPem());
-        await File.WriteAllTextAsync($"{_folder}/pki/sa.pub", key.ExportSubjectPublicKeyInfoPem());
+        await ControlPlane.WriteServiceAccountKeysAsync(_folder);
         await using TestCluster store = await TestCluster.StartAsync([Programs.Etcd], "--unsafe-no-fsync");
         await using ControlPlane plane = await ControlPlane.StartApiServerAsync(_folder,
             $"--etcd-servers={store.Members[0].Host.ClientUrl}");

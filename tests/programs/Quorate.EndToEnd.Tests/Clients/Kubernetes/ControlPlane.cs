@@ -1,4 +1,5 @@
 using System.Net.Http.Headers;
+using System.Security.Cryptography;
 using System.Text.Json;
 using Quorate.EndToEnd.Tests.Processes;
 
@@ -31,6 +32,8 @@ internal sealed class ControlPlane : IAsyncDisposable
     public string Output =>
         string.Join("\n\n", _programs.Select(program => program.Output[^Math.Min(program.Output.Length, 3000)..]));
 
+    private string CacheFolder { get; init; } = "";
+
     public static string Find(string program)
     {
         string? folder = Environment.GetEnvironmentVariable("QUORATE_KUBERNETES");
@@ -44,14 +47,17 @@ internal sealed class ControlPlane : IAsyncDisposable
         ControlPlane plane = await StartApiServerAsync(folder, $"--etcd-servers={endpoints}",
             $"--etcd-cafile={folder}/pki/etcd/ca.crt", $"--etcd-certfile={folder}/pki/apiserver-etcd-client.crt",
             $"--etcd-keyfile={folder}/pki/apiserver-etcd-client.key");
-        string[] common =
-        [
-            plane.AccessFlag, "--leader-elect=false", "--kube-api-qps=1000", "--kube-api-burst=2000",
-            $"--bind-address={plane._http.BaseAddress!.Host}",
-        ];
-        plane.Start("kube-controller-manager", [.. common, "--controllers=deployment,replicaset,garbagecollector,namespace"]);
-        plane.Start("kube-scheduler", common);
+        plane.StartControllers();
         return plane;
+    }
+
+    /// <summary>Writes the keys that <see cref="StartApiServerAsync"/> needs.</summary>
+    public static async Task WriteServiceAccountKeysAsync(string folder)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        Directory.CreateDirectory($"{folder}/pki");
+        await File.WriteAllTextAsync($"{folder}/pki/sa.key", key.ExportECPrivateKeyPem());
+        await File.WriteAllTextAsync($"{folder}/pki/sa.pub", key.ExportSubjectPublicKeyInfoPem());
     }
 
     /// <summary>Starts the API server alone.</summary>
@@ -70,7 +76,7 @@ internal sealed class ControlPlane : IAsyncDisposable
             contexts: [ { name: c, context: { cluster: c, user: u } } ]
             current-context: c
             """);
-        var plane = new ControlPlane(address) { AccessFlag = $"--kubeconfig={access}" };
+        var plane = new ControlPlane(address) { AccessFlag = $"--kubeconfig={access}", CacheFolder = $"{folder}/cache" };
         plane.Start("kube-apiserver",
         [
             .. storeFlags,
@@ -81,9 +87,24 @@ internal sealed class ControlPlane : IAsyncDisposable
             $"--token-auth-file={tokens}", "--authorization-mode=AlwaysAllow",
             "--disable-admission-plugins=ServiceAccount,TaintNodesByCondition",
         ]);
-        await plane.UntilAsync(() => plane.IsAsync("/readyz"), seconds: 120);
+        await plane.ReadyAsync();
         return plane;
     }
+
+    public Task ReadyAsync() => UntilAsync(() => IsAsync("/readyz"), seconds: 120);
+
+    /// <summary>Starts the controller manager and the scheduler. The API server must be ready.</summary>
+    public void StartControllers()
+    {
+        string[] common = [AccessFlag, "--leader-elect=false", "--kube-api-qps=1000", "--kube-api-burst=2000", "--secure-port=0"];
+        Start("kube-controller-manager",
+            [.. common, "--controllers=deployment,replicaset,statefulset,pvc-protection,garbagecollector,namespace"]);
+        Start("kube-scheduler", common);
+    }
+
+    /// <param name="words">The arguments, separated by spaces.</param>
+    public Task<string> KubectlAsync(string words, string input = "") =>
+        Command.OutputAsync(Find("kubectl"), [AccessFlag, $"--cache-dir={CacheFolder}", .. words.Split(' ')], input);
 
     /// <summary>
     /// Stops all Kubernetes components except the API server, as recommended before restoring etcd. Otherwise, controllers would
@@ -175,7 +196,7 @@ internal sealed class ControlPlane : IAsyncDisposable
     }
 
     /// <summary>Sends a write, and retries if it fails, for example during a leader election.</summary>
-    private Task SendAsync(HttpMethod method, string path, string body) => UntilAsync(async () =>
+    public Task SendAsync(HttpMethod method, string path, string body) => UntilAsync(async () =>
     {
         using var request = new HttpRequestMessage(method, path)
         {
