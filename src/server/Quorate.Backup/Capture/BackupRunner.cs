@@ -92,7 +92,8 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
             }
 
             run.Retention.StartIfDue(ofStore);
-            pause = options.Time.GetElapsedTime(started) > RetryPause.Longest && pause > RetryPause.First ? RetryPause.First : pause;
+            pause = options.Time.GetElapsedTime(started) > RetryPause.Longest && pause > RetryPause.First
+                ? RetryPause.First : pause;
             await Task.Delay(pause, options.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             pause = RetryPause.After(pause);
         }

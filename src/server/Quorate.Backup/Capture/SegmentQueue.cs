@@ -34,13 +34,17 @@ internal sealed class SegmentQueue(IBackupStore store, RunOptions options, RunRe
     /// <summary>Waits until more changes may be received. Until then, only the cluster has them.</summary>
     public async Task WaitForSpaceAsync(CancellationToken cancellation)
     {
+        if (Volatile.Read(ref _bytes) >= options.QueueBytes)
+        {
+            report.Warn("the queue of unsaved changes is full; waiting for the store", ("limit", options.QueueBytes));
+        }
+
         while (_entries.Reader.TryPeek(out Entry? oldest))
         {
             long bytes = Volatile.Read(ref _bytes);
             TimeSpan wait = s_patience - options.Time.GetElapsedTime(oldest.QueuedAt);
             if (bytes >= options.QueueBytes)
             {
-                report.Warn("the queue of unsaved changes is full; waiting for the store", ("bytes", bytes));
                 wait = Timeout.InfiniteTimeSpan;
             }
             else if (bytes < UsualBytes || wait <= TimeSpan.Zero)

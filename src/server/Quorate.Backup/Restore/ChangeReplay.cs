@@ -42,7 +42,11 @@ internal sealed class ChangeReplay
         Segment[] segments = [.. history.Segments.Where(segment => segment.Through > start.Revision
             || (metadata is not null && segment.Through == start.Revision && segment.Number >= start.Number))];
         long total = segments.Where(segment => segment.After < to).Sum(segment => history.Files[segment.Name]), done = 0;
-        int previous = start.Number;
+
+        // After a rollback, an old base can follow numbered segments, and an old segment can overlap those that have the users.
+        int previous = start.Number > 0 ? start.Number
+            : history.Segments.LastOrDefault(segment => !segment.IsOld && segment.Through < start.Revision).Number;
+        int needed = segments.LastOrDefault(segment => !segment.IsOld && segment.After <= to).Number;
         foreach ((Segment segment, IEnumerable<Record> records) in history.Read(segments))
         {
             if (replay._revision < to && segment.Through > replay._revision)
@@ -61,7 +65,7 @@ internal sealed class ChangeReplay
             }
 
             previous = Math.Max(previous, segment.Number);
-            if (replay._revision == to && (metadata is null || metadata.IsComplete))
+            if (replay._revision == to && (metadata is null || (metadata.IsComplete && (!segment.IsOld || previous >= needed))))
             {
                 break;
             }

@@ -113,7 +113,7 @@ internal static class MomentSearch
         Segment? previous = null;
         foreach ((Segment segment, IEnumerable<Record> records) in history.Read([.. history.Segments.Skip(index)]))
         {
-            if (previous is { } last && (segment.After > last.Through || segment.Number > last.Number + 1))
+            if (previous is { } last && (segment.After > last.Through || (!last.IsOld && segment.Number > last.Number + 1)))
             {
                 throw new DamagedBackupException(history.Path, $"the segments after {last.Name} are missing");
             }

@@ -156,10 +156,10 @@ internal sealed class BackedUpMember : IAsyncDisposable
         return (string.Join('\n', findings), string.Join('\n', faults));
     }
 
-    /// <summary>Fills the backup store with files that Quorate's first release wrote.</summary>
-    public void LoadOldFormat()
+    /// <summary>Fills the backup store with files that earlier releases wrote.</summary>
+    public void LoadRecorded(string name)
     {
-        string root = Path.Join(AppContext.BaseDirectory, "Backups", "OldFormat");
+        string root = Path.Join(AppContext.BaseDirectory, "Backups", "Recorded", name);
         foreach (string file in Directory.GetFiles(root, "*", SearchOption.AllDirectories))
         {
             Store.Files[Path.GetRelativePath(root, file).Replace('\\', '/')] = File.ReadAllBytes(file);

@@ -103,7 +103,7 @@ public sealed class FileTests
     public async Task Loading_the_catalog_of_a_backup_does_not_list_the_top_level_folder_of_the_backup_storage()
     {
         await using var member = await BackedUpMember.StartAsync();
-        member.LoadOldFormat();
+        member.LoadRecorded("FirstRelease");
         member.Store.Files["other/history-0001/changes.enc"] = [1];
         member.Store.Before = (action, name) => Assert.False(action == "list" && name.Length == 0);
         Assert.Single(BackupCatalog.Load(new EncryptedStore(member.Store, key: null)).Restorable);

@@ -205,7 +205,7 @@ public sealed class HistoryTests
     {
         const long Lease = 0x694da2b30f460f0e;
         await using var member = await BackedUpMember.StartAsync();
-        member.LoadOldFormat();
+        member.LoadRecorded("FirstRelease");
         Dictionary<string, byte[]> old = new(member.Store.Files);
         var then = new RestoreRequest { Time = Moments.Parse("time", "2026-12-26T15:54:17.824Z", member.Clock) };
         var listed = new RestoreRequest { Time = Moments.Parse("time", "2026-12-26T15:54:19.040Z", member.Clock) };

@@ -41,7 +41,7 @@ public sealed class LeasesAndUsersTests
     public async Task A_restored_lease_gets_its_full_TTL_even_if_the_snapshot_records_a_shorter_remaining_TTL()
     {
         await using var member = await BackedUpMember.StartAsync();
-        member.LoadOldFormat();
+        member.LoadRecorded("FirstRelease");
         string directory = member.Restore(new()).Directory;
         member.Store.Files.Clear();
         using (Backend backend = Backend.Open(LocalFileSystem.Instance, $"{directory}/member/snap/db"))

@@ -66,7 +66,7 @@ public sealed class RestoredClusterTests
     public async Task Members_that_are_restored_with_one_token_get_the_same_term_at_any_time()
     {
         await using BackedUpMember member = await BackedUpMember.StartAsync();
-        member.LoadOldFormat();
+        member.LoadRecorded("FirstRelease");
         BackedUpMember.Restored first = member.Restore(new RestoreRequest());
         await member.ReplaceClusterAsync(first.Directory);
         ulong term = await TermAsync(member.Client);
