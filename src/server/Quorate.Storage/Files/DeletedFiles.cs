@@ -25,19 +25,28 @@ internal static class DeletedFiles
     private static int s_waiting;
 
     [ThreadStatic]
-    private static bool t_isUrgent;
+    private static List<SafeFileHandle>? t_urgent;
 
-    /// <summary>Runs an action whose deletions return their space before it ends.</summary>
-    public static void FreeAtOnce(Action delete)
+    /// <summary>Runs an action, and returns the space of the files that it deletes on this thread, without pauses.</summary>
+    /// <param name="run">Runs each step that may free space.</param>
+    public static void FreeNow(Action delete, Action<Action> run)
     {
-        t_isUrgent = true;
+        List<SafeFileHandle> files = t_urgent = [];
         try
         {
-            delete();
+            run(delete);
+            foreach (SafeFileHandle file in files.Where(file => Posix.IsOpenElsewhere(file) == false))
+            {
+                for (long length = RandomAccess.GetLength(file); length > 0; length -= DiskSpace.Step)
+                {
+                    run(() => RandomAccess.SetLength(file, Math.Max(length - DiskSpace.Step, 0)));
+                }
+            }
         }
         finally
         {
-            t_isUrgent = false;
+            t_urgent = null;
+            files.ForEach(file => file.Dispose());
         }
     }
 
@@ -48,7 +57,7 @@ internal static class DeletedFiles
     public static Task Unlink(string path, Action unlink)
     {
         // While the file is open, it keeps its space.
-        SafeFileHandle? file = t_isUrgent ? null : OpenIfLarge(path);
+        SafeFileHandle? file = OpenIfLarge(path);
         try
         {
             bool hadOneName = file is not null && Posix.CountNames(file) == 1;
@@ -60,6 +69,12 @@ internal static class DeletedFiles
 
             SafeFileHandle orphan = file!;
             file = null;
+            if (t_urgent is { } urgent)
+            {
+                urgent.Add(orphan);
+                return Task.CompletedTask;
+            }
+
             Interlocked.Increment(ref s_waiting);
             return Task.Factory.StartNew(() => Free(orphan), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         }
@@ -85,7 +100,7 @@ internal static class DeletedFiles
     {
         try
         {
-            return new FileInfo(path) is { Exists: true, Length: > Small }
+            return new FileInfo(path) is { Exists: true } info && info.Length > (t_urgent is null ? Small : 0)
                 ? Posix.Open(path, OpenMode.ReadWrite)
                 : null;
         }

@@ -19,6 +19,9 @@ internal sealed class DiskSpace
     /// <summary>A write takes this many bytes from the reserve at a time. Another program may get what it leaves over.</summary>
     public const int Portion = 64 * 1024;
 
+    /// <summary>Space moves to the reserve in steps of this many bytes: another program may win the race for each.</summary>
+    public const int Step = 4 * Portion;
+
     /// <summary>From this number of free bytes on, a log of the usual size does not make the space low again.</summary>
     private const long HighMark = 1L << 30;
 
@@ -46,6 +49,9 @@ internal sealed class DiskSpace
     private volatile bool _isLow;
     private volatile bool _needsSpace;
     private volatile bool _hasRunOut;
+
+    /// <summary>Whether the log has kept a large segment, whose space will fill the reserve.</summary>
+    private volatile bool _expectsSegment;
 
     /// <param name="directory">The directory of the database. It need not exist yet, nor does that of the log.</param>
     public DiskSpace(IFileSystem files, string directory, string logDirectory)
@@ -84,7 +90,7 @@ internal sealed class DiskSpace
     public bool IsLow => _isLow;
 
     /// <summary>Whether what is left is needed for writes in flight, deletions and compactions.</summary>
-    public bool IsFull => _hasRunOut && Left < Volatile.Read(ref _target) / 4 * 3;
+    public bool IsFull => _hasRunOut && Left < Volatile.Read(ref _target) / 4 * 3 && !(_expectsSegment && Left > 0);
 
     /// <summary>Whether the disk is clearly not full.</summary>
     public bool HasSpace => !_needsSpace || Left >= Volatile.Read(ref _target);
@@ -104,6 +110,8 @@ internal sealed class DiskSpace
 
     /// <summary>Free pages are of no use to the log, and may be too scattered for a value. They make up at most half.</summary>
     private long Left => Volatile.Read(ref _reserved) + Math.Min(Volatile.Read(ref _reserved), Volatile.Read(ref _freePages));
+
+    private bool IsScarce => _needsSpace || Free < LeastReserve;
 
     /// <summary>On a full disk the reserve keeps more of what the member frees, because that may never come back.</summary>
     private long Ceiling => _target + (Free < LeastReserve ? LeastReserve : 0);
@@ -172,25 +180,51 @@ internal sealed class DiskSpace
         _claims.TryAdd(bytes, Math.Max(Spare, isCompacted ? Math.Max(Volatile.Read(ref _reserved) / 8, Portion) : 0));
 
     /// <summary>
-    /// Whether the log should keep this many preallocated bytes. If the reserve has got nothing, another program is taking all
-    /// free space. So the log keeps them until a write needs them, or until they just suffice for a reserve.
+    /// Decides whether the log keeps this many preallocated bytes. If the reserve cannot be filled, another program may be taking
+    /// all free space. So the log keeps them until a write needs them, or until they just suffice to replace the segment.
     /// </summary>
-    public bool ShouldKeep(long preallocated) => preallocated > LeastReserve && Volatile.Read(ref _reserved) == 0 && !_hasRunOut;
-
-    /// <summary>Runs an action that frees space, and fills the reserve from that before another program takes it.</summary>
-    public void Reclaim(Action free)
+    public bool TryKeep(long preallocated)
     {
-        if (!_needsSpace && Free >= LeastReserve)
+        bool keeps = preallocated > 2 * CoreReserve && Volatile.Read(ref _reserved) < Volatile.Read(ref _target) && !_hasRunOut;
+        _expectsSegment |= keeps && !KeepsOldLog;
+        return keeps;
+    }
+
+    /// <summary>Records that the log has returned the space of its old segments.</summary>
+    public void NoteLogReleased() => _expectsSegment = false;
+
+    /// <summary>Runs an action that deletes files. On a full disk, their space goes to the reserve.</summary>
+    public void Delete(Action delete)
+    {
+        if (IsScarce)
         {
-            free();
-            return;
+            DeletedFiles.FreeNow(delete, Reclaim);
+        }
+        else
+        {
+            delete();
+        }
+    }
+
+    /// <summary>Sets a file's length. On a full disk, what that frees goes to the reserve.</summary>
+    public void SetLength(IFile file, long length)
+    {
+        for (long end = IsScarce ? file.Length : 0; end > length && IsScarce; end -= Step)
+        {
+            Reclaim(() => file.SetLength(Math.Max(end - Step, length)));
         }
 
+        file.SetLength(length);
+    }
+
+    /// <summary>Runs an action that frees space, and fills the reserve from that before another program takes it.</summary>
+    private void Reclaim(Action free)
+    {
         lock (_lock)
         {
             Measure();
             long before = FreeForDatabase, most = Ceiling;
-            DeletedFiles.FreeAtOnce(free);
+            free();
             Measure();
             try
             {
@@ -279,8 +313,7 @@ internal sealed class DiskSpace
         long start = reserve.Length, end = start + bytes + margin, written = start;
         try
         {
-            // Preallocating is quickest. But not every file system can, and zeros may be compressed.
-            FileErrors.TryAllocate(() => reserve.Preallocate(end));
+            // Not every file system can preallocate, and zeros may be compressed.
             Span<byte> noise = stackalloc byte[Portion];
             while (written < end)
             {

@@ -96,7 +96,7 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
             }
         }
 
-        public void SetLength(long length) => owner.Retry(Path, () => owner.Space.Reclaim(() => file.SetLength(length)));
+        public void SetLength(long length) => owner.Retry(Path, () => owner.Space.SetLength(file, length));
 
         /// <summary>Without enough space, the file grows with its writes instead.</summary>
         public void Preallocate(long length)

@@ -36,7 +36,7 @@ internal static class WalSpace
 
         try
         {
-            space.Reclaim(() =>
+            space.Delete(() =>
             {
                 WriteAheadLog.Purge(files, directory, keep: space.KeepsOldLog ? int.MaxValue : needed);
 

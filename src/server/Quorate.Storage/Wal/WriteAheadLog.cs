@@ -71,8 +71,8 @@ public sealed partial class WriteAheadLog : IDisposable
     private long Limit => LimitOf(_files, SegmentLimit);
 
     /// <summary>When free space becomes low, a large segment ends early, and so returns what it has preallocated.</summary>
-    private bool IsSegmentFinished => Limit < SegmentLimit && Current.Length > Limit
-        ? !((ReservingFileSystem)_files).Space.ShouldKeep(Current.Length - _offset)
+    private bool ShouldCut() => Limit < SegmentLimit && Current.Length > Limit
+        ? !((ReservingFileSystem)_files).Space.TryKeep(Current.Length - _offset)
         : _offset >= Limit;
 
     /// <summary>
@@ -137,7 +137,7 @@ public sealed partial class WriteAheadLog : IDisposable
     {
         Flush();
         SyncCurrent();
-        if (IsSegmentFinished)
+        if (ShouldCut())
         {
             Cut();
         }
@@ -173,6 +173,10 @@ public sealed partial class WriteAheadLog : IDisposable
         _segments.RemoveRange(0, count);
         PublishSegments();
         WalSpace.Purge(_files, _directory, _segments.Count);
+        if (count > 0)
+        {
+            (_files as ReservingFileSystem)?.Space.NoteLogReleased();
+        }
     }
 
     public void Dispose()

@@ -45,6 +45,19 @@ public sealed class DiskSpaceTests
         }
     }
 
+    [Fact]
+    public void Beside_an_incomplete_reserve_the_log_keeps_its_preallocation_until_a_write_needs_it()
+    {
+        _disk.Capacity = 3 << 20;
+        Space.Update(size: 0, freePages: 0);
+        Assert.True(Space.TryKeep(60 << 20));
+
+        Assert.True(Space.TryRelease(attempt: 0));
+        Assert.Equal((false, false), (Space.TryKeep(60 << 20), Space.IsFull));
+        Space.NoteLogReleased();
+        Assert.True(Space.IsFull);
+    }
+
     [Theory]
     [InlineData("db", true)]
     [InlineData("0-0.wal", true)]
