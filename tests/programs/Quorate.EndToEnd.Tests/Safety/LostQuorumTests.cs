@@ -112,7 +112,7 @@ public sealed class LostQuorumTests
     /// --wal-dir.
     /// </summary>
     [Fact]
-    public async Task Etcdutl_recover_builds_a_cluster_from_a_learner_when_the_only_voter_has_lost_its_database()
+    public async Task Etcdutl_recover_builds_a_cluster_from_the_log_or_a_learner_when_the_only_voter_has_lost_its_database()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         ClusterMember voter = cluster.Members[0];
@@ -133,10 +133,15 @@ public sealed class LostQuorumTests
 
         string path = voter.DataDirectory;
         File.Delete($"{path}/member/snap/db");
+        Command rebuilt = await RecoverAsync(path, "--apply", "--data-dir", path + ".rebuilt");
+        Assert.Contains("No acknowledged write is lost", rebuilt.Output, StringComparison.Ordinal);
+        await CheckAsync(Programs.Etcd, voter, path + ".rebuilt");
+
+        Array.ForEach(Directory.GetFiles($"{path}/member/wal"), File.Delete);
         Command refused = await RecoverAsync(path, "--apply", "--data-dir", path + ".new");
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains("member/snap/db", refused.Output + refused.Error, StringComparison.Ordinal);
-        Assert.Contains("restore a snapshot", refused.Error, StringComparison.Ordinal);
+        Assert.Contains("etcdutl backup restore LOCATION", refused.Error, StringComparison.Ordinal);
         Assert.False(Directory.Exists(path + ".new"));
 
         Command applied = await RecoverAsync(learner.DataDirectory, "--wal-dir", log, "--apply", "--data-dir", path + ".new");
