@@ -24,6 +24,13 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
     /// <param name="countWaiting">Called with 1 when a call begins to wait for admission, and with -1 afterwards.</param>
     public Charges StartCharges(Action<int>? countWaiting = null) => new(this, countWaiting);
 
+    /// <summary>Begins to count calls or watchers, which cannot be evicted. The first 64 KiB always fit.</summary>
+    public Tally CountCalls() => new(Reserve(evict: null), step: 32 * 1024);
+
+    /// <summary>Begins to count a queue. The first 4 KiB always fit.</summary>
+    /// <param name="evict">Must empty the queue and call <see cref="Tally.Clear"/>. Null if it cannot be taken away.</param>
+    public Tally CountQueue(Action? evict) => new(ReserveQueued(evict), step: 2 * 1024);
+
     /// <summary>Begins to count some memory of this caller. The reservation is empty at first.</summary>
     /// <param name="evict">
     /// Frees the memory, usually by ending its call with <see cref="MemoryBudget.ShortageText"/>. It runs on the thread pool, at
@@ -33,7 +40,7 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
 
     /// <summary>
     /// Like <see cref="Reserve"/>, for memory that can wait. It never takes the room that calls need. To be sure to fit one day,
-    /// ask for at most half of <see cref="MemoryBudget.QueueLimit"/>.
+    /// ask for at most <see cref="MemoryBudget.LargestQueue"/>.
     /// </summary>
     public Reservation ReserveQueued(Action? evict) => new(_queues, evict);
 }

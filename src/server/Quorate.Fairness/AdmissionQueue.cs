@@ -2,7 +2,7 @@ namespace Quorate.Fairness;
 
 /// <summary>
 /// Makes calls wait until the memory that they expect to need has room. The client that holds the least goes first, with its
-/// smallest call. Besides, the call that has waited longest runs without room, one at a time, so that no size waits for ever.
+/// smallest call. Besides, the call that has waited longest runs without room, one at a time, so that no size waits forever.
 /// A ticket only paces: the memory itself is counted as it is taken. So a ticket that has stalled just lapses, and its call
 /// continues. It is thread-safe.
 /// </summary>
@@ -30,7 +30,7 @@ internal sealed class AdmissionQueue
     public AdmissionQueue(Func<long> capacity, TimeProvider time)
     {
         _time = time;
-        Pool = new MemoryPool(capacity, time, freed: () => { });
+        Pool = new MemoryPool(capacity, time);
     }
 
     public MemoryPool Pool { get; }

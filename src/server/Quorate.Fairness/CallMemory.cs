@@ -67,14 +67,14 @@ internal class CallMemory(Charges charges)
     /// <inheritdoc cref="Reservation.TryAdd"/>
     public bool TryCharge(long bytes, long headroom = 0)
     {
-        if (!charges.TryAdd(bytes, headroom))
+        if (!charges.Bytes.TryAdd(bytes, headroom))
         {
             return false;
         }
 
         if (Interlocked.Add(ref _bytes, bytes) < 0)
         {
-            charges.Remove(bytes);
+            charges.Bytes.Remove(bytes);
         }
 
         return true;
@@ -85,7 +85,7 @@ internal class CallMemory(Charges charges)
     {
         if (Interlocked.Add(ref _bytes, -bytes) >= 0)
         {
-            charges.Remove(bytes);
+            charges.Bytes.Remove(bytes);
         }
     }
 
@@ -94,7 +94,7 @@ internal class CallMemory(Charges charges)
     {
         if (Interlocked.Exchange(ref _bytes, Ended) is > 0 and long bytes)
         {
-            charges.Remove(bytes);
+            charges.Bytes.Remove(bytes);
         }
 
         ReturnTicket();

@@ -20,20 +20,9 @@ internal sealed class MemoryBudget
     /// <summary>The time without progress after which a reservation counts as stalled.</summary>
     public static readonly TimeSpan StallTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>Time alone can make room too, because a reservation that has stalled may be evicted.</summary>
-    private static readonly TimeSpan s_maxWait = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(20);
 
-    private readonly Lock _gate = new();
     private readonly Func<long> _limit;
-
-    /// <summary>Ends the current wait for memory; null if nobody has waited so far.</summary>
-    private TaskCompletionSource? _freed;
-
-    /// <summary>What all who wait for memory await: <see cref="_freed"/> with a time limit.</summary>
-    private Task _wait = Task.CompletedTask;
-
-    /// <summary>The use in bytes below which that wait ends.</summary>
-    private long _wakeBelow;
 
     /// <param name="limit">In bytes.</param>
     public MemoryBudget(long limit, TimeProvider time)
@@ -45,8 +34,8 @@ internal sealed class MemoryBudget
     public MemoryBudget(Func<long> limit, TimeProvider time)
     {
         (_limit, Time) = (limit, time);
-        Calls = new MemoryPool(limit, time, Wake);
-        Queues = new MemoryPool(() => QueueLimit, time, Wake);
+        Calls = new MemoryPool(limit, time);
+        Queues = new MemoryPool(() => QueueLimit, time);
         Admission = new AdmissionQueue(() => QueueLimit, time);
     }
 
@@ -66,8 +55,11 @@ internal sealed class MemoryBudget
 
     public long Limit => _limit();
 
-    /// <summary>Half of what <see cref="Calls"/> leaves, in bytes. It never closes, because calls may stay for ever.</summary>
+    /// <summary>Half of what <see cref="Calls"/> leaves, in bytes. It never closes, because calls may stay forever.</summary>
     public long QueueLimit => Math.Max((Limit - Calls.Used) / 2, Limit / 8);
+
+    /// <summary>No queue or message counts as more bytes than this. So a huge one passes too, but only one at a time.</summary>
+    public long LargestQueue => QueueLimit / 2;
 
     /// <summary>What new calls and their bytes leave free, so that running calls can finish.</summary>
     public long CallHeadroom => Limit / 16;
@@ -84,33 +76,6 @@ internal sealed class MemoryBudget
     /// <summary>A third of a heap of this size in bytes, at least 32 MiB. The rest is for keys, the log and garbage.</summary>
     public static long LimitFor(long heap) => Math.Max(32L << 20, heap / 3);
 
-    /// <summary>
-    /// Waits until it is worth asking again after a refusal: until some memory was given back, but 50 ms at most.
-    /// </summary>
-    public Task WaitAsync(CancellationToken cancellation)
-    {
-        lock (_gate)
-        {
-            if (_wait.IsCompleted)
-            {
-                _freed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-                _wait = Task.WhenAny(_freed.Task, Task.Delay(s_maxWait, Time, CancellationToken.None));
-                Volatile.Write(ref _wakeBelow, Used - (QueueLimit / 64));
-            }
-
-            return _wait.WaitAsync(cancellation);
-        }
-    }
-
-    private void Wake()
-    {
-        if (Used < Volatile.Read(ref _wakeBelow))
-        {
-            lock (_gate)
-            {
-                _wakeBelow = 0;
-                _freed!.TrySetResult();
-            }
-        }
-    }
+    /// <summary>Pauses before a retry. Meanwhile others free memory, or stall and can be evicted.</summary>
+    public Task WaitAsync(CancellationToken cancellation) => Task.Delay(s_retryPause, Time, cancellation);
 }

@@ -6,8 +6,7 @@ namespace Quorate.Fairness;
 /// shared-memory packet switches", 1998). Only reservations that have stalled are evicted. It is thread-safe.
 /// </summary>
 /// <param name="capacity">Returns the current size of the pool in bytes.</param>
-/// <param name="freed">Called outside of the lock when memory was given back.</param>
-internal sealed class MemoryPool(Func<long> capacity, TimeProvider time, Action freed)
+internal sealed class MemoryPool(Func<long> capacity, TimeProvider time)
 {
     private readonly Lock _gate = new();
 
@@ -34,14 +33,8 @@ internal sealed class MemoryPool(Func<long> capacity, TimeProvider time, Action 
             }
 
             Resize(reservation, Math.Max(0, reservation.Bytes + bytes));
+            return true;
         }
-
-        if (bytes < 0)
-        {
-            freed();
-        }
-
-        return true;
     }
 
     public bool HasStalled(Reservation reservation) => time.GetElapsedTime(reservation.Progressed) >= MemoryBudget.StallTime;
@@ -53,8 +46,6 @@ internal sealed class MemoryPool(Func<long> capacity, TimeProvider time, Action 
             Resize(reservation, 0);
             reservation.HasEnded = true;
         }
-
-        freed();
     }
 
     private bool TryMakeRoom(Reservation asking, long bytes, long limit)

@@ -81,20 +81,19 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Waiting_for_free_memory_ends_when_memory_is_released_or_after_a_short_timeout()
+    public void A_queue_is_counted_in_steps_and_up_to_a_quarter_of_the_budget()
     {
-        CancellationToken cancellation = TestContext.Current.CancellationToken;
-        Reservation held = Hold("a", 80);
-        Task waiting = _accounts.Budget.WaitAsync(cancellation);
-        held.Touch();
-        Assert.False(waiting.IsCompleted);
-        held.Remove(10);
-        await waiting.WaitAsync(TimeSpan.FromMinutes(1), cancellation);
+        var budget = new MemoryBudget(1 << 20, _time);
+        var queue = new Tally(new Reservation(new Holdings(budget, budget.Queues), evict: null), step: 1000);
+        Assert.Equal((true, 0), (queue.TryGrowTo(2000), budget.Used));
+        Assert.Equal((true, 4000), (queue.TryGrowTo(5000), budget.Used));
+        Assert.Equal((true, (1 << 18) - 1000), (queue.TryGrowTo(1 << 30), budget.Used));
+        queue.ShrinkTo(0);
+        Assert.Equal(0, budget.Used);
 
-        waiting = _accounts.Budget.WaitAsync(cancellation);
-        Assert.False(waiting.IsCompleted);
-        _time.Advance(TimeSpan.FromMilliseconds(50));
-        await waiting.WaitAsync(TimeSpan.FromMinutes(1), cancellation);
+        queue.TryGrowTo(9000);
+        queue.Clear();
+        Assert.Equal((true, 4000), (queue.TryGrowTo(5000), budget.Used));
     }
 
     [Fact]

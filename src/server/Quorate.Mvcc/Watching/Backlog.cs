@@ -18,7 +18,7 @@ internal sealed class Backlog(WatchFeed feed, Account account)
 
     private readonly Lock _lock = new();
     private readonly Queue<(IEnumerator<int> Steps, long Bytes)> _work = new();
-    private readonly QueueReservation _memory = new(account, evict: null);
+    private readonly Tally _memory = account.CountQueue(evict: null);
 
     /// <summary>The revisions that were left out, as long as they are the last work in the queue; otherwise null.</summary>
     private Gap? _gap;

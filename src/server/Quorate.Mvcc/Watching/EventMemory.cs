@@ -23,15 +23,12 @@ internal sealed class EventMemory
 
     public long Bytes => _reservation.Bytes;
 
-    /// <summary>
-    /// Reserves memory for a first holder; returns null if it has to wait. More than half of what queues may take counts as
-    /// half: such events then pass, but only one at a time.
-    /// </summary>
+    /// <summary>Reserves memory for a first holder; returns null if it has to wait.</summary>
     /// <param name="holder">If it is a queue, an eviction calls its <see cref="OutputQueue.Lose"/>.</param>
     public static EventMemory? TryReserve(Account account, object holder, long bytes)
     {
         var memory = new EventMemory(account, holder);
-        return memory._reservation.TryAdd(Math.Min(bytes, account.Budget.QueueLimit / 2)) ? memory : null;
+        return memory._reservation.TryAdd(Math.Min(bytes, account.Budget.LargestQueue)) ? memory : null;
     }
 
     /// <summary>Adds a holder, which must leave as often as it joins. Returns false if the memory is no longer counted.</summary>

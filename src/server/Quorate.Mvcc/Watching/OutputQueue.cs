@@ -22,7 +22,7 @@ internal sealed class OutputQueue
     private const int Overhead = 96;
 
     private readonly WatchFeed _feed;
-    private readonly QueueReservation _memory;
+    private readonly Tally _memory;
     private readonly Queue<Entry> _outputs = [];
 
     /// <summary>The events of the last response. The following responses with the same events take no memory for them.</summary>
@@ -40,7 +40,7 @@ internal sealed class OutputQueue
     public OutputQueue(WatchFeed feed)
     {
         _feed = feed;
-        _memory = new QueueReservation(feed.Account, Evict);
+        _memory = feed.Account.CountQueue(Evict);
     }
 
     public int Count => _outputs.Count;

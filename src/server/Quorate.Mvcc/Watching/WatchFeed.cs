@@ -22,7 +22,7 @@ internal sealed class WatchFeed
     private const int StepCost = 128;
 
     private readonly HashSet<WatchStream> _streams = [];
-    private readonly Charges _watcherMemory;
+    private readonly Tally _watcherMemory;
     private IEnumerator<int>? _work;
 
     /// <summary>The backlog has nothing before this revision.</summary>
@@ -36,7 +36,7 @@ internal sealed class WatchFeed
         (Hub, Account) = (hub, account);
         Backlog = new Backlog(this, account);
         CatchUp = new CatchUp(this);
-        _watcherMemory = account.StartCharges();
+        _watcherMemory = account.CountCalls();
     }
 
     public WatchHub Hub { get; }

@@ -32,14 +32,14 @@ internal sealed class RangeCache : IDisposable
     private readonly TimeProvider _time;
     private readonly ITimer _expiry;
     private readonly Account _account;
-    private readonly QueueReservation _memory;
+    private readonly Tally _memory;
     private long _mark;
     private long _size;
 
     public RangeCache(ProxyMetrics metrics, Account account, TimeProvider time)
     {
         (_metrics, _account, _time) = (metrics, account, time);
-        _memory = new QueueReservation(account, Clear);
+        _memory = account.CountQueue(Clear);
         _expiry = time.CreateTimer(_ => Expire(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 

@@ -16,7 +16,7 @@ internal sealed class AnswerQueue(long capacity, Account account, Action evict) 
     private const int Overhead = 200;
 
     private readonly Lock _lock = new();
-    private readonly QueueReservation _memory = new(account, evict);
+    private readonly Tally _memory = account.CountQueue(evict);
     private readonly Channel<(WatchResponse Response, bool MaySplit, long Size)> _answers =
         Channel.CreateUnbounded<(WatchResponse, bool, long)>(new UnboundedChannelOptions { SingleReader = true });
 
@@ -101,7 +101,7 @@ internal sealed class AnswerQueue(long capacity, Account account, Action evict) 
         }
     }
 
-    /// <inheritdoc cref="QueueReservation.Touch"/>
+    /// <inheritdoc cref="Tally.Touch"/>
     public void Touch() => _memory.Touch();
 
     public void Dispose()
