@@ -77,5 +77,5 @@ internal sealed class MemoryBudget
     public static long LimitFor(long heap) => Math.Max(32L << 20, heap / 3);
 
     /// <summary>Pauses before a retry. Meanwhile others free memory, or stall and can be evicted.</summary>
-    public Task WaitAsync(CancellationToken cancellation) => Task.Delay(s_retryPause, Time, cancellation);
+    public Task WaitAsync(CancellationToken cancellation) => Task.Delay(s_retryPause, cancellation);
 }

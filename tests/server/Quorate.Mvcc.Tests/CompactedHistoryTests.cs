@@ -58,6 +58,21 @@ public sealed class CompactedHistoryTests : IDisposable
     }
 
     [Fact]
+    public void A_watcher_that_pauses_for_a_minute_keeps_its_history_within_half_of_the_limit()
+    {
+        using WatchStream stream = Watch();
+        States.PageLimit = () => 1 << 20;
+        WriteAndCompact();
+        WriteAndCompact();
+        for (int check = 0; check < 240; check++)
+        {
+            _time.Advance(OldStates.Interval);
+        }
+
+        Assert.Equal(2 * Puts, Read(stream).Sum(output => output.Events.Count));
+    }
+
+    [Fact]
     public void A_new_watch_cannot_start_in_the_history_that_is_kept_for_another()
     {
         using WatchStream behind = Watch();

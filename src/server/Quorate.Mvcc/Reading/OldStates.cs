@@ -137,7 +137,7 @@ internal sealed class OldStates(Func<StateView> beginRead)
 
         // Holders of the same state end together, because the state costs the same until the last has left.
         foreach (var group in old
-            .GroupBy(hold => (IsAbandoned: hold.Idle > AbandonedAfter, hold.IsForPeer, IsStalled: hold.Idle > s_stalledAfter,
+            .GroupBy(hold => (hold.IsAbandoned, hold.IsForPeer, IsStalled: hold.Idle > s_stalledAfter,
                 hold.Age, State: hold.Pages?.TransactionId))
             .OrderBy(each => (!each.Key.IsAbandoned, each.Key.IsForPeer, !each.Key.IsStalled, -each.Key.Age, each.Key.State)))
         {

@@ -22,6 +22,9 @@ internal abstract class StateHold : IDisposable
     /// <summary>Whether another member needs it. Such holds are ended last, and with an <see cref="IOException"/>.</summary>
     public bool IsForPeer { get; init; }
 
+    /// <summary>Whether a long pause means that nobody will read on. Watchers are known to pause and continue.</summary>
+    public virtual bool IsAbandoned => Idle > OldStates.AbandonedAfter;
+
     /// <summary>The time since the last progress. <see cref="OldStates"/> counts it up.</summary>
     public TimeSpan Idle { get; set; }
 

@@ -29,9 +29,12 @@ internal sealed class CompactedHistory(Keyspace keyspace, Func<long, long, bool>
     /// </summary>
     public (BackendView Rows, long First, long Last)? Find(long revision)
     {
-        foreach (State state in _states)
+        // The watcher is making progress towards all of these.
+        State[] ahead = Array.FindAll(_states, state => revision < state.Compaction);
+        Array.ForEach(ahead, state => state.Touch());
+        foreach (State state in ahead)
         {
-            if (revision < state.Compaction && state.Acquire() is { } rows)
+            if (state.Acquire() is { } rows)
             {
                 return (rows, state.First, state.Last);
             }
@@ -63,6 +66,8 @@ internal sealed class CompactedHistory(Keyspace keyspace, Func<long, long, bool>
         public long Last { get; } = view.Revision;
 
         public long Compaction => compaction;
+
+        public override bool IsAbandoned => false;
 
         public override BoltReadTransaction? Pages => _rows?.Committed;
 
