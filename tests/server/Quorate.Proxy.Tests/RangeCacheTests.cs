@@ -47,6 +47,15 @@ public sealed class RangeCacheTests
     }
 
     [Fact]
+    public void A_response_that_is_too_large_for_the_cache_still_supersedes_the_cached_one()
+    {
+        using var cache = new RangeCache(_metrics, _accounts.Create(), _time);
+        Add(cache, "a", 10);
+        Add(cache, "a", 20_000_000);
+        Assert.Null(cache.Find("", Request("a")));
+    }
+
+    [Fact]
     public void The_range_cache_takes_no_memory_from_calls()
     {
         using var cache = new RangeCache(_metrics, _accounts.Create(), _time);

@@ -30,11 +30,7 @@ internal sealed class KvProxy(Upstream upstream, RangeCache cache) : KV.KVBase
         long mark = cache.Mark;
         RangeResponse response = await CallAsync(context, (calls, options) => new KV.KVClient(calls).RangeAsync(request, options),
             static answer => answer.Header, isRead: true, request.Serializable).ConfigureAwait(false);
-        if (context is not GrpcCall { EncodedResponse: not null })
-        {
-            cache.Add(caller, request, response, mark);
-        }
-
+        cache.Add(caller, request, context is GrpcCall { EncodedResponse: not null } ? null : response, mark);
         return response;
     }
 

@@ -67,28 +67,25 @@ internal sealed class RangeCache : IDisposable
     /// <param name="mark">
     /// The value of <see cref="Mark"/> before the request was sent. If it has changed, the result is not cached.
     /// </param>
-    public void Add(string caller, RangeRequest request, RangeResponse response, long mark)
+    /// <param name="response">Null if it was not parsed. One that is not cached still supersedes the cached one.</param>
+    public void Add(string caller, RangeRequest request, RangeResponse? response, long mark)
     {
-        int size = response.CalculateSize() + request.CalculateSize();
-        if (size > MaxResultSize || !_account.HasSpareMemory)
-        {
-            return;
-        }
-
-        size += caller.Length + (Overhead * (1 + response.Kvs.Count));
+        int size = (response?.CalculateSize() ?? 0) + request.CalculateSize();
+        (string, ByteString) key = (caller, KeyOf(request));
         lock (_lock)
         {
-            if (mark != _mark)
+            if (_entries.TryGetValue(key, out LinkedListNode<Entry>? before))
+            {
+                Remove(before);
+                _metrics.CacheKeys.Set(_entries.Count);
+            }
+
+            if (response is null || mark != _mark || size > MaxResultSize || !_account.HasSpareMemory)
             {
                 return;
             }
 
-            (string, ByteString) key = (caller, KeyOf(request));
-            if (_entries.TryGetValue(key, out LinkedListNode<Entry>? before))
-            {
-                Remove(before);
-            }
-
+            size += caller.Length + (Overhead * (1 + response.Kvs.Count));
             if (_byAge.Count == 0)
             {
                 _expiry.Change(s_lifetime, Timeout.InfiniteTimeSpan);
