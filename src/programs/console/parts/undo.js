@@ -127,7 +127,7 @@ export async function findObstacle(steps, signal) {
     }
   }
 
-  const [growth, quota] = [1.5 * bytesOf(steps), Number(status.dbSizeQuota)];
+  const [growth, quota] = [2 * bytesOf(steps), Number(status.dbSizeQuota)];
   const isFull = growth > 0 && quota > 0 && Number(status.dbSizeInUse) + growth >= quota;
   return isFull ? `This plan may exceed the quota of the database. ${DO_NOT_COMPACT}` : '';
 }

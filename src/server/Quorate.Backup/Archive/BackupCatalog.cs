@@ -16,8 +16,7 @@ internal sealed class BackupCatalog
             .Select(group => (Name: group.Key, History: new BackupHistory(store, FileNames.NumberOfHistory(group.Key),
                 group.ToDictionary(file => file.Parts[1], file => file.Length))))
             .Where(each => each.Name == each.History.Name).Select(each => each.History).OrderBy(history => history.Number)];
-        if (All.SelectMany(history => history.Files.Keys.Where(FileNames.IsOfLaterFormat).Select(history.PathOf))
-            .FirstOrDefault() is { } unknown)
+        if (All.Select(history => history.FindLaterFormat()).OfType<string>().FirstOrDefault() is { } unknown)
         {
             throw new BackupException($"this version cannot read {unknown}, so it might miss the latest state. "
                 + "Use the newer etcdutl that wrote the file, or move the file away if it is not part of the backup");

@@ -187,6 +187,13 @@ internal sealed class BackupHistory
         return segment?.Name == name ? segment : null;
     }
 
+    /// <summary>Returns the path of a file without which this version might miss the latest state; null for none.</summary>
+    public string? FindLaterFormat()
+    {
+        long end = Expiries.Any(expiry => expiry.First == Expiry.Nothing) ? long.MaxValue : End;
+        return Files.Keys.Where(name => FileNames.IsOfLaterFormat(name, end)).Select(PathOf).FirstOrDefault();
+    }
+
     /// <summary>
     /// Whether a mark that lets files expire is intact. Its name alone proves nothing: in an encrypted backup, only the content
     /// shows that a holder of the key wrote it under this name.

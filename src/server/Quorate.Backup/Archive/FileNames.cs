@@ -18,12 +18,18 @@ internal static class FileNames
     private const string Format = "format";
 
     /// <summary>
-    /// Whether a name in a history begins like a backup's own, but has an unknown form or suffix. Unfinished files of copying
-    /// tools do not count, and neither do strays such as ".DS_Store".
+    /// Whether a file of an unknown form may have a later state than the readable ones. Copies and checksums of these do not, and
+    /// unfinished files of copying tools do not count.
     /// </summary>
-    public static bool IsOfLaterFormat(string name) => name.Split('-') is [Changes or Base or Stopped or Expired or Format, _, ..]
-        && Parse(name) is not ((Changes, { Length: 2 or 5 }) or (Stopped, [_]) or (Expired, [_, _, _]))
-        && BaseFile.Parse(name) is null && !IsUnfinishedCopy(Path.GetExtension(name));
+    /// <param name="end">The last revision in the readable files of its history.</param>
+    public static bool IsOfLaterFormat(string name, long end) => Parse(name.Split('.')[0]) switch
+    {
+        (Format, [_]) => true,
+        (Changes, [_, long through, ..]) => through > end,
+        (Base, [long revision, ..]) => revision > end,
+        _ => false,
+    } && Parse(name) is not (Changes, { Length: 2 or 5 }) && BaseFile.Parse(name) is null
+        && !IsUnfinishedCopy(Path.GetExtension(name));
 
     public static string OfHistory(int number) => $"{History}-{number.ToString("D4", CultureInfo.InvariantCulture)}";
 

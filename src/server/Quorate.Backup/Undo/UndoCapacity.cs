@@ -12,9 +12,6 @@ internal static class UndoCapacity
     /// <summary>The usual remedy for a full prefix or database is the one thing that an undo cannot survive.</summary>
     public const string CompactionWarning = "Do not compact to free space: without a backup, that destroys the old values";
 
-    /// <summary>Pages are only partly filled. An estimate that is too low would stop the writes of the whole cluster.</summary>
-    private const double PageOverhead = 1.5;
-
     /// <summary>Returns a sentence with the remedy for each obstacle. What the member does not tell is not checked.</summary>
     public static async Task<IReadOnlyList<string>> FindObstaclesAsync(EtcdClient client, PlanFile plan,
         CancellationToken cancellation)
@@ -22,10 +19,12 @@ internal static class UndoCapacity
         IReadOnlyList<LimitInfo> limits = await IfToldAsync(client.ListLimitsAsync(cancellation)).ConfigureAwait(false) ?? [];
         (LimitInfo Limit, Growth Growth)[] prefixes =
             [.. limits.Where(limit => limit.Kind is LimitKind.Bytes or LimitKind.Keys).Select(limit => (limit, new Growth()))];
-        var total = new Growth();
+        long bytes = 0;
+        bool hasPuts = false;
         foreach (UndoStep step in plan.Read())
         {
-            total.Add(step, LimitKind.Bytes);
+            bytes += StoredSizeOf(step);
+            hasPuts |= step.Then is not null;
             foreach ((LimitInfo limit, Growth growth) in prefixes)
             {
                 if (step.Key.Span.StartsWith(limit.Subject.Wire.Span))
@@ -37,14 +36,26 @@ internal static class UndoCapacity
 
         List<string> obstacles = [.. prefixes.Where(each => each.Limit.Used + each.Growth.Peak > each.Limit.Max)
             .Select(each => Describe(each.Limit, each.Limit.Used + each.Growth.Peak!.Value))];
-        if (total.Peak is { } bytes && await IfToldAsync(client.CallAsync((calls, options) =>
+        if (hasPuts && await IfToldAsync(client.CallAsync((calls, options) =>
             new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options), isRead: true, cancellation))
             .ConfigureAwait(false) is { } status)
         {
-            obstacles.AddRange(CheckQuota(status, status.DbSizeInUse + (long)(bytes * PageOverhead)));
+            obstacles.AddRange(CheckQuota(status, status.DbSizeInUse + bytes));
         }
 
         return obstacles;
+    }
+
+    /// <summary>
+    /// A leaf has whole pages and at least two rows, and is filled to nine tenths. A twentieth is added for the branches, because
+    /// an estimate that is too low would stop the writes of the whole cluster.
+    /// </summary>
+    private static long StoredSizeOf(UndoStep step)
+    {
+        const int Page = 4096;
+        long row = HistorySizeScan.SizeOf(step.Key.Length, step.Then?.Value.Length ?? 0);
+        long rows = Math.Max(2, Page * 9 / 10 / row);
+        return ((rows * row / Page) + 1) * Page / rows * 21 / 20;
     }
 
     private static IEnumerable<string> CheckQuota(StatusResponse status, long needed)

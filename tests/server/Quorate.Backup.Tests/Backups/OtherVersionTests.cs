@@ -90,10 +90,13 @@ public sealed class OtherVersionTests
     [InlineData("changes-5-9-1-1-2-3", true)]
     [InlineData("format-3", true)]
     [InlineData(".DS_Store", false)]
+    [InlineData("base-000000000005-00000001.db.gz.sha256", false)]
+    [InlineData("changes-000000000001-000000000005 (1)", false)]
     [InlineData("changes-000000000005-000000000009.gz.1a2b3c4d.partial", false)]
     public void A_file_of_a_later_format_is_refused_but_a_stray_file_is_ignored(string name, bool isRefused)
     {
         var store = new MemoryStore { Files = { [$"history-0001/{name}"] = [] } };
+        store.Files["history-0001/changes-000000000001-000000000005"] = [];
         if (isRefused)
         {
             Assert.Contains(name, Assert.Throws<BackupException>(() => BackupCatalog.Load(store)).Message);

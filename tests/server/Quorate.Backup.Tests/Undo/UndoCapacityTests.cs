@@ -38,15 +38,19 @@ public sealed class UndoCapacityTests
         Assert.Equal("/p/a=1 /p/b=2", await etcd.StateAsync());
     }
 
-    [Fact]
-    public async Task Undo_writes_nothing_if_the_keys_would_exceed_the_quota()
+    /// <summary>Values of just over half a page take twice their size, and large ones hardly more than it.</summary>
+    [Theory]
+    [InlineData(50, 100_000, 8_000_000, false)]
+    [InlineData(50, 100_000, 12_000_000, true)]
+    [InlineData(1250, 2050, 9_700_000, false)]
+    public async Task Undo_writes_nothing_if_the_keys_would_exceed_the_quota(int count, int size, int quota, bool fits)
     {
-        await using UndoCluster etcd = await UndoCluster.StartAsync(("quota-backend-bytes", "8000000"));
-        long good = await etcd.PutManyAsync(50, new string('v', 100_000));
+        await using UndoCluster etcd = await UndoCluster.StartAsync(("quota-backend-bytes", $"{quota}"));
+        long good = await etcd.PutManyAsync(count, new string('v', size));
         await etcd.Client.DeleteAsync(KeyRange.Prefix("/p/"));
         await Eventually.HoldsAsync(async () => (await etcd.Client.GetStatusAsync()).DatabaseSize > 5e6, () => "no commit");
         (int code, _, string error) = await etcd.RunAsync("undo", "/p/", $"--revision={good}", "--yes");
-        Assert.Equal((1, 0), (code, (await etcd.StateAsync()).Length));
-        Assert.Contains("--quota-backend-bytes", error);
+        Assert.Equal((fits ? 0 : 1, fits), (code, (await etcd.StateAsync()).Length > 0));
+        Assert.Equal(!fits, error.Contains("--quota-backend-bytes", StringComparison.Ordinal));
     }
 }
