@@ -58,6 +58,21 @@ public sealed class DivergenceTests
     }
 
     [Fact]
+    public void One_late_hash_does_not_suspend_the_comparisons()
+    {
+        VirtualCluster cluster = MixedClusters.Start("q go1 go2");
+        cluster.MoveLeader(cluster[1]);
+        int scans = 0;
+        cluster[2].ReportedHash = hash =>
+        {
+            cluster[2].ResponseTime = TimeSpan.FromSeconds(++scans == 2 ? 1 : 0);
+            return hash;
+        };
+        cluster.RunFor(2 * s_minute);
+        Assert.InRange(scans, 10, 12);
+    }
+
+    [Fact]
     public void Diverged_data_is_detected_under_continuous_writes()
     {
         VirtualCluster cluster = MixedClusters.Start("q go1 go2");

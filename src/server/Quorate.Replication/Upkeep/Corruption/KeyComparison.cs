@@ -28,8 +28,11 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     private readonly Dictionary<ulong, long> _lastStored = [];
     private long _lastAgreed;
 
-    /// <summary>The longest time that a peer has needed for a hash, since the last round with hashes began.</summary>
-    public TimeSpan HashTime { get; private set; }
+    /// <summary>The longest time that a peer has needed for a hash, in the last round with hashes and the one before.</summary>
+    private (TimeSpan? Last, TimeSpan? Before) _took;
+
+    /// <summary>The shorter of the two, so that one late response does not suspend the comparisons.</summary>
+    public TimeSpan HashTime => (_took.Before < _took.Last ? _took.Before : _took.Last) ?? TimeSpan.Zero;
 
     /// <summary>Compares this member with peers. Those that do not answer are left out.</summary>
     /// <param name="hashes">
@@ -41,7 +44,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         var findings = new List<Finding>();
         long revision = 0;
         KeyHash? own = null;
-        HashTime = hashes ? TimeSpan.Zero : HashTime;
+        _took = hashes ? (TimeSpan.Zero, _took.Last) : _took;
         foreach (PeerAnswer peer in peers)
         {
             Finding? finding = await CompareRevisionFreelyAsync(peer).ConfigureAwait(false);
@@ -152,7 +155,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         }
 
         TimeSpan took = _time.GetElapsedTime(start);
-        HashTime = took > HashTime ? took : HashTime;
+        _took.Last = took > _took.Last ? took : _took.Last;
         await reads.WaitAsync(local.Ending).ConfigureAwait(false);
         if (theirs == hashRevision && theirs <= _keyspace.CompactedRevision)
         {
