@@ -32,13 +32,15 @@ internal static class PeerQuestions
         return new PeerAnswer(peer, answer, answer?.IsOf(local.ClusterId, local.History) == true);
     }
 
-    /// <summary>Whether a quorum of other voters has free space, so that the cluster can write without this member.</summary>
-    public static async Task<bool> OthersHaveSpaceAsync(this MemberContext local)
+    /// <summary>Returns the bytes that the disks of a quorum can take; the maximum if a quorum of others is not low.</summary>
+    public static async Task<long> SpareOfQuorumAsync(this MemberContext local)
     {
         ClusterMember[] voters = local.Cluster.Voters;
         PeerAnswer[] peers =
             await local.AskOthersAsync(voters.Where(each => local.IsConnected(each.Id)), local.Ending).ConfigureAwait(false);
-        return local.IsLearner || peers.Count(peer => peer.Cluster is { IsDiskLow: false }) >= Majority.Of(voters.Length);
+        long own = local.Disk.Spare;
+        return peers.Select(peer => peer.Cluster is { } told ? told.SpareBytes ?? long.MaxValue : own)
+            .Append(local.IsLearner ? 0 : own).OrderDescending().Take(Majority.Of(voters.Length)).Last();
     }
 
     /// <summary>Asks these members at once, except for the local one.</summary>

@@ -52,8 +52,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
 
         // The read can also fail because the cluster is slow. Then it is enough that a majority names the same leader.
         ulong named = source.Status.Leader;
-        isConfirmed |= 2 * answers.Count(each => !each.Status.IsLearner && each.Status.Leader == named)
-            > _list.Members.Count(each => !each.IsLearner);
+        isConfirmed |= answers.Count(each => !each.Status.IsLearner && each.Status.Leader == named)
+            >= Majority.Of(_list.Members.Count(each => !each.IsLearner));
         ulong leader = isConfirmed && _list.Members.Any(each => each.ID == named) ? named : 0;
         var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, leader))], leader != 0, alarms);
         return new ClusterLook(verdict, answers.ToDictionary(each => each.Id, each => each.Url));
@@ -142,7 +142,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         }
         catch (EtcdException error)
         {
-            return answer with { IsBehind = error.Code == StatusCode.DeadlineExceeded || error.Kind == EtcdErrorKind.TimedOut };
+            bool isLate = error.Code == StatusCode.DeadlineExceeded || error.Kind == EtcdErrorKind.TimedOut;
+            return answer with { IsBehind = isLate || error.Message == EtcdErrors.RetryElsewhere.Message };
         }
     }
 

@@ -62,6 +62,7 @@ public static class EtcdErrors
         [InvalidAuthManagement.Message] = EtcdErrorKind.InvalidAuthManagement,
         [AuthOldRevision.Message] = EtcdErrorKind.AuthOldRevision,
         [NoLeader.Message] = EtcdErrorKind.NoLeader,
+        [RetryElsewhere.Message] = EtcdErrorKind.NoLeader,
         [NotLeader.Message] = EtcdErrorKind.NotLeader,
         [LeaderChanged.Message] = EtcdErrorKind.LeaderChanged,
         [NotCapable.Message] = EtcdErrorKind.NotCapable,
@@ -228,6 +229,9 @@ public static class EtcdErrors
 
     /// <inheritdoc cref="EtcdErrorKind.NoLeader"/>
     public static EtcdException NoLeader => new(StatusCode.Unavailable, "etcdserver: no leader");
+
+    /// <summary>Like <see cref="NoLeader"/>, but after this text Go's client retries even a write at another endpoint.</summary>
+    internal static EtcdException RetryElsewhere => new(StatusCode.Unavailable, "there is no connection available");
 
     /// <inheritdoc cref="EtcdErrorKind.NotLeader"/>
     public static EtcdException NotLeader => new(StatusCode.FailedPrecondition, "etcdserver: not leader");

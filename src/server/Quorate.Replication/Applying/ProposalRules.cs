@@ -36,11 +36,11 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
 
     /// <summary>
     /// Claims disk space for the tombstones of a checked request, until the result is disposed. A member that cannot store them
-    /// cannot reach the compaction that would free space, so they are refused unless the cluster can do without this member.
+    /// cannot reach the compaction that would free space, so they are refused unless they fit on a quorum.
     /// </summary>
     public async ValueTask<IDisposable?> ClaimSpaceAsync(InternalRaftRequest request)
     {
-        if (!MayLackSpace(local.Options, request))
+        if (!MayLackSpace(local.Options, stores.Alarms.All, request))
         {
             return null;
         }
@@ -52,24 +52,28 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
             { LeaseRevoke: { } revoke } => KeysOf(revoke.ID).Sum(key => Keyspace.TombstoneSize(key.Length)),
             _ => keys.TombstoneSize(request.DeleteRange),
         };
-        IDisposable? claim = local.Disk.TryClaim(size, isCompacted: keys.CommittedCompaction == keys.Revision);
-        return claim is not null || await local.OthersHaveSpaceAsync().ConfigureAwait(false) ? claim
-            : throw EtcdErrors.NoSpace.With("no disk space to record the deletion: compact, and delete fewer keys at once");
+
+        // After an alarm, the disks of others may be fuller than this one.
+        bool isCompacted = keys.CommittedCompaction == keys.Revision;
+        return (stores.Alarms.HasNoSpace && size > 0 ? null : local.Disk.TryClaim(size, isCompacted))
+            ?? local.Disk.TryClaim(size, isCompacted, await local.SpareOfQuorumAsync().ConfigureAwait(false))
+            ?? throw EtcdErrors.NoSpace.With("no disk space to record the deletion: compact, and delete fewer keys at once");
     }
 
     /// <summary>Whether a request needs these checks at all. Most do not.</summary>
-    public bool MustCheck(InternalRaftRequest request) => MustCheck(local.Options, Cluster, request)
-        || (stores.Auth.IsEnabled && (request.Txn is not null || HasOldMembers(Cluster)));
+    public bool MustCheck(InternalRaftRequest request) => MayLackSpace(local.Options, stores.Alarms.All, request)
+        || (request.Txn is { } txn ? stores.Auth.IsEnabled || MustCheck(Cluster, txn)
+            : stores.Auth.IsEnabled && HasOldMembers(Cluster));
 
     /// <summary>
     /// The same while auth is off. Up to 3.6, only the proposer checks the revisions of ranges; and before some patch releases,
     /// puts in nested transactions are applied even if the quota is exceeded.
     /// </summary>
-    public static bool MustCheck(MemberOptions options, ClusterView cluster, InternalRaftRequest request) =>
-        MayLackSpace(options, request) || (request.Txn is { } txn && MustCheck(cluster, txn));
+    public static bool MustCheck(IMember member, InternalRaftRequest request) =>
+        MayLackSpace(member.Options, member.Alarms, request) || (request.Txn is { } txn && MustCheck(member.Cluster, txn));
 
-    private static bool MayLackSpace(MemberOptions options, InternalRaftRequest request) =>
-        request is not { DeleteRange: null, Txn: null, LeaseRevoke: null } && options.Disk is { IsTight: true };
+    private static bool MayLackSpace(MemberOptions options, IReadOnlyList<AlarmMember> alarms, InternalRaftRequest request) =>
+        request is not { DeleteRange: null, Txn: null, LeaseRevoke: null } && (alarms.Count > 0 || options.Disk?.IsTight == true);
 
     private IReadOnlyList<byte[]> KeysOf(long lease) => stores.Leases.Find(lease)?.Keys ?? [];
 
@@ -110,7 +114,7 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
         {
             // The permissions come first, because the outcome of a limit tells something about the keys.
             bool hasLimits = request.Txn is not null && HasLimits(request.Txn);
-            if (hasLimits || HasOldMembers(Cluster) || MayLackSpace(local.Options, request))
+            if (hasLimits || HasOldMembers(Cluster) || MayLackSpace(local.Options, stores.Alarms.All, request))
             {
                 stores.Auth.CheckApplied(request, KeysOf);
             }

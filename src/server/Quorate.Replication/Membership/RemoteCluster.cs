@@ -19,8 +19,8 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// <summary>Whether the reporting member serves no clients, because its keys differ from those of a majority.</summary>
     internal bool HasDiverged { get; init; }
 
-    /// <summary>Whether the reporting member says that its disk has little free space.</summary>
-    internal bool IsDiskLow { get; init; }
+    /// <summary>What the reporting member's disk can still take: null if it is not low, 0 while writes wait.</summary>
+    internal long? SpareBytes { get; init; }
 
     /// <summary>The storage quota of the reporting member in bytes; null if it does not say.</summary>
     internal ulong? Quota { get; init; }

@@ -21,23 +21,24 @@ internal sealed class MembershipCheck(MemberContext local)
     /// Checks a request to add a member. Returns null if it is allowed. A learner does not change the quorum, and its promotion
     /// has its own checks. So unlike in etcd, the voters need not have been connected for some time.
     /// </summary>
-    public EtcdException? CheckAdd(ClusterMember member) => _options.StrictReconfigCheck
-        ? Refused("add", member.Describe(),
-            QuorumRules.CheckAdd(local.Cluster, member.IsLearner, member.IsLearner ? local.IsConnected : IsConnectedLongEnough))
-        : null;
+    public async Task<EtcdException?> CheckAddAsync(ClusterMember member, CancellationToken cancellation)
+    {
+        ClusterView view = local.Cluster;
+        EtcdException? Rule(Func<ulong, bool> isUp) =>
+            _options.StrictReconfigCheck ? QuorumRules.CheckAdd(view, member.IsLearner, isUp) : null;
+        return member.IsLearner ? Refused("add", member.Describe(), Rule(local.IsConnected))
+            : Refused("add", member.Describe(), Rule(IsConnectedLongEnough))
+                ?? await AskVotersAsync("add", member.Describe(), [local.Id], Rule, cancellation).ConfigureAwait(false);
+    }
 
     /// <summary>Checks a request to remove a member. Returns null if it is allowed.</summary>
     public async Task<EtcdException?> CheckRemoveAsync(ulong id, CancellationToken cancellation)
     {
-        if (!_options.StrictReconfigCheck)
-        {
-            return null;
-        }
-
         ClusterView view = local.Cluster;
-        return QuorumRules.CheckRemove(view, id, IsConnectedLongEnough, local.IsConnected(id)) is { } refusal
-            ? Refused("remove", id.ToString("x"), refusal)
-            : await AskRemainingAsync(view, id, cancellation).ConfigureAwait(false);
+        return !_options.StrictReconfigCheck ? null
+            : Refused("remove", $"{id:x}", QuorumRules.CheckRemove(view, id, IsConnectedLongEnough, local.IsConnected(id)))
+                ?? await AskVotersAsync("remove", $"{id:x}", [local.Id, id], isUp => QuorumRules.CheckRemaining(view, id, isUp),
+                    cancellation).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -102,23 +103,24 @@ internal sealed class MembershipCheck(MemberContext local)
     }
 
     /// <summary>
-    /// Checks that most of the voters that remain after a removal answer now. A suspended member counts as connected for seconds.
+    /// Checks a rule with the voters that respond now. One that is suspended or waits for free space still counts as connected.
     /// </summary>
-    private async Task<EtcdException?> AskRemainingAsync(ClusterView view, ulong removed, CancellationToken cancellation)
+    /// <param name="answered">The members that need not be asked.</param>
+    private async Task<EtcdException?> AskVotersAsync(string change, string requested, HashSet<ulong> answered,
+        Func<Func<ulong, bool>, EtcdException?> rule, CancellationToken cancellation)
     {
-        List<Task<PeerAnswer>> asked = [.. view.Voters.Where(each => each.Id != removed && each.Id != local.Id)
+        List<Task<PeerAnswer>> asked = [.. local.Cluster.Voters.Where(each => !answered.Contains(each.Id))
             .Select(voter => local.AskAsync(voter, cancellation))];
-        HashSet<ulong> answered = [local.Id];
-        while (QuorumRules.CheckRemaining(view, removed, answered.Contains) is { } refusal)
+        while (rule(answered.Contains) is { } refusal)
         {
             if (asked.Count == 0)
             {
-                return Refused("remove", removed.ToString("x"), refusal, id => id == removed || answered.Contains(id));
+                return Refused(change, requested, refusal, answered.Contains);
             }
 
             Task<PeerAnswer> first = await Task.WhenAny(asked).ConfigureAwait(false);
             asked.Remove(first);
-            if (await first.ConfigureAwait(false) is { IsOurs: true } answer)
+            if (await first.ConfigureAwait(false) is { IsOurs: true, Cluster.SpareBytes: not 0 } answer)
             {
                 answered.Add(answer.Member.Id);
             }

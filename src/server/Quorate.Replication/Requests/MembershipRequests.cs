@@ -24,7 +24,7 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
 
         string[] urls = [.. peerUrls.Order(StringComparer.Ordinal)];
         var member = new ClusterMember(NewMemberId(urls), urls, "", [], isLearner);
-        if (_check.CheckAdd(member) is { } refusal)
+        if (await _check.CheckAddAsync(member, cancellation).ConfigureAwait(false) is { } refusal)
         {
             throw refusal;
         }

@@ -48,7 +48,7 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
 
         if (local.Disk.Wait.Reason is { } reason && !local.IsLeader)
         {
-            throw EtcdErrors.NoLeader.With(reason);
+            throw EtcdErrors.RetryElsewhere.With(reason);
         }
 
         var read = new PendingRead { Started = _time.GetTimestamp(), Cancellation = cancellation, ApplyLimit = applyLimit };

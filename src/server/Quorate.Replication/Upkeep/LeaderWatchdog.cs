@@ -53,6 +53,6 @@ internal sealed class LeaderWatchdog(MemberContext local)
 
     private async Task<bool> IsFitAsync(ClusterMember voter, bool mustRead, bool needsSpace) =>
         await local.AskAsync(voter, local.Ending).ConfigureAwait(false) is { IsSound: true } peer
-        && !(needsSpace && peer.Cluster!.IsDiskLow)
+        && (!needsSpace || peer.Cluster!.SpareBytes is null)
         && (!mustRead || await local.Transport.CanReadAsync(voter, local.Ending).ConfigureAwait(false));
 }

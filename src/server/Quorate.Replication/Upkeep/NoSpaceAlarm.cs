@@ -69,7 +69,7 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     {
         try
         {
-            _othersHaveSpace = await local.OthersHaveSpaceAsync().ConfigureAwait(false);
+            _othersHaveSpace = local.IsLearner || await local.SpareOfQuorumAsync().ConfigureAwait(false) == long.MaxValue;
             RaiseIfDiskIsFull();
         }
         finally

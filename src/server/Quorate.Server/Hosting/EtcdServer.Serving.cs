@@ -54,19 +54,17 @@ public sealed partial class EtcdServer
         }
 
         _backgroundTasks = new BackgroundTasks(_member, transport, operations);
-        await WaitUnlessStoppedAsync(WaitUntilReadyOrOutOfSpaceAsync(transport), cancellation).ConfigureAwait(false);
+        await WaitUnlessStoppedAsync(WaitUntilReadyOrOutOfSpaceAsync(), cancellation).ConfigureAwait(false);
         await waiting.DisposeAsync().ConfigureAwait(false);
         await serveClients().ConfigureAwait(false);
         _ = Task.Run(_api.PrepareGateway, CancellationToken.None);
     }
 
-    /// <summary>
-    /// Without space for its log or for the leader's database, a member cannot become ready. It still serves what it has.
-    /// </summary>
-    private async Task WaitUntilReadyOrOutOfSpaceAsync(PeerTransport transport)
+    /// <summary>A member whose writes wait for free space cannot become ready. It still serves what it has.</summary>
+    private async Task WaitUntilReadyOrOutOfSpaceAsync()
     {
         while (!_member.IsReady && !_member.Ending.IsCancellationRequested
-            && !(_member.IsRestart && (_member.Options.Disk?.Wait.Reason ?? transport.Staged?.Space.Refusal) is not null))
+            && !(_member.IsRestart && _member.Options.Disk?.Wait.Reason is not null))
         {
             await _member.Ready.WaitAsync(SpaceWait.Interval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }

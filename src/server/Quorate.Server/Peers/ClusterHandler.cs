@@ -39,9 +39,9 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
             context.Response.Headers[PeerHeaders.Diverged] = "1";
         }
 
-        if (member.Options.Disk is { IsNearlyFull: true } or { IsFull: true })
+        if (member.Options.Disk?.Announced is { } spare)
         {
-            context.Response.Headers[PeerHeaders.DiskLow] = "1";
+            context.Response.Headers[PeerHeaders.DiskLow] = spare.ToString(CultureInfo.InvariantCulture);
         }
 
         long quota = Replication.Quota.Of(member.Options.QuotaBackendBytes);

@@ -24,7 +24,7 @@ internal static class PeerHeaders
     /// <summary>In a list of members: the storage quota of its sender, in bytes.</summary>
     public const string Quota = "X-Quorate-Quota";
 
-    /// <summary>In a list of members: present if the disk of its sender has little free space.</summary>
+    /// <summary>In a list of members: the spare bytes of its sender, if its disk has little free space.</summary>
     public const string DiskLow = "X-Quorate-Disk-Low";
 
     /// <summary>In a list of members: present if its sender has diverged from the cluster.</summary>

@@ -122,7 +122,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
             History = PeerHeaders.HistoryOf(response),
             RunsGo = !response.Headers.Contains(PeerHeaders.AppliedIndex),
             HasDiverged = response.Headers.Contains(PeerHeaders.Diverged),
-            IsDiskLow = response.Headers.Contains(PeerHeaders.DiskLow),
+            SpareBytes = (long?)PeerHeaders.NumberOf(response, PeerHeaders.DiskLow, NumberStyles.None),
             Quota = PeerHeaders.NumberOf(response, PeerHeaders.Quota, NumberStyles.None),
             StandingOfAsker = Enum.TryParse(standing, out Standing known) ? known : null,
         };

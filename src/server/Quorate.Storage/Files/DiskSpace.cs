@@ -102,6 +102,14 @@ internal sealed class DiskSpace
     public long Spare =>
         Lendable + Volatile.Read(ref _freePages) + (_needsSpace ? 0 : Math.Min(FreeForDatabase, long.MaxValue / 2));
 
+    /// <summary>What peers are told: <see cref="Spare"/>, 0 only while writes wait, and null if the disk is not low.</summary>
+    public long? Announced => this switch
+    {
+        { Wait.Reason: not null } => 0,
+        { IsNearlyFull: true } or { IsFull: true } => Math.Max(Spare, 1),
+        _ => null,
+    };
+
     /// <summary>Whether deletions may need more than is <see cref="Spare"/>. A tombstone is no larger than its row.</summary>
     public bool IsTight => _needsSpace || Spare < Volatile.Read(ref _size);
 
@@ -176,8 +184,9 @@ internal sealed class DiskSpace
 
     /// <summary>Claims space for tombstones, as <see cref="SpaceClaims.TryAdd"/> does.</summary>
     /// <param name="isCompacted">Whether there is no history. Only a deletion can free space then, so a small one fits.</param>
-    public IDisposable? TryClaim(long bytes, bool isCompacted) =>
-        _claims.TryAdd(bytes, Math.Max(Spare, isCompacted ? Math.Max(Volatile.Read(ref _reserved) / 8, Portion) : 0));
+    /// <param name="spare">The bytes that may be claimed, if they are not this disk's.</param>
+    public IDisposable? TryClaim(long bytes, bool isCompacted, long? spare = null) =>
+        _claims.TryAdd(bytes, Math.Max(spare ?? Spare, isCompacted ? Math.Max(Volatile.Read(ref _reserved) / 8, Portion) : 0));
 
     /// <summary>
     /// Decides whether the log keeps this many preallocated bytes. If the reserve cannot be filled, another program may be taking

@@ -59,6 +59,49 @@ public sealed class FullDiskTests
     }
 
     [Fact]
+    public void A_member_with_free_space_refuses_tombstones_that_do_not_fit_on_a_quorum()
+    {
+        _cluster = new("a", "b", "c");
+        _cluster[1].Disk.Capacity = _cluster[2].Disk.Capacity = 80 << 20;
+        Start();
+        int count = 0;
+        while (Propose(new() { Put = new() { Key = KeyOf(count) } }))
+        {
+            Assert.InRange(++count, 0, 200);
+        }
+
+        Assert.False(Propose(new() { DeleteRange = new() { Key = KeyOf(0), RangeEnd = KeyOf(count) } }));
+        Assert.True(Propose(new() { DeleteRange = new() { Key = KeyOf(0), RangeEnd = KeyOf(3) } }));
+    }
+
+    [Theory]
+    [InlineData("put", "there is no connection available")]
+    [InlineData("add", "etcdserver: unhealthy cluster")]
+    [InlineData("remove", "etcdserver: unhealthy cluster")]
+    public void A_follower_that_waits_for_free_space_sends_clients_elsewhere_and_counts_for_no_quorum(string call, string error)
+    {
+        _cluster = VirtualCluster.Started("a", "b", "c");
+        _cluster.RunFor(TimeSpan.FromSeconds(6));
+        VirtualMember[] followers = [.. _cluster.Machines.Except([_cluster.Leader])];
+        SpaceWait wait = followers[0].Running.Options.Disk!.Wait;
+        wait.Pause = () => true;
+        Exception? refusal = null;
+        wait.Retry(new IOException("full"), () =>
+        {
+            refusal = wait.Reason is null ? null : Record.Exception(() => _cluster.Wait(Call()));
+            return wait.Reason is not null;
+        });
+        Assert.Equal(error, refusal?.Message);
+
+        Task Call() => call switch
+        {
+            "put" => _cluster.Propose(followers[0], "key", "value"),
+            "add" => _cluster.Leader.Running.AddMemberAsync(["http://10.0.0.9:2380"], isLearner: false, CancellationToken.None),
+            _ => _cluster.Leader.Running.RemoveMemberAsync(followers[1].Running.Id, CancellationToken.None),
+        };
+    }
+
+    [Fact]
     public void A_start_deletes_the_applied_log_before_it_applies_the_rest()
     {
         Start();

@@ -198,7 +198,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
                 found.Running.AppliedIndex)
             {
                 History = found.Running.History,
-                IsDiskLow = ((IMember)found.Running).Verdict.Members.Any(member => member.IsDiskLow),
+                SpareBytes = found.Running.Options.Disk?.Announced,
                 RunsGo = found.ImitatesGo,
                 HasDiverged = found.Running.Divergence.Reason is not null,
                 StandingOfAsker = Member is null

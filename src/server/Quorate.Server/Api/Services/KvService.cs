@@ -158,7 +158,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     /// <summary>Authenticating the caller, and checking limits and the <see cref="ProposalRules"/>, may all wait.</summary>
     private bool MayWaitBeforeProposing(InternalRaftRequest proposal, ServerCallContext context) =>
         services.Member.Auth.IsEnabled || services.Limits.Exist || services.Member.MayLackLogin(CallMetadata.TokenOf(context))
-            || ProposalRules.MustCheck(services.Member.Options, services.Member.Cluster, proposal);
+            || ProposalRules.MustCheck(services.Member, proposal);
 
     private async Task<object> ProposeAsync(InternalRaftRequest proposal, ServerCallContext context)
     {
