@@ -186,7 +186,8 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         report.Info("beginning a new history", ("name", name), ("reason", why.Reason), ("revision", head.Revision));
         using var writer = new SegmentWriter(store, new FileHead { ClusterId = head.ClusterId, Unexpected = unexpected },
             position, 0, asked);
-        writer.Close(asked).Write(store, name);
+        using ClosedSegment first = writer.Close(asked);
+        first.Write(store, name);
         report.NewHistories.Add(catalog.Histories.Count > 0 ? 1 : 0);
         _lost = null;
     }

@@ -38,5 +38,5 @@ internal sealed record ClosedSegment(Segment Segment, Position End, long Changes
         RecordFile.Write(store, name, Records);
     }
 
-    public void Dispose() => Overflow?.Dispose();
+    public void Dispose() => ((IDisposable?)Overflow ?? Records).Dispose();
 }

@@ -86,13 +86,16 @@ internal sealed class SegmentQueue(IBackupStore store, RunOptions options, RunRe
         var failures = new FailureLog(report);
         for (TimeSpan pause = TimeSpan.Zero; ;)
         {
-            bool isLast = _completed.Task.IsCompleted;
+            (bool wasCompleted, long began) = (_completed.Task.IsCompleted, options.Time.GetTimestamp());
+
+            // A store that has retried by itself for long must not delay the end twice.
+            bool IsLast() => wasCompleted || (_completed.Task.IsCompleted && options.Time.GetElapsedTime(began) > s_patience);
             try
             {
                 segment.Write(store, history, isRetry: pause > TimeSpan.Zero);
                 return;
             }
-            catch (Exception error) when (!isLast && error is IOException or UnauthorizedAccessException)
+            catch (Exception error) when (!IsLast() && error is IOException or UnauthorizedAccessException)
             {
                 failures.Add("disk", $"cannot write to {store.Location}", error.Message);
                 retention.StartIfDue(error);

@@ -106,7 +106,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         bool wasClockSet = WasClockSet(now);
         Append(new Record { Position = position }, now);
         var segment = new Segment(_after, Revision, ++_number, _from.Wall, _last.Wall);
-        Stream records = _records is MemoryStream buffer ? new MemoryStream(buffer.ToArray()) : _records;
+        Stream records = _records is MemoryStream held ? new NativeCopy(held.GetBuffer().AsSpan(0, (int)held.Length)) : _records;
         var closed = new ClosedSegment(segment, position.Clone(), _changes, records, _overflow);
         (_after, _changes, _wholeLength) = (Revision, 0, 0);
 

@@ -89,6 +89,17 @@ public sealed class OutageTests
     }
 
     [Fact]
+    public void A_saved_segment_lets_go_of_its_records()
+    {
+        var now = new Stamp(1, 1);
+        using var writer = new SegmentWriter(new MemoryStore(), new FileHead(), new Position { Sample = new() }, 0, now);
+        ClosedSegment segment = writer.Close(now);
+        Assert.NotEqual(0, segment.Records.Length);
+        segment.Dispose();
+        Assert.False(segment.Records.CanRead);
+    }
+
+    [Fact]
     public async Task A_backup_that_is_stopped_during_an_outage_fails()
     {
         await using var member = await BackedUpMember.StartAsync();
