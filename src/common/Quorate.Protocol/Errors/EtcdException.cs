@@ -37,4 +37,8 @@ public class EtcdException(StatusCode code, string message, Exception? innerExce
 
     /// <summary>The gRPC trailer in which a member sends <see cref="Advice"/>, as UTF-8.</summary>
     public const string AdviceTrailer = "quorate-advice-bin";
+
+    /// <summary>Returns the trailers that carry advice to the client.</summary>
+    internal static Grpc.Core.Metadata TrailersOf(string? advice) =>
+        advice is null ? Grpc.Core.Metadata.Empty : new() { { AdviceTrailer, System.Text.Encoding.UTF8.GetBytes(advice) } };
 }

@@ -114,7 +114,8 @@ internal sealed class GrpcCall : ClientCall
     }
 
     /// <summary>Ends the call with an error, and with its trailers if it has any.</summary>
-    public void End(Exception error) => End(_observer.Translate(error, this), (error as RpcException)?.Trailers);
+    public void End(Exception error) => End(_observer.Translate(error, this),
+        error is EtcdException etcd ? EtcdException.TrailersOf(etcd.Advice) : (error as RpcException)?.Trailers);
 
     /// <summary>
     /// Encodes a message for the grpc-message header: all except printable ASCII is escaped, as well as the percent sign.

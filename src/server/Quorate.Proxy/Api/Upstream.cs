@@ -1,4 +1,3 @@
-using System.Text;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
@@ -138,8 +137,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
             Prefix = _prefix,
         };
 
-    private static RpcException ToClient(Status status, string? advice) => new(status,
-        advice is null ? Metadata.Empty : new Metadata { { EtcdException.AdviceTrailer, Encoding.UTF8.GetBytes(advice) } });
+    private static RpcException ToClient(Status status, string? advice) => new(status, EtcdException.TrailersOf(advice));
 
     /// <summary>Returns the headers of the client that the members need.</summary>
     public static Metadata HeadersOf(ServerCallContext context)

@@ -68,7 +68,8 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
         {
             if (error is EtcdException { Kind: not EtcdErrorKind.LeaseNotFound } && !local.Ending.IsCancellationRequested)
             {
-                _log.Warn("failed to propose", _log.Local, ("error", error.Message));
+                _log.Warn("failed to propose", _log.Local, ("error", error.Message),
+                    ("remedy", (error as EtcdException)?.Advice ?? ""));
             }
 
             return false;

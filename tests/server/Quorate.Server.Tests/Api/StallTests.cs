@@ -78,7 +78,7 @@ public sealed class StallTests
         try
         {
             Assert.Equal(503, (await WaitForStatusAsync(server, "/readyz/progress", 503)).Status);
-            Assert.Equal(200, (await GetAsync(server, "/livez")).Status);
+            Assert.Equal((200, "ok\n"), await GetAsync(server, "/livez/progress"));
         }
         finally
         {
@@ -108,6 +108,9 @@ public sealed class StallTests
         RpcException refusal =
             await Assert.ThrowsAsync<RpcException>(() => server.Keys.PutAsync(put, cancellationToken: token).ResponseAsync);
         Assert.Equal(EtcdErrors.NoSpace.Message, refusal.Status.Detail);
+        refusal = await Assert.ThrowsAsync<RpcException>(() =>
+            server.Keys.DeleteRangeAsync(new() { Key = put.Key }, cancellationToken: token).ResponseAsync);
+        Assert.Equal(EtcdException.AdviceTrailer, Assert.Single(refusal.Trailers).Key);
         Assert.Equal(1, (await server.Keys.RangeAsync(new() { Key = put.Key }, cancellationToken: token)).Kvs[0].Version);
         Assert.Contains("the member waits for free disk space (no space left on device)",
             (await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new(), cancellationToken: token)).Errors);

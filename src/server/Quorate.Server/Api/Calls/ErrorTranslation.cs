@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Protocol;
 
 namespace Quorate.Server.Api.Calls;
 
@@ -38,9 +39,7 @@ internal sealed class ErrorTranslation(ServiceBinderBase binder) : ServiceBinder
     public static Exception Translate(Exception error, ServerCallContext call) => error switch
     {
         RpcException => error,
-        EtcdException { Advice: { } advice } etcd => new RpcException(new Status(etcd.Code, etcd.Message),
-            new Metadata { { EtcdException.AdviceTrailer, System.Text.Encoding.UTF8.GetBytes(advice) } }),
-        EtcdException etcd => new RpcException(new Status(etcd.Code, etcd.Message)),
+        EtcdException etcd => new RpcException(new Status(etcd.Code, etcd.Message), EtcdException.TrailersOf(etcd.Advice)),
         OperationCanceledException when CallMetadata.IsOverdue(call) =>
             new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded")),
         OperationCanceledException => new RpcException(new Status(StatusCode.Cancelled, "context canceled")),
@@ -65,7 +64,7 @@ internal sealed class ErrorTranslation(ServiceBinderBase binder) : ServiceBinder
     /// </summary>
     private static Exception Translate(IMethod method, Exception error, ServerCallContext call) =>
         error is EtcdException { Kind: not (EtcdErrorKind.LimitExceeded or EtcdErrorKind.MemberDiverged) } etcd
-            && method.ServiceName.StartsWith("v3", StringComparison.Ordinal)
+            && etcd.Message != EtcdErrors.RetryElsewhere.Message && method.ServiceName.StartsWith("v3", StringComparison.Ordinal)
             ? new RpcException(new Status(StatusCode.Unknown, etcd.Message))
             : Translate(error, call);
 }
