@@ -3,10 +3,12 @@ namespace Quorate.Client;
 /// <summary>
 /// The reads and writes of a function that runs in
 /// <see cref="EtcdClient.TransactAsync{T}(Func{EtcdWork, Task{T}}, Isolation, CancellationToken)"/>. The writes are collected and
-/// committed in one transaction when the function has returned. Later reads of the function see them.
+/// committed in one transaction when the function has returned. Later reads of the function see them. The function may
+/// call it from several tasks at once.
 /// </summary>
 public sealed class EtcdWork
 {
+    private readonly Lock _lock = new();
     private readonly EtcdClient _client;
     private readonly Isolation _isolation;
     private readonly Dictionary<EtcdBytes, EtcdPair?> _reads;
@@ -32,32 +34,58 @@ public sealed class EtcdWork
     /// <summary>Reads the value of a key. Returns null if it does not exist.</summary>
     public async Task<EtcdBytes?> GetAsync(EtcdBytes key, CancellationToken cancellation = default)
     {
-        if (_writes.TryGetValue(key, out Write written))
+        lock (_lock)
         {
-            return written.Value;
+            if (_writes.TryGetValue(key, out Write written))
+            {
+                return written.Value;
+            }
+
+            if (_reads.TryGetValue(key, out EtcdPair? read))
+            {
+                return ValueOf(read);
+            }
         }
 
-        if (!_reads.TryGetValue(key, out EtcdPair? pair))
+        EtcdPair? pair = Known.GetValueOrDefault(key) ?? await ReadAsync(key, cancellation).ConfigureAwait(false);
+        lock (_lock)
         {
-            pair = Known.GetValueOrDefault(key) ?? await ReadAsync(key, cancellation).ConfigureAwait(false);
-            _reads[key] = pair;
+            // The commit checks only one version of a key, so all its readers must get that one.
+            _reads.TryAdd(key, pair);
+            return ValueOf(_reads[key]);
         }
 
-        return pair is null ? (EtcdBytes?)null : (EtcdBytes)pair.Value;
+        static EtcdBytes? ValueOf(EtcdPair? pair) => pair is null ? (EtcdBytes?)null : (EtcdBytes)pair.Value;
     }
 
     /// <summary>Puts a value when the function has returned.</summary>
     /// <param name="lease">The lease to attach the key to; 0 for none.</param>
-    public void Put(EtcdBytes key, EtcdBytes value, long lease = 0) => _writes[key] = new Write(value, lease);
+    public void Put(EtcdBytes key, EtcdBytes value, long lease = 0) => Add(key, new Write(value, lease));
 
     /// <summary>Deletes a key when the function has returned.</summary>
-    public void Delete(EtcdBytes key) => _writes[key] = new Write(null, 0);
+    public void Delete(EtcdBytes key) => Add(key, new Write(null, 0));
 
     /// <summary>
     /// Commits the writes, unless another client has changed a key that the isolation level protects. In that case, the result
     /// has the current pairs of all keys that were read.
     /// </summary>
     internal Task<TransactionResult> CommitAsync(CancellationToken cancellation)
+    {
+        lock (_lock)
+        {
+            return _client.CommitAsync(ToTransaction(), cancellation);
+        }
+    }
+
+    private void Add(EtcdBytes key, Write write)
+    {
+        lock (_lock)
+        {
+            _writes[key] = write;
+        }
+    }
+
+    private EtcdTransaction ToTransaction()
     {
         List<Condition> conditions = [];
         if (_isolation != Isolation.ReadCommitted)
@@ -74,17 +102,22 @@ public sealed class EtcdWork
 
         EtcdTransaction transaction = new EtcdTransaction().If([.. conditions]).Then([.. _writes.Select(write =>
             write.Value.Value is { } value ? Operation.Put(write.Key, value, write.Value.Lease) : Operation.Delete(write.Key))]);
-        return _client.CommitAsync(SeesOneRevision ? transaction.Else([.. _reads.Keys.Select(key => Operation.Get(key))])
-            : transaction, cancellation);
+        return SeesOneRevision ? transaction.Else([.. _reads.Keys.Select(key => Operation.Get(key))]) : transaction;
     }
 
     private async Task<EtcdPair?> ReadAsync(EtcdBytes key, CancellationToken cancellation)
     {
         // The read is linearizable even if the revision is known, because a member that is behind does not have that revision
         // yet.
-        var options = new RangeOptions { Revision = SeesOneRevision ? _firstRevision : 0 };
+        var options = new RangeOptions { Revision = SeesOneRevision ? Volatile.Read(ref _firstRevision) : 0 };
         RangeResult read = await _client.RangeAsync(key, options, cancellation).ConfigureAwait(false);
-        _firstRevision = _firstRevision == 0 ? read.Revision : _firstRevision;
+        long first = Interlocked.CompareExchange(ref _firstRevision, read.Revision, 0);
+        if (SeesOneRevision && options.Revision == 0 && first != 0 && first != read.Revision)
+        {
+            // A parallel read has fixed another revision meanwhile.
+            return await ReadAsync(key, cancellation).ConfigureAwait(false);
+        }
+
         return read.Pairs.Count > 0 ? read.Pairs[0] : null;
     }
 

@@ -26,6 +26,26 @@ public sealed class TransactTests : MemberTests
         Assert.Equal(("960", "40"), ((await Etcd.GetAsync("from"))!.ValueText, (await Etcd.GetAsync("to"))!.ValueText));
     }
 
+    [Fact]
+    public async Task Parallel_reads_of_a_transaction_see_one_revision_while_the_keys_change()
+    {
+        string[] keys = [.. Enumerable.Range(0, 30).Select(number => $"k{number}")];
+        for (int round = 0; round < 100; round++)
+        {
+            EtcdTransaction change = new EtcdTransaction().Then([.. keys.Select(key => Operation.Put(key, $"{round}"))]);
+            Task? changing = null;
+            await Etcd.TransactAsync(async work =>
+            {
+                changing ??= Etcd.CommitAsync(change);
+                EtcdBytes?[] values = await Task.WhenAll(keys.Select(key => Task.Run(() => work.GetAsync(key))));
+                Assert.Single(values.Distinct());
+                await changing;
+                work.Put("copy", values[0] ?? "");
+            });
+            Assert.Equal($"{round}", (await Etcd.GetAsync("copy"))!.ValueText);
+        }
+    }
+
     /// <summary>Also checks that the transaction sees its own writes.</summary>
     [Fact]
     public async Task TransactAsync_reads_all_keys_at_a_single_revision()
