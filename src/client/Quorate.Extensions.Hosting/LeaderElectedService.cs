@@ -29,9 +29,9 @@ internal sealed partial class LeaderElectedService<
                 await client.RunAsLeaderAsync(name, options.Value, (leadership, term) => LeadAsync(leadership, term, stopping),
                     options.Ttl, stopping).ConfigureAwait(false);
             }
-            catch (WorkerException error) when (error.InnerException is not (EtcdException or OperationCanceledException))
+            catch (WorkerException error) when (error.IsFatal)
             {
-                // As for every BackgroundService, an exception stops the host. Errors of the cluster and timeouts pass.
+                // As for every BackgroundService, an exception stops the host.
                 fatal = ExceptionDispatchInfo.Capture(error.InnerException!);
             }
         }, stoppingToken).ConfigureAwait(false);
@@ -98,7 +98,9 @@ internal sealed partial class LeaderElectedService<
         }
         catch (Exception error)
         {
-            throw new WorkerException(error);
+            // Libraries report a cancellation with exceptions of their own, so any may follow the end of the leadership.
+            bool isOver = term.IsCancellationRequested || leadership.Lost.IsCancellationRequested;
+            throw new WorkerException(error) { IsFatal = !isOver && error is not (EtcdException or OperationCanceledException) };
         }
     }
 
@@ -140,5 +142,8 @@ internal sealed partial class LeaderElectedService<
     private partial void LogOver(string name);
 
     /// <summary>Tells the errors of a worker from those of the election.</summary>
-    private sealed class WorkerException(Exception cause) : Exception($"{typeof(TWorker).Name}: {cause.Message}", cause);
+    private sealed class WorkerException(Exception cause) : Exception($"{typeof(TWorker).Name}: {cause.Message}", cause)
+    {
+        public bool IsFatal { get; init; }
+    }
 }

@@ -45,6 +45,21 @@ public sealed class ElectedWorkerTests
     }
 
     [Fact]
+    public async Task An_exception_of_a_worker_that_was_told_to_stop_does_not_stop_the_host()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        using Candidate host = await StartAsync(etcd);
+        Worker worker = await host.NextWorkerAsync();
+        worker.IgnoresStop = true;
+        await etcd.Client.RevokeLeaseAsync((await etcd.Client.GetLeaderAsync("jobs"))!.Lease);
+        await Eventually.HoldsAsync(() => worker.Leadership.Lost.IsCancellationRequested);
+        worker.End.SetException(new IOException("the call was cancelled"));
+        Task next = host.NextWorkerAsync();
+        await Eventually.HoldsAsync(() => next.IsCompletedSuccessfully || host.IsStopping);
+        Assert.False(host.IsStopping);
+    }
+
+    [Fact]
     public async Task A_host_remains_the_leader_after_its_elected_worker_has_finished()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
