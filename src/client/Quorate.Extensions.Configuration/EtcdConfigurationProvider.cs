@@ -18,6 +18,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
     private readonly EtcdClient _client;
     private readonly EtcdBytes _prefix;
     private readonly BackgroundLoop _loop;
+    private readonly SettingNames _names;
     private Task? _following;
     private volatile bool _isNotifying;
     private int _isDisposed;
@@ -27,12 +28,13 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
     {
         _source = source;
         _prefix = source.Prefix;
-        _client = new EtcdClient(source.Client ?? throw new InvalidOperationException(
-            "the source of settings has no address of an etcd cluster"));
-        ILoggerFactory loggers = _client.Options.LoggerFactory;
-        _loop = new BackgroundLoop($"The reloading of the settings {source.Prefix}",
-            loggers is NullLoggerFactory ? new StandardErrorLogger(Category) : loggers.CreateLogger(Category),
-            _client.Options.TimeProvider);
+        EtcdClientOptions options = source.Client
+            ?? throw new InvalidOperationException("the source of settings has no address of an etcd cluster");
+        _client = new EtcdClient(options.LoggerFactory is NullLoggerFactory
+            ? options with { LoggerFactory = new StandardErrorLogger(Category) } : options);
+        ILogger logger = _client.Options.LoggerFactory.CreateLogger(Category);
+        _loop = new BackgroundLoop($"The reloading of the settings {source.Prefix}", logger, _client.Options.TimeProvider);
+        _names = new SettingNames(logger);
     }
 
     /// <summary>Blocks until the settings are known, because services that start next may need them.</summary>
@@ -123,7 +125,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
     /// <returns>False if the settings have not changed.</returns>
     private bool Apply(CacheView view, bool isFirst)
     {
-        Dictionary<string, string?> settings = SettingNames.Of(view.Pairs, _source.Prefix);
+        Dictionary<string, string?> settings = _names.Of(view.Pairs, _source.Prefix);
         bool hasChanged = settings.Count != Data.Count
             || settings.Any(each => !Data.TryGetValue(each.Key, out string? value) || value != each.Value);
         if (hasChanged)

@@ -1,18 +1,22 @@
 using System.Globalization;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Logging;
 using Quorate.Client;
 
 namespace Quorate.Extensions.Configuration;
 
 /// <summary>Converts pairs of etcd to settings. A JSON object or array becomes one setting for each value in it.</summary>
-internal static class SettingNames
+internal sealed partial class SettingNames(ILogger logger)
 {
     private static readonly JsonDocumentOptions s_json = new()
     {
         AllowTrailingCommas = true,
         CommentHandling = JsonCommentHandling.Skip
     };
+
+    private Dictionary<EtcdBytes, Parsed> _last = [];
 
     /// <summary>
     /// Converts pairs to settings. If two keys stand for the same setting, the later one in the order of keys wins.
@@ -21,11 +25,12 @@ internal static class SettingNames
     /// The prefix that all keys have. If it does not end with a separator, keys that continue the last name are skipped: "app"
     /// does not include "apples".
     /// </param>
-    public static Dictionary<string, string?> Of(IEnumerable<EtcdPair> pairs, string prefix)
+    public Dictionary<string, string?> Of(IEnumerable<EtcdPair> pairs, string prefix)
     {
         int prefixLength = System.Text.Encoding.UTF8.GetByteCount(prefix);
         bool isWhole = prefix is "" or [.., '/' or ':'];
         var settings = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
+        var current = new Dictionary<EtcdBytes, Parsed>();
         foreach (EtcdPair pair in pairs)
         {
             string name = System.Text.Encoding.UTF8.GetString(pair.Key.Span[prefixLength..]);
@@ -35,32 +40,48 @@ internal static class SettingNames
             }
 
             string[] sections = name.Split(['/', ':'], StringSplitOptions.RemoveEmptyEntries);
-            Add(settings, string.Join(ConfigurationPath.KeyDelimiter, sections), pair.ValueText);
+            Parsed? before = _last.GetValueOrDefault((EtcdBytes)pair.Key);
+            Parsed parsed = current[(EtcdBytes)pair.Key] = before?.Text == pair.ValueText ? before
+                : Parse(pair, string.Join(ConfigurationPath.KeyDelimiter, sections), before);
+            foreach ((string setting, string? value) in parsed.Settings)
+            {
+                settings[setting] = value;
+            }
         }
 
+        _last = current;
         return settings;
     }
 
-    private static void Add(Dictionary<string, string?> settings, string name, string value)
+    private Parsed Parse(EtcdPair pair, string name, Parsed? before)
     {
-        if (value.AsSpan().TrimStart() is ['{' or '[', ..])
+        string text = pair.ValueText, trimmed = text.TrimStart('\uFEFF').Trim();
+        if (trimmed is ['{' or '[', ..] or [.., '}' or ']'])
         {
             try
             {
-                using var json = JsonDocument.Parse(value, s_json);
-                Add(settings, name, json.RootElement);
-                return;
+                using var json = JsonDocument.Parse(trimmed, s_json);
+                var parsed = new Parsed(text, IsJson: true, []);
+                Add(parsed.Settings, name, json.RootElement);
+                return parsed;
             }
             catch (Exception error) when (error is JsonException or InvalidOperationException)
             {
-                // The value is text that happens to begin with a bracket, or it has an escape that is no character.
+                if (before is { IsJson: true })
+                {
+                    LogMalformed(pair.KeyText, "its last valid settings stay", LineOf(error));
+                    return before with { Text = text };
+                }
+
+                // Templates and IPv6 addresses have brackets too.
+                if (JsonStart().IsMatch(trimmed))
+                {
+                    LogMalformed(pair.KeyText, "it is taken as text", LineOf(error));
+                }
             }
         }
 
-        if (name.Length > 0)
-        {
-            settings[name] = value;
-        }
+        return new Parsed(text, IsJson: false, name.Length > 0 ? new() { [name] = text } : []);
     }
 
     private static void Add(Dictionary<string, string?> settings, string name, JsonElement value)
@@ -89,4 +110,16 @@ internal static class SettingNames
     }
 
     private static string Join(string name, string rest) => name.Length == 0 ? rest : ConfigurationPath.Combine(name, rest);
+
+    /// <summary>The parser's message is not logged, because it can quote secrets.</summary>
+    private static long LineOf(Exception error) => 1 + ((error as JsonException)?.LineNumber ?? 0);
+
+    [GeneratedRegex("""^[\[{\s]*["']""")]
+    private static partial Regex JsonStart();
+
+    [LoggerMessage(1, LogLevel.Error, "The value of {Key} is malformed JSON, so {Outcome}; see its line {Line}")]
+    private partial void LogMalformed(string key, string outcome, long line);
+
+    /// <summary>The current value of a key, and the settings of its last valid one.</summary>
+    private sealed record Parsed(string Text, bool IsJson, Dictionary<string, string?> Settings);
 }

@@ -5,8 +5,16 @@ namespace Quorate.Extensions.Configuration;
 /// <summary>
 /// Writes warnings and errors to the standard error stream. A program reads its settings before it has any loggers.
 /// </summary>
-internal sealed class StandardErrorLogger(string category) : ILogger
+internal sealed class StandardErrorLogger(string category) : ILogger, ILoggerFactory
 {
+    public ILogger CreateLogger(string categoryName) => this;
+
+    public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
+
+    public void Dispose()
+    {
+    }
+
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
 
