@@ -1,9 +1,10 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 
 namespace Quorate.Backup.Archive;
 
 /// <summary>The names in a backup, which consist of a word and numbers with dashes between them.</summary>
-internal static class FileNames
+internal static partial class FileNames
 {
     public const string History = "history";
     public const string Changes = "changes";
@@ -22,7 +23,7 @@ internal static class FileNames
     /// unfinished files of copying tools do not count.
     /// </summary>
     /// <param name="end">The last revision in the readable files of its history.</param>
-    public static bool IsOfLaterFormat(string name, long end) => Parse(name.Split('.')[0]) switch
+    public static bool IsOfLaterFormat(string name, long end) => Parse(WordAndNumbers().Match(name).Value) switch
     {
         (Format, [_]) => true,
         (Changes, [_, long through, ..]) => through > end,
@@ -55,6 +56,9 @@ internal static class FileNames
 
         return (parts[0], numbers);
     }
+
+    [GeneratedRegex("^[a-z]+(-[0-9]+)+")]
+    private static partial Regex WordAndNumbers();
 
     /// <summary>The AWS command line appends eight random hex digits.</summary>
     private static bool IsUnfinishedCopy(string extension) => extension is ".part" or ".partial" or ".filepart" or ".tmp"

@@ -8,11 +8,15 @@ namespace Quorate.Backup.Capture;
 /// </summary>
 internal sealed unsafe class NativeCopy : UnmanagedMemoryStream
 {
+    /// <summary>glibc keeps smaller blocks for reuse, for each thread. Pages that are never touched cost nothing.</summary>
+    private const int ReturnedBlock = 33 << 20;
+
     private byte* _start;
 
     public NativeCopy(ReadOnlySpan<byte> bytes)
     {
-        _start = (byte*)NativeMemory.Alloc((nuint)bytes.Length);
+        bool isLarge = OperatingSystem.IsLinux() && bytes.Length >= 1 << 20;
+        _start = (byte*)NativeMemory.Alloc((nuint)Math.Max(bytes.Length, isLarge ? ReturnedBlock : 0));
         bytes.CopyTo(new Span<byte>(_start, bytes.Length));
         Initialize(_start, bytes.Length, bytes.Length, FileAccess.Read);
     }

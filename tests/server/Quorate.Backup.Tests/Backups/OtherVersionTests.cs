@@ -89,6 +89,8 @@ public sealed class OtherVersionTests
     [InlineData("changes-000000000005-000000000009-00000001-1-2.zst", true)]
     [InlineData("changes-5-9-1-1-2-3", true)]
     [InlineData("format-3", true)]
+    [InlineData("changes-5-9-1-1-2 (1)", true)]
+    [InlineData("changes-5-9-1-1-2-v2", true)]
     [InlineData(".DS_Store", false)]
     [InlineData("base-000000000005-00000001.db.gz.sha256", false)]
     [InlineData("changes-000000000001-000000000005 (1)", false)]
