@@ -18,9 +18,7 @@ internal static class PeerQuestions
         RemoteCluster? answer = null;
         while (answer is null && asked.Count > 0)
         {
-            Task<RemoteCluster?> first = await Task.WhenAny(asked).ConfigureAwait(false);
-            asked.Remove(first);
-            answer = await first.ConfigureAwait(false);
+            answer = await asked.TakeFirstAsync().ConfigureAwait(false);
         }
 
         return answer;
@@ -33,14 +31,30 @@ internal static class PeerQuestions
     }
 
     /// <summary>Returns the bytes that the disks of a quorum can take; the maximum if a quorum of others is not low.</summary>
-    public static async Task<long> SpareOfQuorumAsync(this MemberContext local)
+    /// <param name="enough">Once a quorum has this much, the other voters are not waited for.</param>
+    public static async Task<long> SpareOfQuorumAsync(this MemberContext local, long enough = long.MaxValue)
     {
         ClusterMember[] voters = local.Cluster.Voters;
-        PeerAnswer[] peers =
-            await local.AskOthersAsync(voters.Where(each => local.IsConnected(each.Id)), local.Ending).ConfigureAwait(false);
-        long own = local.Disk.Spare;
-        return peers.Select(peer => peer.Cluster is { } told ? told.SpareBytes ?? long.MaxValue : own)
-            .Append(local.IsLearner ? 0 : own).OrderDescending().Take(Majority.Of(voters.Length)).Last();
+        List<Task<PeerAnswer>> asked = [.. voters.Where(each => each.Id != local.Id && local.IsConnected(each.Id))
+            .Select(peer => local.AskAsync(peer, local.Ending))];
+        List<long> spare = [local.IsLearner ? 0 : local.Disk.Spare];
+        while (asked.Count > 0 && spare.Count(bytes => bytes >= enough) < Majority.Of(voters.Length))
+        {
+            if (await asked.TakeFirstAsync().ConfigureAwait(false) is { Cluster: { } told })
+            {
+                spare.Add(told.SpareBytes ?? long.MaxValue);
+            }
+        }
+
+        return spare.OrderDescending().Take(Majority.Of(voters.Length)).Last();
+    }
+
+    /// <summary>Waits for the first of some questions to end, and removes it.</summary>
+    public static async Task<T> TakeFirstAsync<T>(this List<Task<T>> asked)
+    {
+        Task<T> first = await Task.WhenAny(asked).ConfigureAwait(false);
+        asked.Remove(first);
+        return await first.ConfigureAwait(false);
     }
 
     /// <summary>Asks these members at once, except for the local one.</summary>

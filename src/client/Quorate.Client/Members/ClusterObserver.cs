@@ -143,7 +143,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         catch (EtcdException error)
         {
             bool isLate = error.Code == StatusCode.DeadlineExceeded || error.Kind == EtcdErrorKind.TimedOut;
-            return answer with { IsBehind = isLate || error.Message == EtcdErrors.RetryElsewhere.Message };
+            return answer with { IsBehind = isLate || EtcdErrors.IsOutOfSpace(error) };
         }
     }
 

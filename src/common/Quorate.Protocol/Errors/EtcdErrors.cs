@@ -7,6 +7,8 @@ namespace Quorate.Protocol;
 /// </summary>
 public static class EtcdErrors
 {
+    internal const string SpaceWaitText = "the member waits for free disk space";
+
     /// <summary>Ends the text for a rate limit. Unlike the other limits, it allows the same call a moment later.</summary>
     internal const string RateUnit = "writes per second";
 
@@ -62,7 +64,6 @@ public static class EtcdErrors
         [InvalidAuthManagement.Message] = EtcdErrorKind.InvalidAuthManagement,
         [AuthOldRevision.Message] = EtcdErrorKind.AuthOldRevision,
         [NoLeader.Message] = EtcdErrorKind.NoLeader,
-        [RetryElsewhere.Message] = EtcdErrorKind.NoLeader,
         [NotLeader.Message] = EtcdErrorKind.NotLeader,
         [LeaderChanged.Message] = EtcdErrorKind.LeaderChanged,
         [NotCapable.Message] = EtcdErrorKind.NotCapable,
@@ -230,9 +231,6 @@ public static class EtcdErrors
     /// <inheritdoc cref="EtcdErrorKind.NoLeader"/>
     public static EtcdException NoLeader => new(StatusCode.Unavailable, "etcdserver: no leader");
 
-    /// <summary>Like <see cref="NoLeader"/>, but after this text Go's client retries even a write at another endpoint.</summary>
-    internal static EtcdException RetryElsewhere => new(StatusCode.Unavailable, "there is no connection available");
-
     /// <inheritdoc cref="EtcdErrorKind.NotLeader"/>
     public static EtcdException NotLeader => new(StatusCode.FailedPrecondition, "etcdserver: not leader");
 
@@ -328,6 +326,10 @@ public static class EtcdErrors
     /// </summary>
     internal static bool IsRateLimit(EtcdException error) =>
         error.Kind == EtcdErrorKind.LimitExceeded && error.Message.EndsWith(RateUnit, StringComparison.Ordinal);
+
+    /// <summary>Whether a follower has refused a call, without any effect, because it waits for free disk space.</summary>
+    internal static bool IsOutOfSpace(EtcdException error) =>
+        error.Kind == EtcdErrorKind.NoLeader && error.Advice?.StartsWith(SpaceWaitText, StringComparison.Ordinal) == true;
 
     /// <summary>gRPC has texts for sending, receiving and decompressing a message, and adds the sizes to them.</summary>
     private static bool IsAboutMessageSize(string text) =>

@@ -6,6 +6,7 @@ using Quorate.Protocol;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
+using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Applying;
 
@@ -16,6 +17,9 @@ namespace Quorate.Replication.Applying;
 /// </summary>
 internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
 {
+    private readonly Lock _asking = new();
+    private (Task<long>? Bytes, long AskedAt) _spare;
+
     private ClusterView Cluster => stores.Cluster.View;
 
     /// <summary>
@@ -56,7 +60,7 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
         // After an alarm, the disks of others may be fuller than this one.
         bool isCompacted = keys.CommittedCompaction == keys.Revision;
         return (stores.Alarms.HasNoSpace && size > 0 ? null : local.Disk.TryClaim(size, isCompacted))
-            ?? local.Disk.TryClaim(size, isCompacted, await local.SpareOfQuorumAsync().ConfigureAwait(false))
+            ?? local.Disk.TryClaim(size, isCompacted, await SpareOfQuorumAsync().ConfigureAwait(false))
             ?? throw EtcdErrors.NoSpace.With("no disk space to record the deletion: compact, and delete fewer keys at once");
     }
 
@@ -74,6 +78,21 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
 
     private static bool MayLackSpace(MemberOptions options, IReadOnlyList<AlarmMember> alarms, InternalRaftRequest request) =>
         request is not { DeleteRange: null, Txn: null, LeaseRevoke: null } && (alarms.Count > 0 || options.Disk?.IsTight == true);
+
+    /// <summary>Deletions share one question for a moment, because thousands of leases can expire at once.</summary>
+    private Task<long> SpareOfQuorumAsync()
+    {
+        TimeProvider time = local.Options.Time;
+        lock (_asking)
+        {
+            if (_spare.Bytes is null || (_spare.Bytes.IsCompleted && time.GetElapsedTime(_spare.AskedAt) >= SpaceWait.Interval))
+            {
+                _spare = (local.SpareOfQuorumAsync(enough: DiskSpace.LowMark), time.GetTimestamp());
+            }
+
+            return _spare.Bytes;
+        }
+    }
 
     private IReadOnlyList<byte[]> KeysOf(long lease) => stores.Leases.Find(lease)?.Keys ?? [];
 

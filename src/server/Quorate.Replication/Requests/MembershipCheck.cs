@@ -118,9 +118,7 @@ internal sealed class MembershipCheck(MemberContext local)
                 return Refused(change, requested, refusal, answered.Contains);
             }
 
-            Task<PeerAnswer> first = await Task.WhenAny(asked).ConfigureAwait(false);
-            asked.Remove(first);
-            if (await first.ConfigureAwait(false) is { IsOurs: true, Cluster.SpareBytes: not 0 } answer)
+            if (await asked.TakeFirstAsync().ConfigureAwait(false) is { IsOurs: true, Cluster.SpareBytes: not 0 } answer)
             {
                 answered.Add(answer.Member.Id);
             }

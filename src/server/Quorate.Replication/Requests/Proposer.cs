@@ -97,7 +97,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
 
         if (local.Disk.Wait.Reason is { } reason && kind is null && request.ClusterMemberAttrSet is null)
         {
-            throw (local.IsLeader ? EtcdErrors.NoSpace : EtcdErrors.RetryElsewhere).With(reason);
+            throw (local.IsLeader ? EtcdErrors.NoSpace : EtcdErrors.NoLeader).With(reason);
         }
 
         if (request is { Put: null, Txn: null } ? ForeignText.IsIn(request) : ForeignText.IsIn(request.Header?.Username))

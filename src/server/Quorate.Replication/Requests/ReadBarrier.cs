@@ -48,7 +48,7 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
 
         if (local.Disk.Wait.Reason is { } reason && !local.IsLeader)
         {
-            throw EtcdErrors.RetryElsewhere.With(reason);
+            throw EtcdErrors.NoLeader.With(reason);
         }
 
         var read = new PendingRead { Started = _time.GetTimestamp(), Cancellation = cancellation, ApplyLimit = applyLimit };

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Protocol;
 
 namespace Quorate.Storage.Files;
 
@@ -26,7 +27,7 @@ internal sealed class SpaceWait
     public CancellationToken Began => _began.Token;
 
     /// <summary>The error for a stream that <see cref="Began"/> has ended. Clients resume it on another member.</summary>
-    public static EtcdException StreamError => new(StatusCode.Unavailable, "etcdserver: the member waits for free disk space");
+    public static EtcdException StreamError => new(StatusCode.Unavailable, $"etcdserver: {EtcdErrors.SpaceWaitText}");
 
     /// <summary>Retries a write until it succeeds. Returns false if it may wait no longer.</summary>
     /// <param name="attempt">Returns false if the disk is still full.</param>
@@ -64,7 +65,7 @@ internal sealed class SpaceWait
         lock (_lock)
         {
             _writers++;
-            _reason = $"the member waits for free disk space ({error.Message})";
+            _reason = $"{EtcdErrors.SpaceWaitText} ({error.Message})";
             _ = _began.CancelAsync();
         }
     }

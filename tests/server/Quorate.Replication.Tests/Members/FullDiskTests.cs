@@ -58,8 +58,10 @@ public sealed class FullDiskTests
         Assert.True(Propose(new() { Put = new() { Key = KeyOf(0) } }));
     }
 
-    [Fact]
-    public void A_member_with_free_space_refuses_tombstones_that_do_not_fit_on_a_quorum()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_member_with_free_space_refuses_tombstones_that_do_not_fit_on_a_quorum(bool isOneSilent)
     {
         _cluster = new("a", "b", "c");
         _cluster[1].Disk.Capacity = _cluster[2].Disk.Capacity = 80 << 20;
@@ -70,12 +72,13 @@ public sealed class FullDiskTests
             Assert.InRange(++count, 0, 200);
         }
 
+        _cluster[1].IgnoresQuestions = isOneSilent;
         Assert.False(Propose(new() { DeleteRange = new() { Key = KeyOf(0), RangeEnd = KeyOf(count) } }));
         Assert.True(Propose(new() { DeleteRange = new() { Key = KeyOf(0), RangeEnd = KeyOf(3) } }));
     }
 
     [Theory]
-    [InlineData("put", "there is no connection available")]
+    [InlineData("put", "etcdserver: no leader")]
     [InlineData("add", "etcdserver: unhealthy cluster")]
     [InlineData("remove", "etcdserver: unhealthy cluster")]
     public void A_follower_that_waits_for_free_space_sends_clients_elsewhere_and_counts_for_no_quorum(string call, string error)

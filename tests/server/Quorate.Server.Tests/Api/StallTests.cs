@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Protocol;
+using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 
@@ -123,6 +124,17 @@ public sealed class StallTests
 
         files.IsFull = false;
         Assert.Equal(3, (await waiting).Header.Revision);
+    }
+
+    [Theory]
+    [InlineData("grpc-go/1.64.0", "there is no connection available")]
+    [InlineData("grpc-dotnet/2.71.0", "etcdserver: no leader")]
+    public void A_follower_on_a_full_disk_refuses_with_the_text_after_which_its_client_retries(string agent, string text)
+    {
+        ServerCallContext call = Calls.Context(CancellationToken.None);
+        CallMetadata.HttpOf(call).Request.Headers.UserAgent = agent;
+        var refusal = new EtcdException(StatusCode.Unavailable, "etcdserver: no leader") { Advice = EtcdErrors.SpaceWaitText };
+        Assert.Equal((14, text), Calls.Failure(() => throw ErrorTranslation.Translate(refusal, call)));
     }
 
     [Fact]

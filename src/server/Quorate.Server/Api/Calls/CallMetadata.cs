@@ -31,6 +31,9 @@ internal static class CallMetadata
         return token is null ? null : WithoutScheme(token);
     }
 
+    public static bool IsFromGo(ServerCallContext call) =>
+        HttpOf(call).Request.Headers.UserAgent.ToString().Contains("grpc-go/", StringComparison.Ordinal);
+
     /// <summary>Removes the scheme "Bearer" from the value of a header.</summary>
     public static string WithoutScheme(string token) =>
         token.StartsWith("Bearer ", StringComparison.Ordinal) ? token["Bearer ".Length..] : token;

@@ -39,6 +39,10 @@ internal sealed class ErrorTranslation(ServiceBinderBase binder) : ServiceBinder
     public static Exception Translate(Exception error, ServerCallContext call) => error switch
     {
         RpcException => error,
+
+        // Go's client retries a write at another endpoint after this text, but not after "no leader".
+        EtcdException etcd when EtcdErrors.IsOutOfSpace(etcd) && CallMetadata.IsFromGo(call) =>
+            new RpcException(new Status(StatusCode.Unavailable, "there is no connection available")),
         EtcdException etcd => new RpcException(new Status(etcd.Code, etcd.Message), EtcdException.TrailersOf(etcd.Advice)),
         OperationCanceledException when CallMetadata.IsOverdue(call) =>
             new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded")),
@@ -64,7 +68,7 @@ internal sealed class ErrorTranslation(ServiceBinderBase binder) : ServiceBinder
     /// </summary>
     private static Exception Translate(IMethod method, Exception error, ServerCallContext call) =>
         error is EtcdException { Kind: not (EtcdErrorKind.LimitExceeded or EtcdErrorKind.MemberDiverged) } etcd
-            && etcd.Message != EtcdErrors.RetryElsewhere.Message && method.ServiceName.StartsWith("v3", StringComparison.Ordinal)
+            && method.ServiceName.StartsWith("v3", StringComparison.Ordinal)
             ? new RpcException(new Status(StatusCode.Unknown, etcd.Message))
             : Translate(error, call);
 }
