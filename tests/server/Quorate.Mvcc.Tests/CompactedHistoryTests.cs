@@ -83,6 +83,21 @@ public sealed class CompactedHistoryTests : IDisposable
     }
 
     [Fact]
+    public void A_new_watch_cannot_start_at_a_compacted_revision_that_is_not_dispatched_yet()
+    {
+        using var store = new TestStore(new SimulatedDisk(2).Mount(), "/db");
+        using WatchStream other = store.Watches.Open(), late = store.Watches.Open();
+        other.Create(new WatchCreateRequest { Key = TestStore.Bytes("a") });
+        store.Put("a", "1");
+        store.Put("a", "2");
+        store.Compact(3);
+        late.Create(new WatchCreateRequest { Key = TestStore.Bytes("a"), StartRevision = 2 });
+        store.Watches.Dispatch();
+
+        Assert.Equal((true, 3), (late.TryRead()?.Created, late.TryRead()?.CompactRevision));
+    }
+
+    [Fact]
     public void A_watcher_whose_history_costs_too_much_is_cancelled_without_a_gap()
     {
         using WatchStream stream = Watch();

@@ -143,7 +143,7 @@ internal sealed class WatchFeed
     /// </summary>
     public void Sync(Watcher watcher)
     {
-        if (watcher.Next > Hub.Dispatched || IsPlanted(Bug.WatchGapAtCatchUp))
+        if ((watcher.Next > Hub.Dispatched && !watcher.StartsCompacted) || IsPlanted(Bug.WatchGapAtCatchUp))
         {
             watcher.State = WatcherState.Synced;
             watcher.Group.Join(watcher);
