@@ -141,6 +141,12 @@ public sealed partial class WriteAheadLog : IDisposable
         {
             Cut();
         }
+        else if (Limit < SegmentLimit && Current.Length == SegmentLimit)
+        {
+            // The segment keeps its preallocation. But the snapshot that releases the older ones needs a little of it.
+            Current.SetLength(Math.Max(_offset, SegmentLimit - (2 << 20)));
+            WalSpace.Purge(_files, _directory, _segments.Count);
+        }
     }
 
     /// <summary>Records a snapshot and makes the record durable. The snapshot's file must be durable before this call.</summary>

@@ -147,6 +147,21 @@ public sealed class FullDiskTests
     }
 
     [Fact]
+    public void A_disk_that_fills_at_once_raises_no_alarm_while_the_log_has_segments_to_release()
+    {
+        Start();
+        for (int count = 0; count < 140; count++)
+        {
+            _cluster.Put(First, "key", s_large);
+            Propose(new() { Compaction = new() { Revision = First.Running.Keyspace.Revision } });
+        }
+
+        First.Disk.Capacity = First.Disk.Used;
+        _cluster.RunFor(TimeSpan.FromSeconds(2));
+        Assert.All(Enumerable.Range(0, 5), _ => Assert.True(Propose(new() { Put = new() { Key = ByteString.CopyFrom(1) } })));
+    }
+
+    [Fact]
     public void A_leader_with_a_full_disk_hands_over()
     {
         _cluster = VirtualCluster.Started("a", "b", "c");
