@@ -36,6 +36,8 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public Divergence Divergence { get; } = new();
 
+    public Findings Findings { get; } = new(log);
+
     public MemberQueues Queues { get; } = new(options.HasThreads);
 
     public MemberLifetime Lifetime { get; } = new(options.HasThreads, log);

@@ -69,6 +69,20 @@ public sealed class ClusterVerdictTests
         new ClusterVerdict([Member('R', 0)], true, ["NOSPACE", "NOSPACE"]).Concerns
             is [{ Kind: ConcernKind.Alarm, IsFault: true }]);
 
+    [Fact]
+    public void ClusterVerdict_reports_each_finding_of_the_members_once_and_faults_first()
+    {
+        Concern shared = new(ConcernKind.SettingsDiffer, 0, "shared"), fault = new(ConcernKind.PeerUnreachable, 0xa1, "fault");
+        Concern later = Concern.From(new() { Kind = 1000, Text = "la\u001bter" });
+        MemberObservation[] members =
+        [
+            Member('R', 0) with { Findings = [shared, later] }, Member('R', 1),
+            Member('R', 2) with { Findings = [shared, Concern.From(fault.ToFinding())] },
+        ];
+
+        Assert.Equal([fault, shared, new(ConcernKind.Other, 0, "later")], new ClusterVerdict(members, true).Concerns);
+    }
+
     /// <param name="letter">The first letter of a MemberCondition, such as R for Running; lower case for a learner.</param>
     private static MemberObservation Member(char letter, int index)
     {

@@ -96,6 +96,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             QuorateCommit = own?.QuorateCommit,
             NeedsCompaction = own is { NeedsCompaction: true },
             IsDiskLow = own is { IsDiskLow: true },
+            Findings = own?.Findings ?? [],
         };
     }
 
@@ -218,6 +219,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
                 QuorateCommit = told.QuorateCommit.Length > 0 ? told.QuorateCommit : null,
                 NeedsCompaction = told.NeedsCompaction,
                 IsDiskLow = told.IsDiskLow,
+                Findings = [.. told.Findings.Select(Concern.From)],
             };
         }
         catch (EtcdException error)
@@ -238,6 +240,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         public bool NeedsCompaction { get; init; }
 
         public bool IsDiskLow { get; init; }
+
+        public IReadOnlyList<Concern> Findings { get; init; } = [];
 
         public string? QuorateVersion { get; init; }
 

@@ -1,3 +1,5 @@
+using Quorate.Protocol.Verdicts;
+
 namespace Quorate;
 
 /// <summary>Something in a cluster that needs attention.</summary>
@@ -8,12 +10,20 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
 {
     /// <summary>Whether something has failed. The other concerns are advice, and may be intended.</summary>
     public bool IsFault => Kind is not (ConcernKind.LearnerWaits or ConcernKind.EvenVoters or ConcernKind.QuotasDiffer
-        or ConcernKind.NotCompacted or ConcernKind.DiskLow);
+        or ConcernKind.NotCompacted or ConcernKind.DiskLow or ConcernKind.Other or ConcernKind.SettingsDiffer
+        or ConcernKind.CannotRejoin or ConcernKind.JoinWaits);
 
     /// <summary>The kind as metrics and JSON name it, such as "member_down".</summary>
     public string KindName => NameOf(Kind);
 
     public override string ToString() => Command is null ? $"{Text}." : $"{Text}: {Command}";
+
+    /// <summary>Reads a finding of a member. It is printed to terminals, so control characters are dropped.</summary>
+    internal static Concern From(MemberFinding finding) =>
+        new(Enum.IsDefined((ConcernKind)finding.Kind) ? (ConcernKind)finding.Kind : ConcernKind.Other, finding.MemberId,
+            string.Concat(finding.Text.Where(letter => !char.IsControl(letter))));
+
+    internal MemberFinding ToFinding() => new() { Kind = (int)Kind, MemberId = MemberId, Text = Text };
 
     internal static string NameOf(ConcernKind kind) => kind switch
     {
@@ -28,6 +38,11 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         ConcernKind.Diverged => "diverged",
         ConcernKind.NotCompacted => "not_compacted",
         ConcernKind.DiskLow => "disk_low",
+        ConcernKind.Other => "other",
+        ConcernKind.SettingsDiffer => "settings_differ",
+        ConcernKind.CannotRejoin => "cannot_rejoin",
+        ConcernKind.JoinWaits => "join_waits",
+        ConcernKind.PeerUnreachable => "peer_unreachable",
         _ => throw new ArgumentOutOfRangeException(nameof(kind)),
     };
 }

@@ -35,4 +35,19 @@ public enum ConcernKind
 
     /// <summary>The disk of a member has less than 256 MiB of free space.</summary>
     DiskLow,
+
+    /// <summary>A member reports something of a kind that only a later release knows.</summary>
+    Other,
+
+    /// <summary>Members differ in a setting that should be the same on all, such as automatic compaction.</summary>
+    SettingsDiffer,
+
+    /// <summary>A member with --join could not add itself again if it lost its disk.</summary>
+    CannotRejoin,
+
+    /// <summary>A member is waiting to join the cluster, or to have its new peer URL stored.</summary>
+    JoinWaits,
+
+    /// <summary>A member is running, but another one cannot connect to its peer URL.</summary>
+    PeerUnreachable,
 }

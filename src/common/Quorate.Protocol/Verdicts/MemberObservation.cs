@@ -40,6 +40,9 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>Its name; its id in hexadecimal while it has none.</summary>
     public string Label => Name.Length > 0 ? Name : Id.ToString("x");
 
+    /// <summary>What its own checks have found. Equal findings of several members count as one.</summary>
+    internal IReadOnlyList<Concern> Findings { get; init; } = [];
+
     /// <summary>Whether it reports <see cref="ConcernKind.NotCompacted"/>.</summary>
     internal bool NeedsCompaction { get; init; }
 

@@ -22,6 +22,7 @@ internal static class LocalVerdict
                 HasDiverged = member.Id == local.Id && local.Divergence.Reason is not null,
                 IsDiskLow = member.Id == local.Id && local.Disk.IsNearlyFull,
                 NeedsCompaction = member.Id == local.Id && NeedsCompaction(local, stores),
+                Findings = member.Id == local.Id ? local.Findings.All : [],
                 LastContact = member.Id == local.Id ? TimeSpan.Zero : local.Transport.SinceLastContact(member.Id),
             };
     }

@@ -143,6 +143,8 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     internal Divergence Divergence => _local.Divergence;
 
+    internal Findings Findings => _local.Findings;
+
     internal History? History => _local.History;
 
     internal MemberLoop Loop => _parts.Workers.Loop;

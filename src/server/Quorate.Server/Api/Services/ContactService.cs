@@ -18,6 +18,7 @@ internal sealed class ContactService(ServiceContext services) : Contacts.Contact
             QuorateCommit = QuorateBuild.Current.Commit ?? "",
             NeedsCompaction = members.Any(each => each.NeedsCompaction),
             IsDiskLow = members.Any(each => each.IsDiskLow),
+            Findings = { members.SelectMany(each => each.Findings).Select(each => each.ToFinding()) },
         };
         foreach (MemberObservation peer in members.Where(each => each.Id != services.Member.Id))
         {
