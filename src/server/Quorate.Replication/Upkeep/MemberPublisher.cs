@@ -17,7 +17,7 @@ internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
     /// <summary>Starts an attempt, unless the member is published or an attempt is running. Called on the member loop.</summary>
     public void PublishUnlessReady()
     {
-        if (!local.IsReady && !local.Cluster.Removed.Contains(local.Id) && _attempt.IsCompleted)
+        if (!local.IsReady && !local.Lifetime.IsRemoved && !local.Cluster.Removed.Contains(local.Id) && _attempt.IsCompleted)
         {
             _attempt = PublishAsync();
         }

@@ -136,10 +136,12 @@ internal sealed class Removal(MemberContext local)
         IReadOnlyList<ClusterMember> remaining = local.Cluster.Sorted;
         while (!_isReplaced)
         {
-            PeerAnswer[] voters =
-                await local.AskOthersAsync(remaining.Where(each => !each.IsLearner), cancellation).ConfigureAwait(false);
-            RemoteCluster? newest = voters.Where(Omits).Select(each => each.Cluster).MaxBy(each => each!.AppliedIndex ?? 0);
-            bool knowsAll = newest is null || newest.Members.All(each => remaining.Any(known => known.Id == each.Id));
+            // Learners are asked too: they may have been promoted, and be the only members left.
+            PeerAnswer[] answers = await local.AskOthersAsync(remaining, cancellation).ConfigureAwait(false);
+            PeerAnswer[] voters = [.. answers.Where(each => !each.Member.IsLearner)];
+            RemoteCluster? newest = answers.Where(Omits).Select(each => each.Cluster).MaxBy(each => each!.AppliedIndex ?? 0);
+            bool knowsAll = newest is null
+                || newest.Members.All(each => each.IsLearner || voters.Any(voter => voter.Member.Id == each.Id));
             if (knowsAll && (voters.HasMajority(Omits) || voters.Length == 0))
             {
                 return true;

@@ -132,6 +132,36 @@ public sealed class MembershipChangeTests
         Assert.Equal([learner.PeerUrl], follower.Running.Cluster.Members[added.Id].PeerUrls);
     }
 
+    [Fact]
+    public void A_removed_member_stops_if_it_knows_the_only_remaining_voter_as_a_learner()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        cluster.RunFor(s_untilHealthy);
+        VirtualMember leader = cluster.Leader;
+        VirtualMember[] followers = [.. cluster.Machines.Where(machine => machine != leader)];
+        VirtualMember last = cluster.AddMachine("d");
+        cluster.Wait(leader.Running.AddMemberAsync([last.PeerUrl], isLearner: true, CancellationToken.None));
+        last.Start(joins: true);
+        cluster.RunFor(s_untilHealthy * 2);
+        ulong[] founders = [followers[0].Running.Id, followers[1].Running.Id, leader.Running.Id];
+        followers[0].Stop();
+        cluster.Wait(leader.Running.PromoteMemberAsync(last.Running.Id, null, CancellationToken.None));
+        foreach (ulong id in founders)
+        {
+            cluster.RunFor(s_untilHealthy);
+            cluster.Wait(last.Running.RemoveMemberAsync(id, CancellationToken.None));
+        }
+
+        cluster.Until(() => leader.Running.Stopped.IsCompleted && followers[1].Running.Stopped.IsCompleted);
+        leader.Forget();
+        followers[1].Forget();
+
+        followers[0].Start();
+        followers[0].Running.ReportRemoved();
+        cluster.Until(() => followers[0].Running.Stopped.IsCompleted);
+        Assert.True(followers[0].Running.WasRemoved);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
