@@ -1,9 +1,13 @@
 using System.Net;
 using System.Net.WebSockets;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
+using Microsoft.AspNetCore.Http;
 using Quorate.Protocol;
 using Quorate.Server.Api;
+using Quorate.Server.Api.Endpoints;
 using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
@@ -174,6 +178,32 @@ public sealed class HttpEndpointTests
         {
             await Assert.ThrowsAsync<WebSocketException>(() => connecting);
         }
+    }
+
+    [Theory]
+    [InlineData("*", "https://evil.example", "cross-site", false)]
+    [InlineData("*", "", "cross-site", false)]
+    [InlineData("*", "", "", true)]
+    [InlineData("*", "https://member:2379", "", true)]
+    [InlineData("*", "https://reverse-proxy.example", "same-origin", true)]
+    [InlineData("https://a.example:443", "https://a.example", "cross-site", true)]
+    public async Task Only_own_and_listed_origins_may_use_a_client_certificate(
+        string cors, string origin, string site, bool isAllowed)
+    {
+        await using TestServer server = await TestServer.StartAsync(api: new ApiOptions { CorsOrigins = [cors] });
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using X509Certificate2 certificate = new CertificateRequest("CN=operator", key, HashAlgorithmName.SHA256)
+            .CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        var context = new DefaultHttpContext
+        {
+            Connection = { ClientCertificate = certificate },
+            Request = { Method = "POST", Scheme = "https", Host = new HostString("member:2379"), Path = "/v3/kv/put" },
+        };
+        context.Request.Headers.Origin = origin;
+        context.Request.Headers["Sec-Fetch-Site"] = site;
+
+        Assert.Equal(isAllowed, await HttpGuard.PassAsync(context, server.Context));
+        Assert.Equal(isAllowed ? 200 : 403, context.Response.StatusCode);
     }
 
     [Fact]

@@ -37,7 +37,8 @@ internal static class BrowserOrigin
         || (Uri.TryCreate(origin, UriKind.Absolute, out Uri? uri) && uri.IsDefaultPort
             && origins.Contains($"{origin}:{uri.Port}"));
 
-    /// <summary>Whether the page comes from this server itself.</summary>
+    /// <summary>Whether the page comes from this server itself. Behind a reverse proxy, only the browser knows that.</summary>
     public static bool IsOwn(string origin, HttpRequest request) =>
-        string.Equals(origin, $"{request.Scheme}://{request.Host.Value}", StringComparison.OrdinalIgnoreCase);
+        request.Headers["Sec-Fetch-Site"] == "same-origin"
+        || string.Equals(origin, $"{request.Scheme}://{request.Host.Value}", StringComparison.OrdinalIgnoreCase);
 }

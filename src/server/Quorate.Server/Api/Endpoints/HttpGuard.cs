@@ -41,7 +41,10 @@ internal static class HttpGuard
 
         IReadOnlyList<string> origins = services.Options.CorsOrigins;
         string origin = BrowserOrigin.Of(context.Request);
-        bool isOpen = origins.Count == 0 || origins.Contains("*");
+
+        // A browser presents its client certificate for pages of every origin, so the wildcard must not cover such requests.
+        bool isOpen = (origins.Count == 0 || origins.Contains("*"))
+            && (origin.Length == 0 || context.Connection.ClientCertificate is null);
 
         // The members' own URLs are allowed too, because the console of one member requests the status of the others.
         bool isListed = !isOpen && origin.Length > 0 && BrowserOrigin.IsListed(
