@@ -8,7 +8,7 @@ namespace Quorate.Client;
 /// reads the range again, because the cluster may have been compacted or restored. Each view shows the complete range at one
 /// revision.
 /// </summary>
-public sealed class EtcdCache : IAsyncDisposable
+public class EtcdCache : IAsyncDisposable
 {
     private const int PageSize = 1000;
     private const long Never = long.MaxValue;
@@ -16,12 +16,11 @@ public sealed class EtcdCache : IAsyncDisposable
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan s_progressPause = TimeSpan.FromMilliseconds(20);
 
-    private readonly EtcdClient _client;
     private readonly KeyRange _range;
     private readonly CancellationTokenSource _closing = new();
     private readonly Lock _lock = new();
     private readonly Task _following;
-    private volatile CacheView _current;
+    private volatile CacheView? _current;
     private volatile WatchReader? _reader;
 
     /// <summary>Ends the current watch. Each reading of the range has a new one.</summary>
@@ -34,34 +33,39 @@ public sealed class EtcdCache : IAsyncDisposable
     /// </summary>
     private long _interruptedAt = Never;
 
+    /// <summary>Creates an instance for mocking.</summary>
+    protected EtcdCache() => _following = Task.CompletedTask;
+
     private EtcdCache(EtcdClient client, KeyRange range, CacheView first)
     {
-        (_client, _range, _current) = (client, range, first);
+        (Client, _range, _current) = (client, range, first);
         _following = FollowAsync();
     }
 
     /// <summary>The latest known state. It may be slightly older than the state of the cluster.</summary>
-    public CacheView Current => _current;
+    public virtual CacheView Current => _current ?? throw Mocking.NotOverridden(this);
+
+    private EtcdClient Client => field ?? throw Mocking.NotOverridden(this);
 
     /// <summary>Waits until the cache has reached a revision. After a write, pass its revision to see the write.</summary>
     /// <exception cref="EtcdException">The cache has ended because the user has lost the right to read the range.</exception>
-    public async Task<CacheView> AtLeastAsync(long revision, CancellationToken cancellation = default) =>
+    public virtual async Task<CacheView> AtLeastAsync(long revision, CancellationToken cancellation = default) =>
         (await WaitAsync(revision, onlyWhile: null, cancellation).ConfigureAwait(false))!;
 
     /// <summary>
     /// Returns the current state of the cluster, like a linearizable read. It makes one small call to get the current revision.
     /// </summary>
-    public async Task<CacheView> LatestAsync(CancellationToken cancellation = default)
+    public virtual async Task<CacheView> LatestAsync(CancellationToken cancellation = default)
     {
         while (true)
         {
             CancellationTokenSource watching = _watching;
-            long before = _current.Revision;
-            long now = await _client.GetRevisionAsync(_range.Key, cancellation).ConfigureAwait(false);
+            long before = Current.Revision;
+            long now = await Client.GetRevisionAsync(_range.Key, cancellation).ConfigureAwait(false);
             if (now < before)
             {
                 // The watch has not noticed the restore yet, or never will because a proxy has resumed it.
-                _client.Connection.Log.ClusterRestored(now, before);
+                Client.Connection.Log.ClusterRestored(now, before);
                 Abandon(watching);
             }
 
@@ -77,13 +81,13 @@ public sealed class EtcdCache : IAsyncDisposable
     /// Returns the current state, and then a new view after each change. A slow reader may skip views, but always gets the
     /// latest.
     /// </summary>
-    public async IAsyncEnumerable<CacheView> ViewsAsync([EnumeratorCancellation] CancellationToken cancellation = default)
+    public virtual async IAsyncEnumerable<CacheView> ViewsAsync([EnumeratorCancellation] CancellationToken cancellation = default)
     {
         CacheView? last = null;
         while (!_following.IsCompleted)
         {
             TaskCompletionSource changed = _changed;
-            CacheView view = _current;
+            CacheView view = Current;
             if (last is null || !ReferenceEquals(view.Pairs, last.Pairs))
             {
                 yield return last = view;
@@ -97,7 +101,7 @@ public sealed class EtcdCache : IAsyncDisposable
         await _following.ConfigureAwait(false);
     }
 
-    public async ValueTask DisposeAsync()
+    public virtual async ValueTask DisposeAsync()
     {
         await _closing.CancelAsync().ConfigureAwait(false);
         await _following.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -110,12 +114,12 @@ public sealed class EtcdCache : IAsyncDisposable
     private async Task<CacheView?> WaitAsync(long revision, CancellationTokenSource? onlyWhile, CancellationToken cancellation)
     {
         TimeSpan pause = s_progressPause;
-        long reports = _client.Connection.RevisionReports;
+        long reports = Client.Connection.RevisionReports;
         while (true)
         {
             TaskCompletionSource changed = _changed;
             bool isComparable = reports <= Volatile.Read(ref _interruptedAt);
-            CacheView view = _current;
+            CacheView view = Current;
             if (onlyWhile is not null && onlyWhile != _watching)
             {
                 return null;
@@ -138,7 +142,7 @@ public sealed class EtcdCache : IAsyncDisposable
                 await reader.RequestProgressAsync().WaitAsync(cancellation).ConfigureAwait(false);
             }
 
-            await Task.WhenAny(changed.Task, _following, Task.Delay(pause, _client.Options.TimeProvider, cancellation))
+            await Task.WhenAny(changed.Task, _following, Task.Delay(pause, Client.Options.TimeProvider, cancellation))
                 .ConfigureAwait(false);
             cancellation.ThrowIfCancellationRequested();
             pause = pause * 2 < s_pause ? pause * 2 : s_pause;
@@ -153,8 +157,8 @@ public sealed class EtcdCache : IAsyncDisposable
             {
                 await WatchAsync().ConfigureAwait(false);
                 Interrupt();
-                _client.Connection.Log.CacheReadAnew(_current.Revision);
-                CacheView listed = _current.ReplacedBy(await ListAgainAsync().ConfigureAwait(false));
+                Client.Connection.Log.CacheReadAnew(Current.Revision);
+                CacheView listed = Current.ReplacedBy(await ListAgainAsync().ConfigureAwait(false));
                 lock (_lock)
                 {
                     _current = listed;
@@ -171,7 +175,7 @@ public sealed class EtcdCache : IAsyncDisposable
         }
         catch (Exception error) when (error is not ObjectDisposedException)
         {
-            _client.Connection.Log.CacheEnded(_current.Revision, error.Message);
+            Client.Connection.Log.CacheEnded(Current.Revision, error.Message);
             throw;
         }
     }
@@ -180,28 +184,28 @@ public sealed class EtcdCache : IAsyncDisposable
     private async Task WatchAsync()
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _watching.Token);
-        WatchOptions options = new() { StartRevision = _current.Revision + 1 };
-        using var reader = new WatchReader(_client, EtcdClient.ToRequest(_range, options), ending.Token)
+        WatchOptions options = new() { StartRevision = Current.Revision + 1 };
+        using var reader = new WatchReader(Client, EtcdClient.ToRequest(_range, options), ending.Token)
         {
             EndsAfterInterruption = true,
             Interrupted = Interrupt,
         };
-        var progress = new CacheProgress(_client, _range, reader);
+        var progress = new CacheProgress(Client, _range, reader);
         _reader = reader;
         try
         {
             while (true)
             {
                 WatchBatch batch = await EtcdClient.ReadAsync(reader).ConfigureAwait(false);
-                if (batch.Events.Count == 0 && batch.Revision > _current.Revision)
+                if (batch.Events.Count == 0 && batch.Revision > Current.Revision)
                 {
-                    long confirmed = await progress.ConfirmAsync(_current, batch.Revision, ending.Token).ConfigureAwait(false);
+                    long confirmed = await progress.ConfirmAsync(Current, batch.Revision, ending.Token).ConfigureAwait(false);
                     batch = new WatchBatch(confirmed, []);
                 }
 
-                if (batch.Revision > _current.Revision)
+                if (batch.Revision > Current.Revision)
                 {
-                    Update(_current.With(batch));
+                    Update(Current.With(batch));
                 }
             }
         }
@@ -215,7 +219,7 @@ public sealed class EtcdCache : IAsyncDisposable
         }
     }
 
-    private void Interrupt() => Interlocked.CompareExchange(ref _interruptedAt, _client.Connection.RevisionReports, Never);
+    private void Interrupt() => Interlocked.CompareExchange(ref _interruptedAt, Client.Connection.RevisionReports, Never);
 
     /// <summary>Makes the cache read its range again, unless it has done so since it started this watch.</summary>
     private void Abandon(CancellationTokenSource watching)
@@ -239,12 +243,12 @@ public sealed class EtcdCache : IAsyncDisposable
         {
             try
             {
-                return await ListAsync(_client, _range, _closing.Token).ConfigureAwait(false);
+                return await ListAsync(Client, _range, _closing.Token).ConfigureAwait(false);
             }
             catch (EtcdException error) when (error.IsTransient
                 || error.Kind is EtcdErrorKind.Compacted or EtcdErrorKind.FutureRevision)
             {
-                await Task.Delay(s_pause, _client.Options.TimeProvider, _closing.Token).ConfigureAwait(false);
+                await Task.Delay(s_pause, Client.Options.TimeProvider, _closing.Token).ConfigureAwait(false);
             }
         }
     }

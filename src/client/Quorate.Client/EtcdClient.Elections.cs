@@ -4,7 +4,7 @@ using Grpc.Core;
 namespace Quorate.Client;
 
 /// <summary>Elections. To become a candidate, use <see cref="RunAsLeaderAsync"/> or a session.</summary>
-public sealed partial class EtcdClient
+public partial class EtcdClient
 {
     private static readonly TimeSpan s_campaignPause = TimeSpan.FromMilliseconds(250);
 
@@ -26,7 +26,7 @@ public sealed partial class EtcdClient
     /// <exception cref="EtcdException">
     /// The cluster refused the user or the arguments, or the function failed with an error that is not transient.
     /// </exception>
-    public async Task RunAsLeaderAsync(string name, EtcdBytes value, Func<Leadership, CancellationToken, Task> work,
+    public virtual async Task RunAsLeaderAsync(string name, EtcdBytes value, Func<Leadership, CancellationToken, Task> work,
         TimeSpan? ttl = null, CancellationToken cancellation = default)
     {
         ArgumentNullException.ThrowIfNull(work);
@@ -60,13 +60,13 @@ public sealed partial class EtcdClient
     /// <summary>
     /// Finds the leader of an election. Returns null if there is none. The value is the one that the leader proclaimed.
     /// </summary>
-    public async Task<EtcdPair?> GetLeaderAsync(string name, CancellationToken cancellation = default) =>
+    public virtual async Task<EtcdPair?> GetLeaderAsync(string name, CancellationToken cancellation = default) =>
         (await new LockQueue(name).ReadFirstAsync(this, cancellation).ConfigureAwait(false)).Entry;
 
     /// <summary>
     /// Returns the leader of an election, and then each new leader or proclamation. It may skip leaders that resigned quickly.
     /// </summary>
-    public async IAsyncEnumerable<EtcdPair> ObserveLeaderAsync(string name,
+    public virtual async IAsyncEnumerable<EtcdPair> ObserveLeaderAsync(string name,
         [EnumeratorCancellation] CancellationToken cancellation = default)
     {
         var queue = new LockQueue(name);

@@ -8,7 +8,7 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Client;
 
 /// <summary>Keys and transactions.</summary>
-public sealed partial class EtcdClient
+public partial class EtcdClient
 {
     private const int MostOldReads = 50;
     private const int OldReadsBeforeCheck = 7;
@@ -23,16 +23,25 @@ public sealed partial class EtcdClient
     /// The cluster refused the request, or gave no answer. <see cref="EtcdException.MayHaveHappened"/> tells whether the value
     /// may have been put: the client does not repeat a put that a member may have received.
     /// </exception>
-    public async Task<long> PutAsync(EtcdBytes key, EtcdBytes value, long lease = 0, CancellationToken cancellation = default)
-    {
-        var request = new PutRequest { Key = key.Wire, Value = value.Wire, Lease = lease };
-        PutResponse response = await CallAsync(request, StartPut, isRead: false, cancellation).ConfigureAwait(false);
-        Connection.Advance(response.Header.Revision);
-        return response.Header.Revision;
-    }
+    public virtual Task<long> PutAsync(EtcdBytes key, EtcdBytes value, long lease = 0,
+        CancellationToken cancellation = default) =>
+        SendAsync(new PutRequest { Key = key.Wire, Value = value.Wire, Lease = lease }, cancellation);
+
+    /// <summary>Changes the value of a key and keeps its lease (etcd's IgnoreLease).</summary>
+    /// <returns>The revision of the change.</returns>
+    /// <exception cref="EtcdException">The kind is <see cref="EtcdErrorKind.KeyNotFound"/> if the key is missing.</exception>
+    public virtual Task<long> ChangeValueAsync(EtcdBytes key, EtcdBytes value, CancellationToken cancellation = default) =>
+        SendAsync(Operation.ChangeValue(key, value).Wire.RequestPut, cancellation);
+
+    /// <summary>Changes the lease of a key and keeps its value (etcd's IgnoreValue).</summary>
+    /// <param name="lease">The lease to attach the key to; 0 for none.</param>
+    /// <returns>The revision of the change.</returns>
+    /// <exception cref="EtcdException">The kind is <see cref="EtcdErrorKind.KeyNotFound"/> if the key is missing.</exception>
+    public virtual Task<long> ChangeLeaseAsync(EtcdBytes key, long lease, CancellationToken cancellation = default) =>
+        SendAsync(Operation.ChangeLease(key, lease).Wire.RequestPut, cancellation);
 
     /// <summary>Reads a key. Returns null if it does not exist.</summary>
-    public async Task<EtcdPair?> GetAsync(EtcdBytes key, CancellationToken cancellation = default)
+    public virtual async Task<EtcdPair?> GetAsync(EtcdBytes key, CancellationToken cancellation = default)
     {
         var request = new RangeRequest { Key = key.Wire };
         RangeResponse response = await ReadAsync(request, StartRange, RevisionOf, cancellation).ConfigureAwait(false);
@@ -40,11 +49,12 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Reads all keys with a prefix, in order. An empty prefix stands for all keys.</summary>
-    public async Task<IReadOnlyList<EtcdPair>> GetPrefixAsync(EtcdBytes prefix, CancellationToken cancellation = default) =>
+    public virtual async Task<IReadOnlyList<EtcdPair>> GetPrefixAsync(EtcdBytes prefix,
+        CancellationToken cancellation = default) =>
         (await RangeAsync(KeyRange.Prefix(prefix), null, cancellation).ConfigureAwait(false)).Pairs;
 
     /// <summary>Reads a range.</summary>
-    public async Task<RangeResult> RangeAsync(KeyRange range, RangeOptions? options = null,
+    public virtual async Task<RangeResult> RangeAsync(KeyRange range, RangeOptions? options = null,
         CancellationToken cancellation = default)
     {
         RangeRequest request = (options ?? new RangeOptions()).ToRequest(range);
@@ -53,7 +63,7 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Counts the keys in a range.</summary>
-    public async Task<long> CountAsync(KeyRange range, CancellationToken cancellation = default)
+    public virtual async Task<long> CountAsync(KeyRange range, CancellationToken cancellation = default)
     {
         var request = new RangeRequest { Key = range.Key, RangeEnd = range.End, CountOnly = true };
         RangeResponse response = await CallAsync(request, StartRange, isRead: true, cancellation).ConfigureAwait(false);
@@ -66,7 +76,7 @@ public sealed partial class EtcdClient
     /// <param name="pageSize">The number of pairs to read with one call.</param>
     /// <param name="revision">The revision to read; 0 for the current one.</param>
     /// <exception cref="EtcdCompactedException">The revision was compacted before the last page was read.</exception>
-    public async IAsyncEnumerable<EtcdPair> ReadAllAsync(KeyRange range, int pageSize = 1000, long revision = 0,
+    public virtual async IAsyncEnumerable<EtcdPair> ReadAllAsync(KeyRange range, int pageSize = 1000, long revision = 0,
         [EnumeratorCancellation] CancellationToken cancellation = default)
     {
         for (KeyRange rest = range; ;)
@@ -90,7 +100,7 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Deletes a key or a range, and returns the number of deleted keys.</summary>
-    public async Task<long> DeleteAsync(KeyRange range, CancellationToken cancellation = default)
+    public virtual async Task<long> DeleteAsync(KeyRange range, CancellationToken cancellation = default)
     {
         var request = new DeleteRangeRequest { Key = range.Key, RangeEnd = range.End };
         DeleteRangeResponse response = await CallAsync(
@@ -101,12 +111,12 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Commits a transaction.</summary>
-    public Task<TransactionResult> CommitAsync(EtcdTransaction transaction, CancellationToken cancellation = default) =>
+    public virtual Task<TransactionResult> CommitAsync(EtcdTransaction transaction, CancellationToken cancellation = default) =>
         CommitAsync(transaction, transaction.IsRead, cancellation);
 
     /// <summary>Removes the history before a revision. Later reads and watches of that history fail.</summary>
     /// <param name="isPhysical">Wait until the member has removed the history from its disk.</param>
-    public Task CompactAsync(long revision, bool isPhysical = false, CancellationToken cancellation = default)
+    public virtual Task CompactAsync(long revision, bool isPhysical = false, CancellationToken cancellation = default)
     {
         var request = new CompactionRequest { Revision = revision, Physical = isPhysical };
         return CallAsync((calls, options) => new KV.KVClient(calls).CompactAsync(request, options), false, cancellation);
@@ -132,6 +142,13 @@ public sealed partial class EtcdClient
 
     private static AsyncUnaryCall<PutResponse> StartPut(CallInvoker calls, CallOptions options, PutRequest request) =>
         calls.AsyncUnaryCall(KV.PutMethod, null, options, request);
+
+    private async Task<long> SendAsync(PutRequest request, CancellationToken cancellation)
+    {
+        PutResponse response = await CallAsync(request, StartPut, isRead: false, cancellation).ConfigureAwait(false);
+        Connection.Advance(response.Header.Revision);
+        return response.Header.Revision;
+    }
 
     private static long RevisionOf(RangeResponse response) => response.Header.Revision;
 

@@ -5,7 +5,7 @@ using Quorate.Protocol;
 namespace Quorate.Client;
 
 /// <summary>Leases.</summary>
-public sealed partial class EtcdClient
+public partial class EtcdClient
 {
     /// <summary>
     /// Creates a lease. If it is not renewed in time, the cluster deletes it with all keys that are attached to it. It may
@@ -13,16 +13,16 @@ public sealed partial class EtcdClient
     /// </summary>
     /// <param name="ttl">The time to live. It is rounded up to seconds, and the cluster may raise it to its minimum.</param>
     /// <param name="id">The id of the lease; 0 to let the cluster choose one.</param>
-    public async Task<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, long id = 0, CancellationToken cancellation = default) =>
+    public virtual async Task<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, long id = 0, CancellationToken cancellation = default) =>
         (await GrantLeaseAsync(ttl, id, mayRepeat: false, cancellation).ConfigureAwait(false)).Lease;
 
     /// <summary>Deletes a lease with all keys that are attached to it.</summary>
-    public Task RevokeLeaseAsync(long id, CancellationToken cancellation = default) =>
+    public virtual Task RevokeLeaseAsync(long id, CancellationToken cancellation = default) =>
         CallAsync((calls, options) => new Lease.LeaseClient(calls).LeaseRevokeAsync(new LeaseRevokeRequest { ID = id }, options),
             false, cancellation);
 
     /// <summary>Reads the state of a lease. Returns null if it does not exist.</summary>
-    public async Task<LeaseInfo?> GetLeaseAsync(long id, bool withKeys = false, CancellationToken cancellation = default)
+    public virtual async Task<LeaseInfo?> GetLeaseAsync(long id, bool withKeys = false, CancellationToken cancellation = default)
     {
         var request = new LeaseTimeToLiveRequest { ID = id, Keys = withKeys };
         LeaseTimeToLiveResponse response = await CallAsync(
@@ -35,7 +35,7 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Lists the ids of all leases.</summary>
-    public async Task<IReadOnlyList<long>> ListLeasesAsync(CancellationToken cancellation = default)
+    public virtual async Task<IReadOnlyList<long>> ListLeasesAsync(CancellationToken cancellation = default)
     {
         LeaseLeasesResponse response = await CallAsync(
             (calls, options) => new Lease.LeaseClient(calls).LeaseLeasesAsync(new LeaseLeasesRequest(), options), true,
@@ -48,7 +48,7 @@ public sealed partial class EtcdClient
     /// Renews a lease once. Returns the new time to live, or null if the lease does not exist. Sessions renew their leases
     /// themselves.
     /// </summary>
-    public async Task<TimeSpan?> RenewLeaseAsync(long id, CancellationToken cancellation = default) =>
+    public virtual async Task<TimeSpan?> RenewLeaseAsync(long id, CancellationToken cancellation = default) =>
         (await RenewLeaseOnceAsync(id, cancellation).ConfigureAwait(false)).TTL is > 0 and long ttl ? TimeSpan.FromSeconds(ttl)
             : null;
 
@@ -59,7 +59,7 @@ public sealed partial class EtcdClient
     /// How long the lease lives after this process has crashed or lost its connection; 60 seconds if it is null.
     /// A new leader or a restart of the cluster starts this time again.
     /// </param>
-    public async Task<EtcdSession> OpenSessionAsync(TimeSpan? ttl = null, CancellationToken cancellation = default)
+    public virtual async Task<EtcdSession> OpenSessionAsync(TimeSpan? ttl = null, CancellationToken cancellation = default)
     {
         // The request can be repeated: if the first one created a lease without an answer, that lease expires by itself.
         (LeaseInfo lease, long asked) = await GrantLeaseAsync(ttl ?? TimeSpan.FromSeconds(60), 0, mayRepeat: true, cancellation)
@@ -73,7 +73,7 @@ public sealed partial class EtcdClient
     /// A new leader or a restart of the cluster starts this time again.
     /// </param>
     /// <exception cref="EtcdException">No member can be reached, or the session was lost while waiting.</exception>
-    public Task<EtcdLock> LockAsync(string name, TimeSpan? ttl = null, CancellationToken cancellation = default) =>
+    public virtual Task<EtcdLock> LockAsync(string name, TimeSpan? ttl = null, CancellationToken cancellation = default) =>
         EtcdLock.OfAsync(LockQueueEntry.AcquireAsync(this, ttl, new LockQueue(name), "", CancellationToken.None, cancellation))!;
 
     /// <summary>Acquires a lock if it is free. Returns null if somebody holds it. The lock has its own session.</summary>
@@ -82,7 +82,7 @@ public sealed partial class EtcdClient
     /// A new leader or a restart of the cluster starts this time again.
     /// </param>
     /// <exception cref="EtcdException">No member can be reached.</exception>
-    public Task<EtcdLock?> TryLockAsync(string name, TimeSpan? ttl = null, CancellationToken cancellation = default) =>
+    public virtual Task<EtcdLock?> TryLockAsync(string name, TimeSpan? ttl = null, CancellationToken cancellation = default) =>
         EtcdLock.OfAsync(LockQueueEntry.AcquireAsync(this, ttl, new LockQueue(name), "", LockQueueEntry.NoWait, cancellation));
 
     /// <summary>
@@ -93,14 +93,14 @@ public sealed partial class EtcdClient
     /// A new leader or a restart of the cluster starts this time again.
     /// </param>
     /// <exception cref="EtcdException">The key could not be put the first time.</exception>
-    public Task<EtcdRegistration> RegisterAsync(EtcdBytes key, EtcdBytes value, TimeSpan? ttl = null,
+    public virtual Task<EtcdRegistration> RegisterAsync(EtcdBytes key, EtcdBytes value, TimeSpan? ttl = null,
         CancellationToken cancellation = default) => EtcdRegistration.StartAsync(this, key, value, ttl, cancellation);
 
     /// <summary>
     /// Creates a session for an existing lease, for example one that another process kept with <see cref="EtcdSession.Abandon"/>.
     /// </summary>
     /// <exception cref="EtcdException">The lease does not exist.</exception>
-    public async Task<EtcdSession> ResumeSessionAsync(long lease, CancellationToken cancellation = default)
+    public virtual async Task<EtcdSession> ResumeSessionAsync(long lease, CancellationToken cancellation = default)
     {
         long asked = Options.TimeProvider.GetTimestamp();
         TimeSpan ttl = await RenewLeaseAsync(lease, cancellation).ConfigureAwait(false) ?? throw EtcdErrors.LeaseNotFound;

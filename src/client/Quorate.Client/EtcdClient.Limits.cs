@@ -7,7 +7,7 @@ namespace Quorate.Client;
 /// Limits of users and prefixes. Only members of Quorate have these calls; others answer <see cref="StatusCode.Unimplemented"/>.
 /// As with permissions, a prefix is not relative to the client's namespace.
 /// </summary>
-public sealed partial class EtcdClient
+public partial class EtcdClient
 {
     /// <summary>
     /// Sets a limit; this needs the root role. A call that would exceed the limit then fails with
@@ -15,7 +15,7 @@ public sealed partial class EtcdClient
     /// </summary>
     /// <param name="subject">The name of an existing user, or a prefix of keys, depending on the kind.</param>
     /// <param name="max">0 or more. It may be below the present use; nothing is deleted because of that.</param>
-    public Task SetLimitAsync(LimitKind kind, EtcdBytes subject, long max, CancellationToken cancellation = default)
+    public virtual Task SetLimitAsync(LimitKind kind, EtcdBytes subject, long max, CancellationToken cancellation = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(max);
         LimitRequest request = LimitRequestOf(kind, subject);
@@ -24,7 +24,7 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Deletes a limit; this needs the root role. Returns false if it did not exist.</summary>
-    public async Task<bool> DeleteLimitAsync(LimitKind kind, EtcdBytes subject, CancellationToken cancellation = default)
+    public virtual async Task<bool> DeleteLimitAsync(LimitKind kind, EtcdBytes subject, CancellationToken cancellation = default)
     {
         LimitRequest request = LimitRequestOf(kind, subject);
         return await CallLimitsAsync((limits, options) => limits.LimitDeleteAsync(request, options), isRead: false, cancellation)
@@ -32,7 +32,8 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Returns a limit with its use; null if it does not exist, or if the user may not see it.</summary>
-    public async Task<LimitInfo?> GetLimitAsync(LimitKind kind, EtcdBytes subject, CancellationToken cancellation = default)
+    public virtual async Task<LimitInfo?> GetLimitAsync(LimitKind kind, EtcdBytes subject,
+        CancellationToken cancellation = default)
     {
         LimitRequest request = LimitRequestOf(kind, subject);
         return await CallLimitsAsync((limits, options) => limits.LimitListAsync(request, options), isRead: true, cancellation)
@@ -42,7 +43,7 @@ public sealed partial class EtcdClient
     /// <summary>
     /// Lists limits with their use. Root sees all. Other users see their own, and those of prefixes that they may read.
     /// </summary>
-    public Task<IReadOnlyList<LimitInfo>> ListLimitsAsync(CancellationToken cancellation = default) =>
+    public virtual Task<IReadOnlyList<LimitInfo>> ListLimitsAsync(CancellationToken cancellation = default) =>
         CallLimitsAsync((limits, options) => limits.LimitListAsync(new LimitRequest(), options), isRead: true, cancellation);
 
     private static LimitRequest LimitRequestOf(LimitKind kind, EtcdBytes subject) =>

@@ -8,10 +8,10 @@ namespace Quorate.Client;
 /// <summary>
 /// Maintenance. Each call concerns the member that answers it. To address a certain member, use a client with only its endpoint.
 /// </summary>
-public sealed partial class EtcdClient
+public partial class EtcdClient
 {
     /// <summary>Reads the status of the member that answers.</summary>
-    public async Task<MemberStatus> GetStatusAsync(CancellationToken cancellation = default)
+    public virtual async Task<MemberStatus> GetStatusAsync(CancellationToken cancellation = default)
     {
         StatusResponse status = await CallMaintenanceAsync((maintenance, options) =>
             maintenance.StatusAsync(new StatusRequest(), options), true, cancellation).ConfigureAwait(false);
@@ -25,7 +25,7 @@ public sealed partial class EtcdClient
 
     /// <summary>Computes a hash of all keys, to compare members with each other.</summary>
     /// <param name="revision">The revision to hash; 0 for the current one.</param>
-    public async Task<KeyHash> HashKeysAsync(long revision = 0, CancellationToken cancellation = default)
+    public virtual async Task<KeyHash> HashKeysAsync(long revision = 0, CancellationToken cancellation = default)
     {
         var request = new HashKVRequest { Revision = revision };
         HashKVResponse hash = await CallMaintenanceAsync((maintenance, options) =>
@@ -34,7 +34,7 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Lists the active alarms of all members.</summary>
-    public async Task<IReadOnlyList<ActiveAlarm>> ListAlarmsAsync(CancellationToken cancellation = default)
+    public virtual async Task<IReadOnlyList<ActiveAlarm>> ListAlarmsAsync(CancellationToken cancellation = default)
     {
         AlarmResponse response = await CallMaintenanceAsync((maintenance, options) =>
             maintenance.AlarmAsync(new AlarmRequest(), options), true, cancellation)
@@ -43,7 +43,7 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Ends an alarm. Remove its cause first.</summary>
-    public Task DisarmAsync(ActiveAlarm alarm, CancellationToken cancellation = default)
+    public virtual Task DisarmAsync(ActiveAlarm alarm, CancellationToken cancellation = default)
     {
         var request = new AlarmRequest
         {
@@ -58,13 +58,13 @@ public sealed partial class EtcdClient
     /// Returns the free space in the member's database to the file system. The member answers no other calls meanwhile.
     /// </summary>
     /// <param name="timeout">The time limit for the call; five minutes if it is null.</param>
-    public Task DefragmentAsync(TimeSpan? timeout = null, CancellationToken cancellation = default) => CallAsync(
+    public virtual Task DefragmentAsync(TimeSpan? timeout = null, CancellationToken cancellation = default) => CallAsync(
         (calls, options) => new Maintenance.MaintenanceClient(calls).DefragmentAsync(new DefragmentRequest(), options),
         isRead: false, cancellation, timeout ?? TimeSpan.FromMinutes(5));
 
     /// <summary>Transfers the leadership to another member. The call must go to the current leader.</summary>
     /// <param name="target">The id of the new leader.</param>
-    public Task MoveLeaderAsync(ulong target, CancellationToken cancellation = default)
+    public virtual Task MoveLeaderAsync(ulong target, CancellationToken cancellation = default)
     {
         var request = new MoveLeaderRequest { TargetID = target };
         return CallMaintenanceAsync((maintenance, options) => maintenance.MoveLeaderAsync(request, options), false, cancellation);
@@ -77,7 +77,7 @@ public sealed partial class EtcdClient
     /// <exception cref="EtcdException">
     /// The member cannot be reached. Reading the stream throws it too, if the member is lost before the end.
     /// </exception>
-    public async Task<Stream> OpenSnapshotAsync(CancellationToken cancellation = default)
+    public virtual async Task<Stream> OpenSnapshotAsync(CancellationToken cancellation = default)
     {
         for (bool hasNewToken = false; ; hasNewToken = true)
         {
@@ -101,7 +101,7 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Writes a snapshot of the member's database to a stream, and returns its size in bytes.</summary>
-    public async Task<long> SaveSnapshotAsync(Stream destination, CancellationToken cancellation = default)
+    public virtual async Task<long> SaveSnapshotAsync(Stream destination, CancellationToken cancellation = default)
     {
         await using Stream snapshot = await OpenSnapshotAsync(cancellation).ConfigureAwait(false);
         await snapshot.CopyToAsync(destination, cancellation).ConfigureAwait(false);

@@ -4,12 +4,12 @@ using Quorate.Protocol;
 namespace Quorate.Client;
 
 /// <summary>The members of the cluster.</summary>
-public sealed partial class EtcdClient
+public partial class EtcdClient
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Lists the members in the order of their ids. The answer is linearizable.</summary>
-    public async Task<IReadOnlyList<MemberInfo>> ListMembersAsync(CancellationToken cancellation = default)
+    public virtual async Task<IReadOnlyList<MemberInfo>> ListMembersAsync(CancellationToken cancellation = default)
     {
         MemberListResponse response = await CallAsync(
             (calls, options) => new Cluster.ClusterClient(calls)
@@ -22,13 +22,21 @@ public sealed partial class EtcdClient
     /// <exception cref="EtcdException">
     /// The kind is <see cref="EtcdErrorKind.UnhealthyCluster"/> if a member is down or has been connected for under 5 seconds.
     /// </exception>
-    public Task<MemberAddition> AddMemberAsync(params IEnumerable<string> peerUrls) => AddMemberAsync(peerUrls, isLearner: false);
+    public virtual Task<MemberAddition> AddMemberAsync(params IEnumerable<string> peerUrls) =>
+        AddMemberAsync(peerUrls, isLearner: false);
 
     /// <summary>Adds a learner: a member that copies the data but has no vote until it is promoted.</summary>
-    public Task<MemberAddition> AddLearnerAsync(params IEnumerable<string> peerUrls) => AddMemberAsync(peerUrls, isLearner: true);
+    public virtual Task<MemberAddition> AddLearnerAsync(params IEnumerable<string> peerUrls) =>
+        AddMemberAsync(peerUrls, isLearner: true);
+
+    /// <inheritdoc cref="AddMemberAsync(IEnumerable{string})"/>
+    public virtual Task<MemberAddition> AddMemberAsync(params string[] peerUrls) => AddMemberAsync(peerUrls.AsEnumerable());
+
+    /// <inheritdoc cref="AddLearnerAsync(IEnumerable{string})"/>
+    public virtual Task<MemberAddition> AddLearnerAsync(params string[] peerUrls) => AddLearnerAsync(peerUrls.AsEnumerable());
 
     /// <summary>Adds a member or a learner to the cluster. Start its process afterwards.</summary>
-    public async Task<MemberAddition> AddMemberAsync(IEnumerable<string> peerUrls, bool isLearner,
+    public virtual async Task<MemberAddition> AddMemberAsync(IEnumerable<string> peerUrls, bool isLearner,
         CancellationToken cancellation = default)
     {
         var request = new MemberAddRequest { IsLearner = isLearner };
@@ -44,7 +52,7 @@ public sealed partial class EtcdClient
     /// connected, so a cluster that has just started refuses new members.
     /// </summary>
     /// <param name="wait">How long to repeat a refused request; <see cref="Timeout.InfiniteTimeSpan"/> for no limit.</param>
-    public Task<MemberAddition> AddMemberAsync(IEnumerable<string> peerUrls, bool isLearner, TimeSpan wait,
+    public virtual Task<MemberAddition> AddMemberAsync(IEnumerable<string> peerUrls, bool isLearner, TimeSpan wait,
         CancellationToken cancellation = default)
     {
         string[] urls = [.. peerUrls];
@@ -52,12 +60,12 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Removes a member from the cluster. Its process then exits.</summary>
-    public Task RemoveMemberAsync(ulong id, CancellationToken cancellation = default) =>
+    public virtual Task RemoveMemberAsync(ulong id, CancellationToken cancellation = default) =>
         CallAsync((calls, options) => new Cluster.ClusterClient(calls)
             .MemberRemoveAsync(new MemberRemoveRequest { ID = id }, options), isRead: false, cancellation);
 
     /// <summary>Changes the peer URLs at which the other members reach a member.</summary>
-    public Task UpdateMemberAsync(ulong id, IEnumerable<string> peerUrls, CancellationToken cancellation = default)
+    public virtual Task UpdateMemberAsync(ulong id, IEnumerable<string> peerUrls, CancellationToken cancellation = default)
     {
         var request = new MemberUpdateRequest { ID = id };
         request.PeerURLs.AddRange(peerUrls);
@@ -67,7 +75,7 @@ public sealed partial class EtcdClient
 
     /// <summary>Promotes a learner to a voting member.</summary>
     /// <param name="waitsForCatchUp">Wait until the learner has copied the data. If false, the call fails in that case.</param>
-    public async Task PromoteMemberAsync(ulong id, bool waitsForCatchUp = false, CancellationToken cancellation = default)
+    public virtual async Task PromoteMemberAsync(ulong id, bool waitsForCatchUp = false, CancellationToken cancellation = default)
     {
         while (true)
         {
@@ -87,7 +95,7 @@ public sealed partial class EtcdClient
 
     /// <summary>Waits until the process of a member has started, and returns the member. It waits through outages too.</summary>
     /// <exception cref="EtcdException">No member has the id (<see cref="EtcdErrorKind.MemberNotFound"/>).</exception>
-    public async Task<MemberInfo> WaitForMemberAsync(ulong id, CancellationToken cancellation = default)
+    public virtual async Task<MemberInfo> WaitForMemberAsync(ulong id, CancellationToken cancellation = default)
     {
         while (true)
         {
@@ -114,7 +122,7 @@ public sealed partial class EtcdClient
     /// Asks every member for its state, and says how many more the cluster can lose and what needs attention. It needs no quorum.
     /// </summary>
     /// <exception cref="EtcdException">No member answers, or the user may not ask.</exception>
-    public async Task<ClusterVerdict> GetVerdictAsync(CancellationToken cancellation = default)
+    public virtual async Task<ClusterVerdict> GetVerdictAsync(CancellationToken cancellation = default)
     {
         await using var observer = new ClusterObserver(Connection);
         return (await observer.LookAsync(cancellation).ConfigureAwait(false)).Verdict;
@@ -131,7 +139,7 @@ public sealed partial class EtcdClient
     /// No member answers at first, or a change is refused for good. After a loss of the quorum, the kind is
     /// <see cref="EtcdErrorKind.NoLeader"/> and <see cref="EtcdException.Advice"/> has the way back.
     /// </exception>
-    public async Task<MemberInfo> ReplaceMemberAsync(MemberReplacement replacement,
+    public virtual async Task<MemberInfo> ReplaceMemberAsync(MemberReplacement replacement,
         IProgress<MemberChangeProgress>? progress = null, CancellationToken cancellation = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(replacement.Member);
@@ -145,7 +153,7 @@ public sealed partial class EtcdClient
     /// </summary>
     /// <param name="name">The value of the flag <c>--name</c> for the new member.</param>
     /// <inheritdoc cref="ReplaceMemberAsync"/>
-    public async Task<MemberInfo> AddAndPromoteMemberAsync(string name, IEnumerable<string> peerUrls,
+    public virtual async Task<MemberInfo> AddAndPromoteMemberAsync(string name, IEnumerable<string> peerUrls,
         IProgress<MemberChangeProgress>? progress = null, CancellationToken cancellation = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);

@@ -1,7 +1,7 @@
 namespace Quorate.Client;
 
 /// <summary>Transactions of more than one step (software transactional memory).</summary>
-public sealed partial class EtcdClient
+public partial class EtcdClient
 {
     /// <summary>
     /// Runs a function that reads and writes keys in one transaction. If another client has changed a key that the function has
@@ -9,7 +9,9 @@ public sealed partial class EtcdClient
     /// </summary>
     /// <param name="work">The function. It may run several times, so it should have no other effects.</param>
     /// <returns>The result of the last run.</returns>
-    public async Task<T> TransactAsync<T>(Func<EtcdWork, Task<T>> work, Isolation isolation = Isolation.SerializableSnapshot,
+    /// <exception cref="EtcdConditionException">A condition of <see cref="EtcdWork.Require"/> was false.</exception>
+    public virtual async Task<T> TransactAsync<T>(Func<EtcdWork, Task<T>> work,
+        Isolation isolation = Isolation.SerializableSnapshot,
         CancellationToken cancellation = default)
     {
         TransactionResult? conflict = null;
@@ -37,7 +39,7 @@ public sealed partial class EtcdClient
     }
 
     /// <inheritdoc cref="TransactAsync{T}(Func{EtcdWork, Task{T}}, Isolation, CancellationToken)"/>
-    public Task TransactAsync(Func<EtcdWork, Task> work, Isolation isolation = Isolation.SerializableSnapshot,
+    public virtual Task TransactAsync(Func<EtcdWork, Task> work, Isolation isolation = Isolation.SerializableSnapshot,
         CancellationToken cancellation = default) => TransactAsync(async attempt =>
         {
             await work(attempt).ConfigureAwait(false);

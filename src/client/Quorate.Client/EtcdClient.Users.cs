@@ -5,18 +5,18 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.Client;
 
 /// <summary>Users, roles and permissions.</summary>
-public sealed partial class EtcdClient
+public partial class EtcdClient
 {
     /// <summary>Enables authentication: every call then needs a user. First create a user "root" with the role "root".</summary>
-    public Task EnableAuthAsync(CancellationToken cancellation = default) =>
+    public virtual Task EnableAuthAsync(CancellationToken cancellation = default) =>
         CallAuthAsync((auth, options) => auth.AuthEnableAsync(new AuthEnableRequest(), options), cancellation);
 
     /// <summary>Disables authentication. Every client can then read and write all keys.</summary>
-    public Task DisableAuthAsync(CancellationToken cancellation = default) =>
+    public virtual Task DisableAuthAsync(CancellationToken cancellation = default) =>
         CallAuthAsync((auth, options) => auth.AuthDisableAsync(new AuthDisableRequest(), options), cancellation);
 
     /// <param name="password">The password; null if the user can log in only with a client certificate.</param>
-    public Task AddUserAsync(string name, string? password, CancellationToken cancellation = default)
+    public virtual Task AddUserAsync(string name, string? password, CancellationToken cancellation = default)
     {
         var request = new AuthUserAddRequest
         {
@@ -27,35 +27,35 @@ public sealed partial class EtcdClient
         return CallAuthAsync((auth, options) => auth.UserAddAsync(request, options), cancellation);
     }
 
-    public Task DeleteUserAsync(string name, CancellationToken cancellation = default) =>
+    public virtual Task DeleteUserAsync(string name, CancellationToken cancellation = default) =>
         CallAuthAsync((auth, options) => auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = name }, options), cancellation);
 
-    public Task ChangePasswordAsync(string name, string password, CancellationToken cancellation = default)
+    public virtual Task ChangePasswordAsync(string name, string password, CancellationToken cancellation = default)
     {
         var request = new AuthUserChangePasswordRequest { Name = name, Password = password };
         return CallAuthAsync((auth, options) => auth.UserChangePasswordAsync(request, options), cancellation);
     }
 
-    public Task GrantRoleAsync(string user, string role, CancellationToken cancellation = default)
+    public virtual Task GrantRoleAsync(string user, string role, CancellationToken cancellation = default)
     {
         var request = new AuthUserGrantRoleRequest { User = user, Role = role };
         return CallAuthAsync((auth, options) => auth.UserGrantRoleAsync(request, options), cancellation);
     }
 
-    public Task RevokeRoleAsync(string user, string role, CancellationToken cancellation = default)
+    public virtual Task RevokeRoleAsync(string user, string role, CancellationToken cancellation = default)
     {
         var request = new AuthUserRevokeRoleRequest { Name = user, Role = role };
         return CallAuthAsync((auth, options) => auth.UserRevokeRoleAsync(request, options), cancellation);
     }
 
-    public Task AddRoleAsync(string name, CancellationToken cancellation = default) =>
+    public virtual Task AddRoleAsync(string name, CancellationToken cancellation = default) =>
         CallAuthAsync((auth, options) => auth.RoleAddAsync(new AuthRoleAddRequest { Name = name }, options), cancellation);
 
-    public Task DeleteRoleAsync(string name, CancellationToken cancellation = default) =>
+    public virtual Task DeleteRoleAsync(string name, CancellationToken cancellation = default) =>
         CallAuthAsync((auth, options) => auth.RoleDeleteAsync(new AuthRoleDeleteRequest { Role = name }, options), cancellation);
 
     /// <summary>Gives a role the permission to read or to write a range, or both.</summary>
-    public Task GrantPermissionAsync(string role, KeyRange range, bool mayRead, bool mayWrite,
+    public virtual Task GrantPermissionAsync(string role, KeyRange range, bool mayRead, bool mayWrite,
         CancellationToken cancellation = default)
     {
         if (!mayRead && !mayWrite)
@@ -78,14 +78,14 @@ public sealed partial class EtcdClient
         return CallAuthAsync((auth, options) => auth.RoleGrantPermissionAsync(request, options), cancellation);
     }
 
-    public Task RevokePermissionAsync(string role, KeyRange range, CancellationToken cancellation = default)
+    public virtual Task RevokePermissionAsync(string role, KeyRange range, CancellationToken cancellation = default)
     {
         var request = new AuthRoleRevokePermissionRequest { Role = role, Key = range.Key, RangeEnd = range.End };
         return CallAuthAsync((auth, options) => auth.RoleRevokePermissionAsync(request, options), cancellation);
     }
 
     /// <summary>Lists the names of all users.</summary>
-    public async Task<IReadOnlyList<string>> ListUsersAsync(CancellationToken cancellation = default)
+    public virtual async Task<IReadOnlyList<string>> ListUsersAsync(CancellationToken cancellation = default)
     {
         AuthUserListResponse response = await CallAuthAsync((auth, options) =>
             auth.UserListAsync(new AuthUserListRequest(), options), cancellation, isRead: true).ConfigureAwait(false);
@@ -93,7 +93,7 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Lists the roles of a user.</summary>
-    public async Task<IReadOnlyList<string>> GetRolesAsync(string user, CancellationToken cancellation = default)
+    public virtual async Task<IReadOnlyList<string>> GetRolesAsync(string user, CancellationToken cancellation = default)
     {
         AuthUserGetResponse response = await CallAuthAsync((auth, options) =>
             auth.UserGetAsync(new AuthUserGetRequest { Name = user }, options), cancellation, isRead: true).ConfigureAwait(false);
@@ -101,7 +101,7 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Lists the names of all roles.</summary>
-    public async Task<IReadOnlyList<string>> ListRolesAsync(CancellationToken cancellation = default)
+    public virtual async Task<IReadOnlyList<string>> ListRolesAsync(CancellationToken cancellation = default)
     {
         AuthRoleListResponse response = await CallAuthAsync((auth, options) =>
             auth.RoleListAsync(new AuthRoleListRequest(), options), cancellation, isRead: true).ConfigureAwait(false);
@@ -109,7 +109,8 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Lists the permissions of a role.</summary>
-    public async Task<IReadOnlyList<KeyPermission>> GetPermissionsAsync(string role, CancellationToken cancellation = default)
+    public virtual async Task<IReadOnlyList<KeyPermission>> GetPermissionsAsync(string role,
+        CancellationToken cancellation = default)
     {
         AuthRoleGetResponse response = await CallAuthAsync((auth, options) =>
             auth.RoleGetAsync(new AuthRoleGetRequest { Role = role }, options), cancellation, isRead: true).ConfigureAwait(false);

@@ -6,7 +6,7 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Client;
 
 /// <summary>Watches.</summary>
-public sealed partial class EtcdClient
+public partial class EtcdClient
 {
     private const string RefusalStart = "rpc error: code = ";
     private const string RefusalText = " desc = ";
@@ -24,7 +24,7 @@ public sealed partial class EtcdClient
     /// <see cref="EtcdClientOptions.CallTimeout"/>. With <see cref="EtcdClientOptions.WaitsForMember"/> there is no such limit.
     /// Once started, a watch survives outages of any length.
     /// </exception>
-    public IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions? options = null,
+    public virtual IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions? options = null,
         CancellationToken cancellation = default) =>
         WatchAsync(range, options ?? new WatchOptions(), follows: false, cancellation);
 
@@ -36,7 +36,7 @@ public sealed partial class EtcdClient
     /// <exception cref="EtcdException">
     /// No member could be reached within <see cref="EtcdClientOptions.CallTimeout"/>, or the user may not read the range.
     /// </exception>
-    public Task<EtcdWatch> StartWatchAsync(KeyRange range, WatchOptions? options = null,
+    public virtual Task<EtcdWatch> StartWatchAsync(KeyRange range, WatchOptions? options = null,
         CancellationToken cancellation = default) =>
         EtcdWatch.StartAsync(this, range, options ?? new WatchOptions(), [], cancellation);
 
@@ -46,7 +46,7 @@ public sealed partial class EtcdClient
     /// <param name="options">The options of the watch. <see cref="WatchOptions.StartRevision"/> is ignored.</param>
     /// <param name="cancellation">Cancels the read and the start, but not the started watch.</param>
     /// <exception cref="EtcdException">No member could be reached, or the user may not read the range.</exception>
-    public async Task<EtcdWatch> ReadAndWatchAsync(KeyRange range, WatchOptions? options = null,
+    public virtual async Task<EtcdWatch> ReadAndWatchAsync(KeyRange range, WatchOptions? options = null,
         CancellationToken cancellation = default)
     {
         for (int attempt = 1; ; attempt++)
@@ -66,7 +66,7 @@ public sealed partial class EtcdClient
     }
 
     /// <summary>Reads a range into a cache, and keeps the cache up to date.</summary>
-    public Task<EtcdCache> OpenCacheAsync(KeyRange range, CancellationToken cancellation = default) =>
+    public virtual Task<EtcdCache> OpenCacheAsync(KeyRange range, CancellationToken cancellation = default) =>
         EtcdCache.OpenAsync(this, range, cancellation);
 
     /// <summary>The time limit for the start of a watch; null for no limit.</summary>

@@ -10,11 +10,12 @@ namespace Quorate.Client;
 /// A client of an etcd cluster. It distributes its calls among the members and skips those that cannot be reached. Failed calls
 /// throw <see cref="EtcdException"/>. The client is thread-safe, and one instance is enough for a program.
 /// </summary>
-public sealed partial class EtcdClient : IAsyncDisposable, IDisposable
+public partial class EtcdClient : IAsyncDisposable, IDisposable
 {
     private readonly KeyNamespace? _namespace;
+    private readonly LeasingConnection? _connection;
 
-    public EtcdClient(EtcdClientOptions options) => Connection = new LeasingConnection(options);
+    public EtcdClient(EtcdClientOptions options) => _connection = new LeasingConnection(options);
 
     /// <param name="endpoints">
     /// The client URLs of members, or one connection string (see <see cref="EtcdClientOptions.Parse"/>).
@@ -25,25 +26,30 @@ public sealed partial class EtcdClient : IAsyncDisposable, IDisposable
     {
     }
 
-    private EtcdClient(LeasingConnection connection, KeyNamespace keys) => (Connection, _namespace) = (connection, keys);
+    /// <summary>Creates an instance for mocking. It never connects to a cluster.</summary>
+    protected EtcdClient()
+    {
+    }
+
+    private EtcdClient(LeasingConnection connection, KeyNamespace keys) => (_connection, _namespace) = (connection, keys);
 
     /// <summary>The options of the client, with the defaults filled in.</summary>
-    public EtcdClientOptions Options => Connection.Options;
+    public virtual EtcdClientOptions Options => Connection.Options;
 
-    internal LeasingConnection Connection { get; }
+    internal LeasingConnection Connection => _connection ?? throw Mocking.NotOverridden(this);
 
     /// <summary>
     /// Creates a client for the keys with a prefix. It adds the prefix to the keys, locks and elections in its requests, and
     /// removes it from the answers. It shares the connections of this client, and does not have to be disposed.
     /// </summary>
-    public EtcdClient InNamespace(EtcdBytes prefix) => new(Connection,
+    public virtual EtcdClient InNamespace(EtcdBytes prefix) => new(Connection,
         new KeyNamespace(_namespace is { } outer ? Google.Protobuf.UnsafeByteOperations.UnsafeWrap(
             (byte[])[.. outer.Prefix.Span, .. prefix.Wire.Span]) : prefix.Wire));
 
     /// <summary>
     /// Reads the list of members from the cluster, and replaces the endpoints of the client by their client URLs.
     /// </summary>
-    public Task UseMembersAsync(CancellationToken cancellation = default) =>
+    public virtual Task UseMembersAsync(CancellationToken cancellation = default) =>
         Connection.UseMembersAsync(Options.CallTimeout, cancellation);
 
     /// <summary>
@@ -52,19 +58,21 @@ public sealed partial class EtcdClient : IAsyncDisposable, IDisposable
     /// </summary>
     /// <param name="isRead">The call changes nothing, so the client may repeat it at another member.</param>
     /// <exception cref="EtcdException">The cluster refused the request, or no member can be reached.</exception>
-    public Task<T> CallAsync<T>(Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call, bool isRead,
+    public virtual Task<T> CallAsync<T>(Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call, bool isRead,
         CancellationToken cancellation = default, TimeSpan? timeout = null) =>
         Connection.CallAsync(call, static (calls, options, start) => start(calls, options), isRead,
             timeout ?? Options.CallTimeout, cancellation, _namespace);
 
     /// <summary>Logs the user in now. Otherwise the client does that before its first call.</summary>
-    public Task AuthenticateAsync(CancellationToken cancellation = default) => Connection.AuthenticateAsync(null, cancellation);
+    public virtual Task AuthenticateAsync(CancellationToken cancellation = default) =>
+        Connection.AuthenticateAsync(null, cancellation);
 
     /// <summary>Closes all connections and stops the renewal of leases. For a client of a namespace, it does nothing.</summary>
-    public ValueTask DisposeAsync() => _namespace is null ? Connection.DisposeAsync() : default;
+    public virtual ValueTask DisposeAsync() =>
+        _namespace is null && _connection is not null ? _connection.DisposeAsync() : default;
 
     /// <summary>Does what <see cref="DisposeAsync"/> does, and blocks until it is done.</summary>
-    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+    public virtual void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     /// <summary>Adds the prefix of the namespace to a key.</summary>
     internal EtcdBytes FullKey(EtcdBytes key) =>

@@ -5,34 +5,41 @@ namespace Quorate.Client;
 /// <see cref="IsHeld"/> to the transactions that the lock protects. The cluster then refuses a write that comes too late, for
 /// example because the process was suspended.
 /// </summary>
-public sealed class EtcdLock : IAsyncDisposable
+public class EtcdLock : IAsyncDisposable
 {
-    private readonly LockQueueEntry _entry;
+    private readonly LockQueueEntry? _entry;
+
+    /// <summary>Creates an instance for mocking.</summary>
+    protected EtcdLock()
+    {
+    }
 
     private EtcdLock(LockQueueEntry entry) => _entry = entry;
 
     /// <summary>The key that the lock has in the cluster.</summary>
-    public string Key => _entry.Key;
+    public virtual string Key => Entry.Key;
 
     /// <summary>
     /// The creation revision of the key. It is higher for each new holder, so it can serve as a fencing token.
     /// </summary>
-    public long Revision => _entry.Revision;
+    public virtual long Revision => Entry.Revision;
 
     /// <summary>A condition for transactions that is true while the lock is held.</summary>
-    public Condition IsHeld => _entry.IsHeld;
+    public virtual Condition IsHeld => Entry.IsHeld;
 
     /// <summary>
     /// Cancelled when the work under the lock must stop: with <see cref="EtcdSession.Lost"/>, and when somebody has deleted the
     /// key. A release cancels it only if the lock has its own session, which ends with it.
     /// </summary>
-    public CancellationToken Lost => _entry.Lost;
+    public virtual CancellationToken Lost => Entry.Lost;
 
     /// <summary>True if the lock ended unexpectedly. False while it is held, and after it or its session was disposed.</summary>
-    public bool IsLost => _entry.IsLost;
+    public virtual bool IsLost => Entry.IsLost;
+
+    private LockQueueEntry Entry => _entry ?? throw Mocking.NotOverridden(this);
 
     /// <summary>Releases the lock. If no member can be reached, the release is repeated in the background.</summary>
-    public ValueTask DisposeAsync() => new(_entry.LeaveAsync());
+    public virtual ValueTask DisposeAsync() => _entry is null ? default : new(_entry.LeaveAsync());
 
     internal static async Task<EtcdLock?> OfAsync(Task<LockQueueEntry?> acquiring) =>
         await acquiring.ConfigureAwait(false) is { } entry ? new EtcdLock(entry) : null;

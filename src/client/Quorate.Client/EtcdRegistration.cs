@@ -8,7 +8,7 @@ namespace Quorate.Client;
 /// deletes it, and after an outage that lasted longer than the lease. If another client overwrites it, it is left to that client
 /// until it is deleted, so that two processes with the same key do not take it from each other without end.
 /// </summary>
-public sealed class EtcdRegistration : IAsyncDisposable
+public class EtcdRegistration : IAsyncDisposable
 {
     /// <summary>If others write the key so many times during a put, the registration counts as overwritten by them.</summary>
     private const int MostConflicts = 5;
@@ -16,34 +16,41 @@ public sealed class EtcdRegistration : IAsyncDisposable
     /// <summary>If a key that was put again is lost within this time, the next put waits, longer each time.</summary>
     private static readonly TimeSpan s_shortLife = TimeSpan.FromSeconds(5);
 
-    private readonly EtcdClient _client;
     private readonly TimeSpan? _ttl;
     private readonly CancellationTokenSource _closing = new();
     private readonly SemaphoreSlim _putting = new(1, 1);
     private Task _keeping = Task.CompletedTask;
-    private LeasedKey _key = null!;
     private EtcdBytes _value;
 
     /// <summary>The user may write the key but not read it, so there can be neither conditions nor a watch.</summary>
     private bool _isWriteOnly;
 
+    /// <summary>Creates an instance for mocking.</summary>
+    protected EtcdRegistration()
+    {
+    }
+
     private EtcdRegistration(EtcdClient client, EtcdBytes key, EtcdBytes value, TimeSpan? ttl) =>
-        (_client, Key, _value, _ttl) = (client, key, value, ttl);
+        (Client, Key, _value, _ttl) = (client, key, value, ttl);
 
     /// <summary>The key.</summary>
-    public EtcdBytes Key { get; }
+    public virtual EtcdBytes Key { get; }
+
+    private EtcdClient Client => field ?? throw Mocking.NotOverridden(this);
+
+    private LeasedKey Leased { get => field ?? throw Mocking.NotOverridden(this); set; }
 
     /// <summary>Changes the value.</summary>
     /// <exception cref="EtcdException">
     /// The value could not be put now. It will be put if the key has to be registered again.
     /// </exception>
-    public async Task UpdateAsync(EtcdBytes value, CancellationToken cancellation = default)
+    public virtual async Task UpdateAsync(EtcdBytes value, CancellationToken cancellation = default)
     {
         await _putting.WaitAsync(cancellation).ConfigureAwait(false);
         try
         {
             _value = value;
-            await PutAsync(_key, cancellation).ConfigureAwait(false);
+            await PutAsync(Leased, cancellation).ConfigureAwait(false);
         }
         finally
         {
@@ -52,7 +59,7 @@ public sealed class EtcdRegistration : IAsyncDisposable
     }
 
     /// <summary>Deletes the key.</summary>
-    public async ValueTask DisposeAsync()
+    public virtual async ValueTask DisposeAsync()
     {
         await _closing.CancelAsync().ConfigureAwait(false);
         await _keeping.ConfigureAwait(false);
@@ -69,18 +76,18 @@ public sealed class EtcdRegistration : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        using var over = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _client.Connection.Leases.Closing);
-        await _client.CreateLoop($"The registration of {Key}").RunAsync(KeepAsync, over.Token).ConfigureAwait(false);
-        await _key.Session.DisposeAsync().ConfigureAwait(false);
+        using var over = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, Client.Connection.Leases.Closing);
+        await Client.CreateLoop($"The registration of {Key}").RunAsync(KeepAsync, over.Token).ConfigureAwait(false);
+        await Leased.Session.DisposeAsync().ConfigureAwait(false);
     }
 
     private async Task KeepAsync(CancellationToken cancellation)
     {
-        TimeProvider time = _client.Options.TimeProvider;
+        TimeProvider time = Client.Options.TimeProvider;
         var backoff = new Backoff(time);
         for (long? putAgain = null; ; putAgain = time.GetTimestamp())
         {
-            LeasedKey lost = _key;
+            LeasedKey lost = Leased;
             await WaitForLossAsync(lost, cancellation).ConfigureAwait(false);
             if (putAgain is { } last && time.GetElapsedTime(last) < s_shortLife)
             {
@@ -95,7 +102,7 @@ public sealed class EtcdRegistration : IAsyncDisposable
 
             // The old lease ends only now, because the key may still have been attached to it.
             _ = lost.Session.DisposeAsync().AsTask();
-            _client.Connection.Log.RegisteredAgain(Key.ToString());
+            Client.Connection.Log.RegisteredAgain(Key.ToString());
         }
     }
 
@@ -118,12 +125,12 @@ public sealed class EtcdRegistration : IAsyncDisposable
     /// <summary>Puts the key with a new lease. If that fails, the lease is revoked, so that a late put is refused.</summary>
     private async Task RegisterAsync(CancellationToken cancellation)
     {
-        var key = new LeasedKey(await _client.OpenSessionAsync(_ttl, cancellation).ConfigureAwait(false), Key);
+        var key = new LeasedKey(await Client.OpenSessionAsync(_ttl, cancellation).ConfigureAwait(false), Key);
         await _putting.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         try
         {
             await PutAsync(key, cancellation).ConfigureAwait(false);
-            _key = key;
+            Leased = key;
         }
         catch
         {
@@ -146,7 +153,7 @@ public sealed class EtcdRegistration : IAsyncDisposable
         }
         catch (EtcdException error) when (error.Code == StatusCode.PermissionDenied)
         {
-            await _client.PutAsync(Key, _value, key.Session.LeaseId, cancellation).ConfigureAwait(false);
+            await Client.PutAsync(Key, _value, key.Session.LeaseId, cancellation).ConfigureAwait(false);
             _isWriteOnly = true;
         }
     }

@@ -8,30 +8,33 @@ namespace Quorate.Client;
 /// Use <see cref="EtcdRegistration"/> or <see cref="EtcdClient.RunAsLeaderAsync"/> for keys and elections that recover by
 /// themselves.
 /// </summary>
-public sealed class EtcdSession : IAsyncDisposable
+public class EtcdSession : IAsyncDisposable
 {
     private int _isClosed;
 
     internal EtcdSession(EtcdClient client, KeptLease lease) => (Client, Lease, UnusedKeys) = (client, lease, new(this));
 
-    public EtcdClient Client { get; }
+    /// <summary>Creates an instance for mocking.</summary>
+    protected EtcdSession() => (_isClosed, UnusedKeys) = (1, new(this));
 
-    public long LeaseId => Lease.Id;
+    public virtual EtcdClient Client => field ?? throw Mocking.NotOverridden(this);
+
+    public virtual long LeaseId => Lease.Id;
 
     /// <summary>
     /// Cancelled when the lease has ended or may end soon. If the cluster cannot be reached, that is a fifth of the time to live
     /// before other processes can acquire the locks of this session, so that work can stop in time. <see cref="DisposeAsync"/>
     /// cancels it too; <see cref="IsLost"/> distinguishes the two cases.
     /// </summary>
-    public CancellationToken Lost => Lease.End.Token;
+    public virtual CancellationToken Lost => Lease.End.Token;
 
     /// <summary>
     /// True if the lease ended unexpectedly: it was not renewed in time, or somebody revoked it. False while the session lives
     /// and after a normal end.
     /// </summary>
-    public bool IsLost => Lease.End.IsLoss;
+    public virtual bool IsLost => Lease.End.IsLoss;
 
-    internal KeptLease Lease { get; }
+    internal KeptLease Lease => field ?? throw Mocking.NotOverridden(this);
 
     internal UnusedKeys UnusedKeys { get; }
 
@@ -43,11 +46,11 @@ public sealed class EtcdSession : IAsyncDisposable
     /// this session.
     /// </summary>
     /// <exception cref="EtcdException">The session was lost.</exception>
-    public Task<EtcdLock> LockAsync(string name, CancellationToken cancellation = default) =>
+    public virtual Task<EtcdLock> LockAsync(string name, CancellationToken cancellation = default) =>
         EtcdLock.OfAsync(AcquireAsync(name, "", CancellationToken.None, cancellation))!;
 
     /// <summary>Acquires a lock if it is free. Returns null if another process or task holds it.</summary>
-    public Task<EtcdLock?> TryLockAsync(string name, CancellationToken cancellation = default) =>
+    public virtual Task<EtcdLock?> TryLockAsync(string name, CancellationToken cancellation = default) =>
         EtcdLock.OfAsync(AcquireAsync(name, "", LockQueueEntry.NoWait, cancellation));
 
     /// <summary>
@@ -55,14 +58,14 @@ public sealed class EtcdSession : IAsyncDisposable
     /// </summary>
     /// <param name="value">The value that other clients read to find out who leads.</param>
     /// <exception cref="EtcdException">The session was lost, or no member can be reached.</exception>
-    public Task<Leadership> CampaignAsync(string name, EtcdBytes value, CancellationToken cancellation = default) =>
+    public virtual Task<Leadership> CampaignAsync(string name, EtcdBytes value, CancellationToken cancellation = default) =>
         Leadership.OfAsync(AcquireAsync(name, value, CancellationToken.None, cancellation));
 
     /// <summary>
     /// Stops the renewal without ending the lease. Until the lease expires, another process can continue the session with
     /// <see cref="EtcdClient.ResumeSessionAsync"/>.
     /// </summary>
-    public void Abandon()
+    public virtual void Abandon()
     {
         Volatile.Write(ref _isClosed, 1);
         Client.Connection.Leases.Leave(Lease);
@@ -72,7 +75,7 @@ public sealed class EtcdSession : IAsyncDisposable
     /// Ends the lease and releases all locks of the session. If no member can be reached, the method tries again for at most
     /// <see cref="EtcdClientOptions.CallTimeout"/>, and then continues in the background.
     /// </summary>
-    public async ValueTask DisposeAsync()
+    public virtual async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
         {

@@ -4,12 +4,17 @@ namespace Quorate.Client;
 /// A watch that a member has confirmed. Read it once with <c>await foreach</c>. It ends when the loop ends or when it is
 /// disposed. It survives the loss of connections and members.
 /// </summary>
-public sealed class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
+public class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
 {
     private readonly CancellationTokenSource _closing = new();
-    private readonly WatchReader _reader;
+    private readonly WatchReader? _reader;
     private readonly bool _withProgress;
     private int _isRead;
+
+    /// <summary>Creates an instance for mocking.</summary>
+    protected EtcdWatch()
+    {
+    }
 
     private EtcdWatch(EtcdClient client, KeyRange range, WatchOptions options, IReadOnlyList<EtcdPair> present)
     {
@@ -24,18 +29,20 @@ public sealed class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
     }
 
     /// <summary>The watch returns all changes after this revision.</summary>
-    public long Revision { get; private set; }
+    public virtual long Revision { get; private set; }
 
     /// <summary>
     /// The pairs at <see cref="Revision"/>, in the order of their keys. The list is empty if the watch was started without a
     /// read.
     /// </summary>
-    public IReadOnlyList<EtcdPair> Present { get; }
+    public virtual IReadOnlyList<EtcdPair> Present { get; } = [];
 
-    internal bool WasInterrupted => _reader.WasInterrupted;
+    internal bool WasInterrupted => Reader.WasInterrupted;
+
+    private WatchReader Reader => _reader ?? throw Mocking.NotOverridden(this);
 
     /// <exception cref="InvalidOperationException">The watch has already been read.</exception>
-    public async IAsyncEnumerator<WatchBatch> GetAsyncEnumerator(CancellationToken cancellationToken = default)
+    public virtual async IAsyncEnumerator<WatchBatch> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
         if (Interlocked.Exchange(ref _isRead, 1) != 0)
         {
@@ -56,14 +63,14 @@ public sealed class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
         }
         finally
         {
-            _reader.Dispose();
+            _reader?.Dispose();
         }
     }
 
-    public async ValueTask DisposeAsync()
+    public virtual async ValueTask DisposeAsync()
     {
         await _closing.CancelAsync().ConfigureAwait(false);
-        _reader.Dispose();
+        _reader?.Dispose();
     }
 
     internal static async Task<EtcdWatch> StartAsync(EtcdClient client, KeyRange range, WatchOptions options,
@@ -88,7 +95,7 @@ public sealed class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
     {
         try
         {
-            return await EtcdClient.ReadAsync(_reader).ConfigureAwait(false);
+            return await EtcdClient.ReadAsync(Reader).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {

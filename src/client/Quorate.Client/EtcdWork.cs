@@ -6,19 +6,19 @@ namespace Quorate.Client;
 /// committed in one transaction when the function has returned. Later reads of the function see them. The function may
 /// call it from several tasks at once.
 /// </summary>
-public sealed class EtcdWork
+public class EtcdWork
 {
     private readonly Lock _lock = new();
-    private readonly EtcdClient _client;
     private readonly Isolation _isolation;
-    private readonly Dictionary<EtcdBytes, EtcdPair?> _reads;
+    private readonly Dictionary<EtcdBytes, EtcdPair?> _reads = [];
     private readonly Dictionary<EtcdBytes, Write> _writes = [];
+    private readonly List<Condition> _required = [];
     private long _firstRevision;
 
     /// <param name="known">The current pairs of the keys, which the previous attempt received when its commit failed.</param>
     internal EtcdWork(EtcdClient client, Isolation isolation, TransactionResult? known)
     {
-        (_client, _isolation, _reads, Known) = (client, isolation, [], []);
+        (Client, _isolation) = (client, isolation);
         foreach (EtcdPair pair in known?.Results.SelectMany(result => result.Pairs) ?? [])
         {
             Known[(EtcdBytes)pair.Key] = pair;
@@ -27,12 +27,19 @@ public sealed class EtcdWork
         _firstRevision = known?.Revision ?? 0;
     }
 
-    private Dictionary<EtcdBytes, EtcdPair?> Known { get; }
+    /// <summary>Creates an instance for mocking.</summary>
+    protected EtcdWork()
+    {
+    }
+
+    private EtcdClient Client => field ?? throw Mocking.NotOverridden(this);
+
+    private Dictionary<EtcdBytes, EtcdPair?> Known { get; } = [];
 
     private bool SeesOneRevision => _isolation is Isolation.SerializableSnapshot or Isolation.Serializable;
 
     /// <summary>Reads the value of a key. Returns null if it does not exist.</summary>
-    public async Task<EtcdBytes?> GetAsync(EtcdBytes key, CancellationToken cancellation = default)
+    public virtual async Task<EtcdBytes?> GetAsync(EtcdBytes key, CancellationToken cancellation = default)
     {
         lock (_lock)
         {
@@ -60,21 +67,40 @@ public sealed class EtcdWork
 
     /// <summary>Puts a value when the function has returned.</summary>
     /// <param name="lease">The lease to attach the key to; 0 for none.</param>
-    public void Put(EtcdBytes key, EtcdBytes value, long lease = 0) => Add(key, new Write(value, lease));
+    public virtual void Put(EtcdBytes key, EtcdBytes value, long lease = 0) => Add(key, new Write(value, lease));
 
     /// <summary>Deletes a key when the function has returned.</summary>
-    public void Delete(EtcdBytes key) => Add(key, new Write(null, 0));
+    public virtual void Delete(EtcdBytes key) => Add(key, new Write(null, 0));
+
+    /// <summary>
+    /// Adds a condition to the commit, such as <see cref="EtcdLock.IsHeld"/>. If it is false then, nothing is written, and the
+    /// transaction fails with <see cref="EtcdConditionException"/> instead of running again. The condition does not see the
+    /// writes of the function.
+    /// </summary>
+    public virtual void Require(Condition condition)
+    {
+        ArgumentNullException.ThrowIfNull(condition);
+        lock (_lock)
+        {
+            _required.Add(condition);
+        }
+    }
 
     /// <summary>
     /// Commits the writes, unless another client has changed a key that the isolation level protects. In that case, the result
     /// has the current pairs of all keys that were read.
     /// </summary>
-    internal Task<TransactionResult> CommitAsync(CancellationToken cancellation)
+    internal async Task<TransactionResult> CommitAsync(CancellationToken cancellation)
     {
+        EtcdTransaction transaction;
         lock (_lock)
         {
-            return _client.CommitAsync(ToTransaction(), cancellation);
+            transaction = ToTransaction();
         }
+
+        TransactionResult result = await Client.CommitAsync(transaction, cancellation).ConfigureAwait(false);
+        Condition? unmet = _required.Zip(result.Results).FirstOrDefault(each => each.Second.Inner is { Succeeded: false }).First;
+        return unmet is null ? result : throw new EtcdConditionException(unmet);
     }
 
     private void Add(EtcdBytes key, Write write)
@@ -87,7 +113,7 @@ public sealed class EtcdWork
 
     private EtcdTransaction ToTransaction()
     {
-        List<Condition> conditions = [];
+        List<Condition> conditions = [.. _required];
         if (_isolation != Isolation.ReadCommitted)
         {
             conditions.AddRange(_reads.Select(read =>
@@ -102,6 +128,9 @@ public sealed class EtcdWork
 
         EtcdTransaction transaction = new EtcdTransaction().If([.. conditions]).Then([.. _writes.Select(write =>
             write.Value.Value is { } value ? Operation.Put(write.Key, value, write.Value.Lease) : Operation.Delete(write.Key))]);
+
+        // These results tell a false requirement from a conflict, at the revision at which the commit failed.
+        transaction = transaction.Else([.. _required.Select(each => Operation.Nested(new EtcdTransaction().If(each)))]);
         return SeesOneRevision ? transaction.Else([.. _reads.Keys.Select(key => Operation.Get(key))]) : transaction;
     }
 
@@ -110,7 +139,7 @@ public sealed class EtcdWork
         // The read is linearizable even if the revision is known, because a member that is behind does not have that revision
         // yet.
         var options = new RangeOptions { Revision = SeesOneRevision ? Volatile.Read(ref _firstRevision) : 0 };
-        RangeResult read = await _client.RangeAsync(key, options, cancellation).ConfigureAwait(false);
+        RangeResult read = await Client.RangeAsync(key, options, cancellation).ConfigureAwait(false);
         long first = Interlocked.CompareExchange(ref _firstRevision, read.Revision, 0);
         if (SeesOneRevision && options.Revision == 0 && first != 0 && first != read.Revision)
         {

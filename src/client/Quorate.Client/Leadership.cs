@@ -5,47 +5,54 @@ namespace Quorate.Client;
 /// <summary>
 /// The leadership of an election. It ends when it is disposed, its session is lost, or somebody deletes its key.
 /// </summary>
-public sealed class Leadership : IAsyncDisposable
+public class Leadership : IAsyncDisposable
 {
-    private readonly LockQueueEntry _entry;
+    private readonly LockQueueEntry? _entry;
+
+    /// <summary>Creates an instance for mocking.</summary>
+    protected Leadership()
+    {
+    }
 
     private Leadership(LockQueueEntry entry) => _entry = entry;
 
     /// <summary>The key that the leader has in the cluster.</summary>
-    public string Key => _entry.Key;
+    public virtual string Key => Entry.Key;
 
     /// <summary>The creation revision of the key. It is higher for each new leader, so it can serve as a fencing token.</summary>
-    public long Revision => _entry.Revision;
+    public virtual long Revision => Entry.Revision;
 
     /// <summary>A condition for transactions that is true while this process is the leader.</summary>
-    public Condition IsHeld => _entry.IsHeld;
+    public virtual Condition IsHeld => Entry.IsHeld;
 
     /// <summary>
     /// Cancelled when the work of the leader must stop: with <see cref="EtcdSession.Lost"/>, and when somebody has deleted the
     /// key. A resignation does not cancel it.
     /// </summary>
-    public CancellationToken Lost => _entry.Lost;
+    public virtual CancellationToken Lost => Entry.Lost;
 
     /// <summary>
     /// True if the leadership ended unexpectedly. False while it lasts, and after it or its session was disposed.
     /// </summary>
-    public bool IsLost => _entry.IsLost;
+    public virtual bool IsLost => Entry.IsLost;
+
+    private LockQueueEntry Entry => _entry ?? throw Mocking.NotOverridden(this);
 
     /// <summary>Changes the value that other clients read to find out who leads.</summary>
     /// <exception cref="EtcdException">This process is no longer the leader. The message is "election: not leader".</exception>
-    public async Task ProclaimAsync(EtcdBytes value, CancellationToken cancellation = default)
+    public virtual async Task ProclaimAsync(EtcdBytes value, CancellationToken cancellation = default)
     {
-        if (!await _entry.UpdateAsync(value, cancellation).ConfigureAwait(false))
+        if (!await Entry.UpdateAsync(value, cancellation).ConfigureAwait(false))
         {
             throw new EtcdException(StatusCode.Unknown, "election: not leader");
         }
     }
 
     /// <summary>Resigns. If no member can be reached, the resignation is repeated in the background.</summary>
-    public ValueTask DisposeAsync() => new(_entry.LeaveAsync(cancelsLost: false));
+    public virtual ValueTask DisposeAsync() => _entry is null ? default : new(_entry.LeaveAsync(cancelsLost: false));
 
     /// <summary>Resigns, and cancels <see cref="Lost"/> if the leadership has its own session.</summary>
-    internal Task EndAsync() => _entry.LeaveAsync();
+    internal Task EndAsync() => Entry.LeaveAsync();
 
     internal static async Task<Leadership> OfAsync(Task<LockQueueEntry?> acquiring) =>
         new((await acquiring.ConfigureAwait(false))!);

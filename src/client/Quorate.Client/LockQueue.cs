@@ -62,8 +62,7 @@ internal sealed class LockQueue
         {
             // The read includes the values, because etcd 3.7 omits the leases if it omits the values.
             var newest = new RangeOptions { SortBy = SortField.CreateRevision, Descending = true, Limit = limit };
-            Operation earlier = Operation.Get(Range, newest);
-            earlier.Wire.RequestRange.MaxCreateRevision = created - 1;
+            Operation earlier = Operation.Get(Range, newest with { MaxCreateRevision = created - 1 });
             TransactionResult read = await client.CommitAsync(new EtcdTransaction()
                 .If(Condition.CreateRevision(key, Comparison.Equal, created)).Then(earlier), cancellation).ConfigureAwait(false);
             if (!read.Succeeded)

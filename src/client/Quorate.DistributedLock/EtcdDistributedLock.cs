@@ -3,8 +3,14 @@ using Medallion.Threading;
 namespace Quorate.DistributedLock;
 
 /// <summary>A lock with one holder at a time, across all processes.</summary>
-public sealed class EtcdDistributedLock : EtcdDistributedPrimitive, IDistributedLock
+public class EtcdDistributedLock : EtcdDistributedPrimitive, IDistributedLock
 {
+    /// <summary>Creates an instance for mocking.</summary>
+    protected EtcdDistributedLock()
+        : base("", null)
+    {
+    }
+
     internal EtcdDistributedLock(string name, Acquirer acquirer)
         : base(name, acquirer)
     {

@@ -1,32 +1,36 @@
+using Quorate.Client;
+
 namespace Quorate.DistributedLock;
 
 /// <summary>The methods that locks and semaphores have in common.</summary>
 public abstract class EtcdDistributedPrimitive
 {
-    private readonly Acquirer _acquirer;
+    private readonly Acquirer? _acquirer;
 
-    private protected EtcdDistributedPrimitive(string name, Acquirer acquirer) => (Name, _acquirer) = (name, acquirer);
+    private protected EtcdDistributedPrimitive(string name, Acquirer? acquirer) => (Name, _acquirer) = (name, acquirer);
 
     /// <summary>The name that was passed to the provider. All processes that use it share the lock or semaphore.</summary>
-    public string Name { get; }
+    public virtual string Name { get; }
+
+    private Acquirer Places => _acquirer ?? throw Mocking.NotOverridden(this);
 
     /// <summary>Waits to enter. Returns null if the timeout expires first; with a timeout of zero it does not wait.</summary>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>
-    public ValueTask<EtcdDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default,
-        CancellationToken cancellationToken = default) => _acquirer.TryAcquireAsync(timeout, cancellationToken);
+    public virtual ValueTask<EtcdDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default,
+        CancellationToken cancellationToken = default) => Places.TryAcquireAsync(timeout, cancellationToken);
 
     /// <summary>Waits to enter.</summary>
     /// <param name="timeout">Null to wait without a limit.</param>
     /// <exception cref="TimeoutException">The timeout expired first.</exception>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>
-    public ValueTask<EtcdDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout = null,
-        CancellationToken cancellationToken = default) => _acquirer.AcquireAsync(timeout, cancellationToken);
+    public virtual ValueTask<EtcdDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default) => Places.AcquireAsync(timeout, cancellationToken);
 
     /// <inheritdoc cref="TryAcquireAsync"/>
-    public EtcdDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout = default,
-        CancellationToken cancellationToken = default) => _acquirer.TryAcquire(timeout, cancellationToken);
+    public virtual EtcdDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout = default,
+        CancellationToken cancellationToken = default) => Places.TryAcquire(timeout, cancellationToken);
 
     /// <inheritdoc cref="AcquireAsync"/>
-    public EtcdDistributedSynchronizationHandle Acquire(TimeSpan? timeout = null,
-        CancellationToken cancellationToken = default) => _acquirer.Acquire(timeout, cancellationToken);
+    public virtual EtcdDistributedSynchronizationHandle Acquire(TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default) => Places.Acquire(timeout, cancellationToken);
 }

@@ -1,80 +1,87 @@
 using Medallion.Threading;
+using Quorate.Client;
 
 namespace Quorate.DistributedLock;
 
 /// <summary>A lock that one writer or any number of readers hold at a time, across all processes.</summary>
-public sealed class EtcdDistributedReaderWriterLock : IDistributedReaderWriterLock
+public class EtcdDistributedReaderWriterLock : IDistributedReaderWriterLock
 {
-    private readonly Acquirer _readers;
-    private readonly Acquirer _writers;
+    /// <summary>Creates an instance for mocking.</summary>
+    protected EtcdDistributedReaderWriterLock()
+    {
+    }
 
     internal EtcdDistributedReaderWriterLock(string name, Acquirer readers, Acquirer writers) =>
-        (Name, _readers, _writers) = (name, readers, writers);
+        (Name, Readers, Writers) = (name, readers, writers);
 
     /// <summary>The name that was passed to the provider. All processes that use it share the lock.</summary>
-    public string Name { get; }
+    public virtual string Name { get; } = "";
+
+    private Acquirer Readers => field ?? throw Mocking.NotOverridden(this);
+
+    private Acquirer Writers => field ?? throw Mocking.NotOverridden(this);
 
     /// <summary>Waits to read. Returns null if the timeout expires first; with a timeout of zero it does not wait.</summary>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>
-    public ValueTask<EtcdDistributedSynchronizationHandle?> TryAcquireReadLockAsync(TimeSpan timeout = default,
-        CancellationToken cancellationToken = default) => _readers.TryAcquireAsync(timeout, cancellationToken);
+    public virtual ValueTask<EtcdDistributedSynchronizationHandle?> TryAcquireReadLockAsync(TimeSpan timeout = default,
+        CancellationToken cancellationToken = default) => Readers.TryAcquireAsync(timeout, cancellationToken);
 
     /// <summary>Waits to read.</summary>
     /// <param name="timeout">Null to wait without a limit.</param>
     /// <exception cref="TimeoutException">The timeout expired first.</exception>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>
-    public ValueTask<EtcdDistributedSynchronizationHandle> AcquireReadLockAsync(TimeSpan? timeout = null,
-        CancellationToken cancellationToken = default) => _readers.AcquireAsync(timeout, cancellationToken);
+    public virtual ValueTask<EtcdDistributedSynchronizationHandle> AcquireReadLockAsync(TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default) => Readers.AcquireAsync(timeout, cancellationToken);
 
     /// <inheritdoc cref="TryAcquireReadLockAsync"/>
-    public EtcdDistributedSynchronizationHandle? TryAcquireReadLock(TimeSpan timeout = default,
-        CancellationToken cancellationToken = default) => _readers.TryAcquire(timeout, cancellationToken);
+    public virtual EtcdDistributedSynchronizationHandle? TryAcquireReadLock(TimeSpan timeout = default,
+        CancellationToken cancellationToken = default) => Readers.TryAcquire(timeout, cancellationToken);
 
     /// <inheritdoc cref="AcquireReadLockAsync"/>
-    public EtcdDistributedSynchronizationHandle AcquireReadLock(TimeSpan? timeout = null,
-        CancellationToken cancellationToken = default) => _readers.Acquire(timeout, cancellationToken);
+    public virtual EtcdDistributedSynchronizationHandle AcquireReadLock(TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default) => Readers.Acquire(timeout, cancellationToken);
 
     /// <summary>Waits to write. Returns null if the timeout expires first; with a timeout of zero it does not wait.</summary>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>
-    public ValueTask<EtcdDistributedSynchronizationHandle?> TryAcquireWriteLockAsync(TimeSpan timeout = default,
-        CancellationToken cancellationToken = default) => _writers.TryAcquireAsync(timeout, cancellationToken);
+    public virtual ValueTask<EtcdDistributedSynchronizationHandle?> TryAcquireWriteLockAsync(TimeSpan timeout = default,
+        CancellationToken cancellationToken = default) => Writers.TryAcquireAsync(timeout, cancellationToken);
 
     /// <summary>Waits to write.</summary>
     /// <param name="timeout">Null to wait without a limit.</param>
     /// <exception cref="TimeoutException">The timeout expired first.</exception>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>
-    public ValueTask<EtcdDistributedSynchronizationHandle> AcquireWriteLockAsync(TimeSpan? timeout = null,
-        CancellationToken cancellationToken = default) => _writers.AcquireAsync(timeout, cancellationToken);
+    public virtual ValueTask<EtcdDistributedSynchronizationHandle> AcquireWriteLockAsync(TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default) => Writers.AcquireAsync(timeout, cancellationToken);
 
     /// <inheritdoc cref="TryAcquireWriteLockAsync"/>
-    public EtcdDistributedSynchronizationHandle? TryAcquireWriteLock(TimeSpan timeout = default,
-        CancellationToken cancellationToken = default) => _writers.TryAcquire(timeout, cancellationToken);
+    public virtual EtcdDistributedSynchronizationHandle? TryAcquireWriteLock(TimeSpan timeout = default,
+        CancellationToken cancellationToken = default) => Writers.TryAcquire(timeout, cancellationToken);
 
     /// <inheritdoc cref="AcquireWriteLockAsync"/>
-    public EtcdDistributedSynchronizationHandle AcquireWriteLock(TimeSpan? timeout = null,
-        CancellationToken cancellationToken = default) => _writers.Acquire(timeout, cancellationToken);
+    public virtual EtcdDistributedSynchronizationHandle AcquireWriteLock(TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default) => Writers.Acquire(timeout, cancellationToken);
 
     ValueTask<IDistributedSynchronizationHandle?> IDistributedReaderWriterLock.TryAcquireReadLockAsync(TimeSpan timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(_readers.TryAcquireAsync(timeout, cancellationToken));
+        CancellationToken cancellationToken) => Acquirer.AsInterface(TryAcquireReadLockAsync(timeout, cancellationToken));
 
     ValueTask<IDistributedSynchronizationHandle> IDistributedReaderWriterLock.AcquireReadLockAsync(TimeSpan? timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(_readers.AcquireAsync(timeout, cancellationToken))!;
+        CancellationToken cancellationToken) => Acquirer.AsInterface(AcquireReadLockAsync(timeout, cancellationToken))!;
 
     IDistributedSynchronizationHandle? IDistributedReaderWriterLock.TryAcquireReadLock(TimeSpan timeout,
-        CancellationToken cancellationToken) => _readers.TryAcquire(timeout, cancellationToken);
+        CancellationToken cancellationToken) => TryAcquireReadLock(timeout, cancellationToken);
 
     IDistributedSynchronizationHandle IDistributedReaderWriterLock.AcquireReadLock(TimeSpan? timeout,
-        CancellationToken cancellationToken) => _readers.Acquire(timeout, cancellationToken);
+        CancellationToken cancellationToken) => AcquireReadLock(timeout, cancellationToken);
 
     ValueTask<IDistributedSynchronizationHandle?> IDistributedReaderWriterLock.TryAcquireWriteLockAsync(TimeSpan timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(_writers.TryAcquireAsync(timeout, cancellationToken));
+        CancellationToken cancellationToken) => Acquirer.AsInterface(TryAcquireWriteLockAsync(timeout, cancellationToken));
 
     ValueTask<IDistributedSynchronizationHandle> IDistributedReaderWriterLock.AcquireWriteLockAsync(TimeSpan? timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(_writers.AcquireAsync(timeout, cancellationToken))!;
+        CancellationToken cancellationToken) => Acquirer.AsInterface(AcquireWriteLockAsync(timeout, cancellationToken))!;
 
     IDistributedSynchronizationHandle? IDistributedReaderWriterLock.TryAcquireWriteLock(TimeSpan timeout,
-        CancellationToken cancellationToken) => _writers.TryAcquire(timeout, cancellationToken);
+        CancellationToken cancellationToken) => TryAcquireWriteLock(timeout, cancellationToken);
 
     IDistributedSynchronizationHandle IDistributedReaderWriterLock.AcquireWriteLock(TimeSpan? timeout,
-        CancellationToken cancellationToken) => _writers.Acquire(timeout, cancellationToken);
+        CancellationToken cancellationToken) => AcquireWriteLock(timeout, cancellationToken);
 }

@@ -3,14 +3,20 @@ using Medallion.Threading;
 namespace Quorate.DistributedLock;
 
 /// <summary>Admits a fixed number of holders at a time, across all processes.</summary>
-public sealed class EtcdDistributedSemaphore : EtcdDistributedPrimitive, IDistributedSemaphore
+public class EtcdDistributedSemaphore : EtcdDistributedPrimitive, IDistributedSemaphore
 {
+    /// <summary>Creates an instance for mocking.</summary>
+    protected EtcdDistributedSemaphore()
+        : base("", null)
+    {
+    }
+
     internal EtcdDistributedSemaphore(string name, int maxCount, Acquirer acquirer)
         : base(name, acquirer) =>
         MaxCount = maxCount;
 
     /// <summary>The number of holders that the semaphore admits.</summary>
-    public int MaxCount { get; }
+    public virtual int MaxCount { get; }
 
     ValueTask<IDistributedSynchronizationHandle?> IDistributedSemaphore.TryAcquireAsync(TimeSpan timeout,
         CancellationToken cancellationToken) => Acquirer.AsInterface(TryAcquireAsync(timeout, cancellationToken));

@@ -6,43 +6,50 @@ namespace Quorate.DistributedLock;
 /// <summary>
 /// A lock or a place in a semaphore. It is released by disposing the handle, or else when the handle is garbage collected.
 /// </summary>
-public sealed class EtcdDistributedSynchronizationHandle : IDistributedSynchronizationHandle
+public class EtcdDistributedSynchronizationHandle : IDistributedSynchronizationHandle
 {
-    private readonly LockQueueEntry _entry;
+    private readonly LockQueueEntry? _entry;
     private volatile bool _isDisposed;
 
     internal EtcdDistributedSynchronizationHandle(LockQueueEntry entry) => _entry = entry;
 
-    ~EtcdDistributedSynchronizationHandle() => _entry.LeaveForgotten();
+    /// <summary>Creates an instance for mocking.</summary>
+    protected EtcdDistributedSynchronizationHandle()
+    {
+    }
+
+    ~EtcdDistributedSynchronizationHandle() => _entry?.LeaveForgotten();
 
     /// <summary>
     /// Cancelled when somebody has removed the key or the lease of the lock. If the cluster cannot be reached, it is cancelled a
     /// fifth of the time to live before another process can acquire the lock. Disposing the handle does not cancel it.
     /// </summary>
     /// <exception cref="ObjectDisposedException">The handle is disposed.</exception>
-    public CancellationToken HandleLostToken
+    public virtual CancellationToken HandleLostToken
     {
         get
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-            return _entry.Lost;
+            return Entry.Lost;
         }
     }
 
     /// <summary>
     /// A number that is larger for each new holder. A resource can use it to reject a late write from an earlier holder.
     /// </summary>
-    public long FencingToken => _entry.Revision;
+    public virtual long FencingToken => Entry.Revision;
 
     /// <summary>A condition for transactions in the same cluster. It is true while this handle holds the lock.</summary>
-    public Condition IsHeld => _entry.IsHeld;
+    public virtual Condition IsHeld => Entry.IsHeld;
 
-    public ValueTask DisposeAsync()
+    private LockQueueEntry Entry => _entry ?? throw Mocking.NotOverridden(this);
+
+    public virtual ValueTask DisposeAsync()
     {
         _isDisposed = true;
         GC.SuppressFinalize(this);
-        return new ValueTask(_entry.LeaveAsync(cancelsLost: false));
+        return _entry is null ? default : new ValueTask(_entry.LeaveAsync(cancelsLost: false));
     }
 
-    public void Dispose() => Task.Run(async () => await DisposeAsync().ConfigureAwait(false)).GetAwaiter().GetResult();
+    public virtual void Dispose() => Task.Run(async () => await DisposeAsync().ConfigureAwait(false)).GetAwaiter().GetResult();
 }

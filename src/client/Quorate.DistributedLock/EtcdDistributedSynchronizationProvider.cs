@@ -12,7 +12,7 @@ namespace Quorate.DistributedLock;
 /// A new leader or a restart of the cluster starts this time again.
 /// </param>
 /// <param name="prefix">The prefix of all keys that the provider creates.</param>
-public sealed class EtcdDistributedSynchronizationProvider(EtcdClient client, TimeSpan? ttl = null, string prefix = "")
+public class EtcdDistributedSynchronizationProvider(EtcdClient client, TimeSpan? ttl = null, string prefix = "")
     : IDistributedLockProvider, IDistributedReaderWriterLockProvider, IDistributedSemaphoreProvider
 {
     private const string Reader = "reader";
@@ -21,28 +21,36 @@ public sealed class EtcdDistributedSynchronizationProvider(EtcdClient client, Ti
 
     private readonly TimeSpan _ttl = ttl ?? TimeSpan.FromSeconds(15);
 
+    /// <summary>Creates an instance for mocking.</summary>
+    protected EtcdDistributedSynchronizationProvider()
+        : this(null!)
+    {
+    }
+
+    private EtcdClient Client => client ?? throw Mocking.NotOverridden(this);
+
     /// <summary>Creates a lock for one holder at a time.</summary>
-    public EtcdDistributedLock CreateLock(string name) =>
-        new(name, new Acquirer(client, _ttl, new LockQueue($"{prefix}locks/{Escape(name)}"), ""));
+    public virtual EtcdDistributedLock CreateLock(string name) =>
+        new(name, new Acquirer(Client, _ttl, new LockQueue($"{prefix}locks/{Escape(name)}"), ""));
 
     /// <summary>
     /// Creates a lock for one writer or any number of readers at a time. The order is fair: a reader waits for every writer that
     /// came before it.
     /// </summary>
-    public EtcdDistributedReaderWriterLock CreateReaderWriterLock(string name)
+    public virtual EtcdDistributedReaderWriterLock CreateReaderWriterLock(string name)
     {
         string queue = $"{prefix}rwlocks/{Escape(name)}";
-        return new(name, new Acquirer(client, _ttl, new LockQueue(queue) { BlockingValue = Writer }, Reader),
-            new Acquirer(client, _ttl, new LockQueue(queue), Writer));
+        return new(name, new Acquirer(Client, _ttl, new LockQueue(queue) { BlockingValue = Writer }, Reader),
+            new Acquirer(Client, _ttl, new LockQueue(queue), Writer));
     }
 
     /// <summary>Creates a semaphore.</summary>
     /// <param name="maxCount">The number of holders that it admits. It must be the same in all processes.</param>
-    public EtcdDistributedSemaphore CreateSemaphore(string name, int maxCount)
+    public virtual EtcdDistributedSemaphore CreateSemaphore(string name, int maxCount)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(maxCount, 1);
         var queue = new LockQueue($"{prefix}semaphores/{Escape(name)}") { MaxHolders = maxCount };
-        return new(name, maxCount, new Acquirer(client, _ttl, queue, Holder));
+        return new(name, maxCount, new Acquirer(Client, _ttl, queue, Holder));
     }
 
     IDistributedLock IDistributedLockProvider.CreateLock(string name) => CreateLock(name);

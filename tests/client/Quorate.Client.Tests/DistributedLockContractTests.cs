@@ -93,6 +93,35 @@ public sealed class DistributedLockContractTests : MemberTests
         Assert.Null(await pool.TryAcquireAsync());
     }
 
+    /// <param name="leaving">Which of the two holders releases each time: the older or the newer one.</param>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public async Task Releasing_a_semaphore_does_not_wake_all_waiters(int leaving)
+    {
+        const int Users = 30;
+        int transactions = 0;
+        var counter = new CallObserver((method, _) => Interlocked.Add(ref transactions, method == "Txn" ? 1 : 0));
+        await using var client = new EtcdClient(Etcd.Options with { Interceptors = [counter] });
+        List<Task<IDistributedSynchronizationHandle?>> queue = [];
+        while (queue.Count < Users)
+        {
+            queue.Add(TryAcquireAsync(client, "semaphore", Timeout.InfiniteTimeSpan).AsTask());
+            await Eventually.HoldsAsync(async () => await Etcd.CountAsync(KeyRange.All) == queue.Count);
+        }
+
+        for (; queue.Count > 1; queue.RemoveAt(leaving))
+        {
+            IDistributedSynchronizationHandle?[] holders = await Task.WhenAll(queue[..2]).WaitAsync(TimeSpan.FromSeconds(60));
+            Assert.DoesNotContain(queue[2..], waiter => waiter.IsCompleted);
+            await holders[leaving]!.DisposeAsync();
+        }
+
+        // Each user puts its key, reads the queue, and reads it again when one of the two before it leaves.
+        Assert.InRange(transactions, Users, 4 * Users);
+        await (await queue[0])!.DisposeAsync();
+    }
+
     [Theory]
     [InlineData("reader")]
     [InlineData("writer")]

@@ -137,4 +137,34 @@ public sealed class KeyTests : MemberTests
     }
 
     private static string Sorted(string list) => string.Join(',', list.Split(',').Order());
+
+    [Fact]
+    public async Task Revision_filters_omit_pairs_but_do_not_change_the_count()
+    {
+        long first = await Etcd.PutAsync("a", "");
+        long second = await Etcd.PutAsync("b", "");
+        long third = await Etcd.PutAsync("a", "");
+        foreach ((string key, RangeOptions filter) in new (string, RangeOptions)[]
+        {
+            ("a", new() { MinModRevision = third }), ("b", new() { MaxModRevision = second }),
+            ("b", new() { MinCreateRevision = second }), ("a", new() { MaxCreateRevision = first }),
+        })
+        {
+            RangeResult read = await Etcd.RangeAsync(KeyRange.All, filter);
+            Assert.Equal((key, 2), (Assert.Single(read.Pairs).KeyText, read.Count));
+        }
+    }
+
+    [Fact]
+    public async Task The_value_and_the_lease_of_a_key_can_be_changed_separately()
+    {
+        long lease = (await Etcd.GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
+        EtcdException missing = await Assert.ThrowsAsync<EtcdException>(() => Etcd.ChangeValueAsync("k", "v"));
+        Assert.Equal(EtcdErrorKind.KeyNotFound, missing.Kind);
+        long created = await Etcd.PutAsync("k", "1");
+        long attached = await Etcd.ChangeLeaseAsync("k", lease);
+        Assert.Equal(EtcdModelFactory.EtcdPair("k", "1", created, attached, 2, lease), await Etcd.GetAsync("k"));
+        long changed = await Etcd.ChangeValueAsync("k", "2");
+        Assert.Equal(EtcdModelFactory.EtcdPair("k", "2", created, changed, 3, lease), await Etcd.GetAsync("k"));
+    }
 }

@@ -95,4 +95,54 @@ public sealed class TransactTests : MemberTests
         Assert.Equal(2, await RunsAsync(Isolation.SerializableSnapshot));
         Assert.Equal(1, await RunsAsync(Isolation.Serializable));
     }
+
+    [Theory]
+    [InlineData(Isolation.SerializableSnapshot, 2)]
+    [InlineData(Isolation.RepeatableReads, 2)]
+    [InlineData(Isolation.ReadCommitted, 1)]
+    public async Task A_fenced_transaction_is_retried_after_a_conflict_and_fails_without_its_lock(Isolation isolation, int needed)
+    {
+        EtcdClient client = Etcd.InNamespace("app/");
+        await using EtcdLock held = await client.LockAsync("lock");
+        int runs = 0;
+        Task WriteAsync(string value) => client.TransactAsync(async work =>
+        {
+            work.Require(Condition.IsMissing("other"));
+            work.Require(held.IsHeld);
+            await work.GetAsync("k");
+            Assert.InRange(++runs, 1, needed + 1);
+            if (runs == 1)
+            {
+                await client.PutAsync("k", "conflict");
+            }
+
+            work.Put("k", value);
+        }, isolation);
+
+        await WriteAsync("held");
+        Assert.Equal(needed, runs);
+        await client.DeleteAsync(held.Key);
+        Assert.Equal(held.IsHeld, (await Assert.ThrowsAsync<EtcdConditionException>(() => WriteAsync("lost"))).Condition);
+        Assert.Equal("held", (await client.GetAsync("k"))!.ValueText);
+    }
+
+    [Fact]
+    public async Task A_leader_that_learns_of_its_loss_from_a_fenced_transaction_campaigns_again()
+    {
+        await using HoldingProxy proxy = await HoldingProxy.StartAsync(Etcd);
+        proxy.SilencesWatches = true;
+        await using EtcdClient client = proxy.Connect();
+        int terms = 0;
+        await client.RunAsLeaderAsync("primary", "me", (leadership, _) => client.TransactAsync(async work =>
+        {
+            work.Require(leadership.IsHeld);
+            work.Put("term", $"{++terms}");
+            if (terms == 1)
+            {
+                await proxy.HasWatch.Task;
+                await Etcd.DeleteAsync(leadership.Key);
+            }
+        }));
+        Assert.Equal("2", (await Etcd.GetAsync("term"))!.ValueText);
+    }
 }

@@ -162,7 +162,7 @@ public sealed class RelayTests : IAsyncDisposable
         {
             Endpoints = [member.Endpoint],
             WrapHandler = handler => new ResponseGate(handler, int.MaxValue),
-            Interceptor = new LargeMessages(),
+            Interceptors = [new LargeMessages()],
         });
         var accounts = new Accounts(Budget);
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, Budget, log: null));

@@ -15,7 +15,7 @@ public sealed class RenewalsTests
     {
         await using FakeServer member = await FakeServer.StartAsync(new Leases());
         await using var client = new EtcdClient(
-            new EtcdClientOptions { Endpoints = [member.Endpoint], Interceptor = new FirstWriteFails() });
+            new EtcdClientOptions { Endpoints = [member.Endpoint], Interceptors = [new FirstWriteFails()] });
 
         LeaseKeepAliveResponse response = await new Renewals(client, [], _ => { }).RenewAsync(5, CancellationToken.None);
 

@@ -13,7 +13,7 @@ internal static class EffectiveOptions
     private static readonly TimeSpan s_longest = TimeSpan.FromDays(12);
 
     /// <exception cref="ArgumentException">
-    /// There are no endpoints, two endpoints have different users, or a time is not positive.
+    /// There are no endpoints, two endpoints have different users, an interceptor is null, or a time is not positive.
     /// </exception>
     public static EtcdClientOptions Of(EtcdClientOptions options)
     {
@@ -43,6 +43,11 @@ internal static class EffectiveOptions
         if (options.ConnectTimeout <= TimeSpan.Zero)
         {
             throw new ArgumentException($"the connect timeout is {options.ConnectTimeout}; it must be longer than zero");
+        }
+
+        if (options.Interceptors.Any(interceptor => interceptor is null))
+        {
+            throw new ArgumentException("one of the interceptors is null");
         }
 
         if (options.Tls is null

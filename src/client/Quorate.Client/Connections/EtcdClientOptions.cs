@@ -124,8 +124,12 @@ public sealed record EtcdClientOptions
     /// <summary>Puts a handler between gRPC and the HTTP connections to a member; null for none.</summary>
     internal Func<HttpMessageHandler, HttpMessageHandler>? WrapHandler { get; init; }
 
-    /// <summary>Sees each call to a member before gRPC does.</summary>
-    internal Interceptor? Interceptor { get; init; }
+    /// <summary>
+    /// gRPC interceptors, of which the first is the outermost. They see each attempt of every call and stream, with its token and
+    /// full keys, including logins, lease renewals and health checks. They must be thread-safe, and must clone a request to
+    /// change it, because a retry sends the same object.
+    /// </summary>
+    public IReadOnlyList<Interceptor> Interceptors { get; init => field = value ?? []; } = [];
 
     /// <summary>Whether calls carry the tokens of other clients, which only those can renew.</summary>
     internal bool ForwardsTokens { get; init; }

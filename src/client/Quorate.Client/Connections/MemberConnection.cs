@@ -43,7 +43,7 @@ internal sealed class MemberConnection
         _security = new EndpointSecurity(options.Tls);
         GrpcChannel? channel = options.Transport is null ? CreateChannel() : null;
         _calls = channel?.CreateCallInvoker() ?? options.Transport!.Connect(address);
-        _calls = options.Interceptor is { } interceptor ? _calls.Intercept(interceptor) : _calls;
+        _calls = _calls.Intercept([.. options.Interceptors]);
         _observedCalls = _calls.Intercept(new TelemetryInterceptor(address.Uri));
         _disposal = disposed.Register(() =>
         {

@@ -6,7 +6,7 @@ namespace Quorate.Client;
 /// A condition of a transaction. For a range, it must be true for every key in the range. For a key that does not exist, the
 /// version, revisions and lease are 0, and a comparison of the value is always false.
 /// </summary>
-public sealed class Condition
+public sealed class Condition : IEquatable<Condition>
 {
     private Condition(Compare wire, KeyRange range, Comparison comparison)
     {
@@ -47,4 +47,22 @@ public sealed class Condition
     /// <summary>Compares the id of the lease that the key is attached to.</summary>
     public static Condition Lease(KeyRange range, Comparison comparison, long lease) =>
         new(new Compare { Target = Compare.Types.CompareTarget.Lease, Lease = lease }, range, comparison);
+
+    /// <summary>Two conditions are equal if they make the same comparison.</summary>
+    public bool Equals(Condition? other) => Wire.Equals(other?.Wire);
+
+    public override bool Equals(object? obj) => Equals(obj as Condition);
+
+    public override int GetHashCode() => Wire.GetHashCode();
+
+    /// <summary>Returns text such as "Version(k) Greater 2". It omits values, which may be secret.</summary>
+    public override string ToString() => $"{Wire.Target}({new KeyRange(Wire.Key, Wire.RangeEnd)}) {Wire.Result} "
+        + Wire.Target switch
+        {
+            Compare.Types.CompareTarget.Version => $"{Wire.Version}",
+            Compare.Types.CompareTarget.Create => $"{Wire.CreateRevision}",
+            Compare.Types.CompareTarget.Mod => $"{Wire.ModRevision}",
+            Compare.Types.CompareTarget.Lease => $"{Wire.Lease:x}",
+            _ => "...",
+        };
 }

@@ -27,6 +27,28 @@ public sealed record EtcdTransaction
     /// <summary>Adds operations that are done if a condition is false.</summary>
     public EtcdTransaction Else(params ReadOnlySpan<Operation> steps) => this with { ElseSteps = [.. ElseSteps, .. steps] };
 
+    // C# 12, the language of .NET 8, expands params only for arrays.
+
+    /// <inheritdoc cref="If(ReadOnlySpan{Condition})"/>
+    public EtcdTransaction If(params Condition[] conditions) => If(new ReadOnlySpan<Condition>(conditions));
+
+    /// <inheritdoc cref="Then(ReadOnlySpan{Operation})"/>
+    public EtcdTransaction Then(params Operation[] steps) => Then(new ReadOnlySpan<Operation>(steps));
+
+    /// <inheritdoc cref="Else(ReadOnlySpan{Operation})"/>
+    public EtcdTransaction Else(params Operation[] steps) => Else(new ReadOnlySpan<Operation>(steps));
+
+    /// <summary>Two transactions are equal if they have equal conditions and operations in the same order.</summary>
+    public bool Equals(EtcdTransaction? other) => other is not null && Conditions.SequenceEqual(other.Conditions)
+        && ThenSteps.SequenceEqual(other.ThenSteps) && ElseSteps.SequenceEqual(other.ElseSteps);
+
+    public override int GetHashCode() =>
+        Conditions.Concat<object>(ThenSteps).Concat(ElseSteps).Aggregate(0, HashCode.Combine);
+
+    /// <summary>Returns text such as "if (Create(k) Equal 0) then (put k) else (get k)". It omits values.</summary>
+    public override string ToString() =>
+        $"if ({string.Join(", ", Conditions)}) then ({string.Join(", ", ThenSteps)}) else ({string.Join(", ", ElseSteps)})";
+
     internal TxnRequest ToRequest()
     {
         var request = new TxnRequest();

@@ -7,7 +7,7 @@ public readonly record struct KeyRange
 {
     private static readonly ByteString s_zero = ByteString.CopyFrom(0);
 
-    private KeyRange(ByteString key, ByteString end)
+    internal KeyRange(ByteString key, ByteString end)
     {
         Key = key;
         End = end;

@@ -25,6 +25,18 @@ public sealed record RangeOptions
     /// <summary>Whether to sort in descending order.</summary>
     public bool Descending { get; init; }
 
+    /// <summary>Omits the keys that were last changed before this revision; 0 to omit none.</summary>
+    public long MinModRevision { get; init; }
+
+    /// <summary>Omits the keys that were last changed after this revision; 0 to omit none.</summary>
+    public long MaxModRevision { get; init; }
+
+    /// <summary>Omits the keys that were created before this revision; 0 to omit none.</summary>
+    public long MinCreateRevision { get; init; }
+
+    /// <summary>Omits the keys that were created after this revision; 0 to omit none.</summary>
+    public long MaxCreateRevision { get; init; }
+
     internal RangeRequest ToRequest(KeyRange range) => new()
     {
         Key = range.Key,
@@ -33,6 +45,10 @@ public sealed record RangeOptions
         Revision = Revision,
         Serializable = IsSerializable,
         KeysOnly = KeysOnly,
+        MinModRevision = MinModRevision,
+        MaxModRevision = MaxModRevision,
+        MinCreateRevision = MinCreateRevision,
+        MaxCreateRevision = MaxCreateRevision,
         SortTarget = (RangeRequest.Types.SortTarget)SortBy,
         SortOrder = (Descending, SortBy) switch
         {

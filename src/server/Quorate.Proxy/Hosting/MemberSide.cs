@@ -29,7 +29,7 @@ internal sealed record MemberSide(EtcdClientOptions Options)
             KeepsIdleConnectionsAlive = options.PingsWhenIdle,
             ForwardsTokens = true,
             WrapHandler = handler => new ResponseGate(handler, client.MaxReceiveBytes ?? int.MaxValue),
-            Interceptor = new LargeMessages(),
+            Interceptors = [new LargeMessages()],
             LoggerFactory = new ClientLogs(log),
         });
     }
