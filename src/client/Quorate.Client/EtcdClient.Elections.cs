@@ -117,6 +117,11 @@ public partial class EtcdClient
             await work(leadership, stop.Token).ConfigureAwait(false);
             return leadership.IsLost ? Lost : null;
         }
+        catch (EtcdConditionException error) when (leadership.IsHeld.Equals(error.Condition))
+        {
+            // The transaction can learn of the loss before the watch does.
+            return Lost;
+        }
         catch (OperationCanceledException) when (leadership.IsLost && !cancellation.IsCancellationRequested)
         {
             return Lost;

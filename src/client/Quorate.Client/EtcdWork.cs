@@ -4,7 +4,7 @@ namespace Quorate.Client;
 /// The reads and writes of a function that runs in
 /// <see cref="EtcdClient.TransactAsync{T}(Func{EtcdWork, Task{T}}, Isolation, CancellationToken)"/>. The writes are collected and
 /// committed in one transaction when the function has returned. Later reads of the function see them. The function may
-/// call it from several tasks at once.
+/// call it from several tasks at once, and must await them: a later write throws <see cref="InvalidOperationException"/>.
 /// </summary>
 public class EtcdWork
 {
@@ -14,6 +14,7 @@ public class EtcdWork
     private readonly Dictionary<EtcdBytes, Write> _writes = [];
     private readonly List<Condition> _required = [];
     private long _firstRevision;
+    private bool _hasEnded;
 
     /// <param name="known">The current pairs of the keys, which the previous attempt received when its commit failed.</param>
     internal EtcdWork(EtcdClient client, Isolation isolation, TransactionResult? known)
@@ -82,6 +83,7 @@ public class EtcdWork
         ArgumentNullException.ThrowIfNull(condition);
         lock (_lock)
         {
+            ThrowIfEnded();
             _required.Add(condition);
         }
     }
@@ -95,6 +97,7 @@ public class EtcdWork
         EtcdTransaction transaction;
         lock (_lock)
         {
+            _hasEnded = true;
             transaction = ToTransaction();
         }
 
@@ -107,7 +110,16 @@ public class EtcdWork
     {
         lock (_lock)
         {
+            ThrowIfEnded();
             _writes[key] = write;
+        }
+    }
+
+    private void ThrowIfEnded()
+    {
+        if (_hasEnded)
+        {
+            throw new InvalidOperationException("the function of this transaction has returned; it must await all its tasks");
         }
     }
 

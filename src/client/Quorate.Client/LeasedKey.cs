@@ -121,7 +121,7 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
                 RangeResult read = await Client.RangeAsync(key, new RangeOptions(), cancellation).ConfigureAwait(false);
                 EtcdPair? pair = read.Pairs.Count > 0 ? read.Pairs[0] : null;
                 if (isReached(pair) || pair?.ModRevision < lastPut
-                    || await WatchAsync(key, read.Revision, isReached, cancellation).ConfigureAwait(false))
+                    || await WatchAsync([key], read.Revision, isReached, cancellation).ConfigureAwait(false))
                 {
                     return;
                 }
@@ -138,9 +138,10 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     /// in each time to live, because a watch can miss what happens at a member that hangs or in a restore.
     /// </summary>
     /// <param name="isAwaited">Tests the pair after a change. Its argument is null for a deletion.</param>
-    public async Task<bool> WatchAsync(KeyRange range, long revision, Func<EtcdPair?, bool> isAwaited,
+    public async Task<bool> WatchAsync(SortedSet<EtcdBytes> keys, long revision, Func<EtcdPair?, bool> isAwaited,
         CancellationToken cancellation)
     {
+        KeyRange range = keys.Count == 1 ? keys.Min : KeyRange.Between(keys.Min, (byte[])[.. keys.Max.Memory.Span, 0]);
         using var limit = new CancellationTokenSource(session.Lease.Ttl, Client.Options.TimeProvider);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, limit.Token);
         try
@@ -148,7 +149,7 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
             var options = new WatchOptions { StartRevision = revision + 1 };
             await foreach (WatchBatch batch in Client.FollowAsync(range, options, either.Token).ConfigureAwait(false))
             {
-                if (batch.Events.Any(change => isAwaited(change.IsDelete ? null : change.Pair)))
+                if (batch.Events.Any(change => keys.Contains(change.Pair.Key) && isAwaited(change.IsDelete ? null : change.Pair)))
                 {
                     return true;
                 }

@@ -54,9 +54,12 @@ internal sealed class LockQueue
     }
 
     /// <summary>Reads the state of an entry. Returns null if its key no longer exists.</summary>
-    /// <returns>The keys of which one must be deleted before the entry holds the lock; null if it holds the lock.</returns>
-    public async Task<(KeyRange? Blocking, long Revision)?> ReadBlockingAsync(EtcdClient client, string key, long created,
-        CancellationToken cancellation)
+    /// <returns>
+    /// The <see cref="MaxHolders"/> keys directly before the entry; null if it holds the lock. It cannot get the lock while all
+    /// of them exist, so other deletions need not wake it.
+    /// </returns>
+    public async Task<(SortedSet<EtcdBytes>? Blocking, long Revision)?> ReadBlockingAsync(EtcdClient client, string key,
+        long created, CancellationToken cancellation)
     {
         for (long limit = MaxHolders; ; limit *= LimitGrowth)
         {
@@ -71,10 +74,10 @@ internal sealed class LockQueue
             }
 
             IReadOnlyList<EtcdPair> pairs = read.Results[0].Pairs;
-            EtcdPair[] blocking = [.. pairs.Where(IsBlocking)];
-            if (blocking.Length >= MaxHolders)
+            SortedSet<EtcdBytes> blocking = [.. pairs.Where(IsBlocking).Take(MaxHolders).Select(pair => (EtcdBytes)pair.Key)];
+            if (blocking.Count == MaxHolders)
             {
-                return (MaxHolders == 1 ? KeyRange.Single(blocking[0].Key) : Range, read.Revision);
+                return (blocking, read.Revision);
             }
 
             if (pairs.Count < limit)

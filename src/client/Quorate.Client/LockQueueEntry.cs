@@ -289,7 +289,7 @@ internal sealed class LockQueueEntry
             bool isLast = wait.IsCancellationRequested;
             try
             {
-                (KeyRange? blocking, long revision) = await _queue.ReadBlockingAsync(Client, Key, Revision, stop)
+                (SortedSet<EtcdBytes>? blocking, long revision) = await _queue.ReadBlockingAsync(Client, Key, Revision, stop)
                     .ConfigureAwait(false) ?? throw EtcdErrors.SessionExpired;
                 if (blocking is null || isLast)
                 {
@@ -297,7 +297,7 @@ internal sealed class LockQueueEntry
                     return blocking is null;
                 }
 
-                await key.WatchAsync(blocking.Value, revision, pair => pair is null or { Lease: 0 }, either.Token)
+                await key.WatchAsync(blocking, revision, pair => pair is null or { Lease: 0 }, either.Token)
                     .ConfigureAwait(false);
             }
             catch (EtcdException error) when (error.IsTransient && !isLast)

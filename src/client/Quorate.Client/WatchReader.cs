@@ -279,6 +279,8 @@ internal sealed class WatchReader : IDisposable
 
     private void RequestProgressIfQuiet()
     {
+        // Either further changes or the report must arrive. HTTP/2's pings take twice as long to find a hung member.
+        _ = _endpoint?.ExpectResponseAsync();
         if (!_isBusy && _isStarted && _stream is not null)
         {
             _ = RequestProgressAsync();

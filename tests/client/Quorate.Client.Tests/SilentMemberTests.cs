@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Extensions.Time.Testing;
 using Quorate.Protocol.Health;
 
 namespace Quorate.Client.Tests;
@@ -48,6 +49,26 @@ public sealed class SilentMemberTests
         Assert.Null(await client.GetAsync("k"));
         long revision = await client.PutAsync("k", "v");
         Assert.Equal("v", Assert.Single((await cache.AtLeastAsync(revision).WaitAsync(s_long)).Pairs).ValueText);
+    }
+
+    /// <summary>Such a watch is all that the waiter of a lock has, and everybody behind it waits too.</summary>
+    [Fact]
+    public async Task A_watch_leaves_a_silent_connection_although_the_client_makes_no_call()
+    {
+        await using TestMember member = await TestMember.StartAsync();
+        await using var balancer = new Relay(member.Endpoint);
+        var time = new FakeTimeProvider();
+        await using EtcdClient client = new(Options(balancer.Endpoint) with { TimeProvider = time }), writer = member.Connect();
+        await using EtcdWatch watch = await client.StartWatchAsync("k");
+        balancer.Hang(balancer.Connections);
+        long revision = await writer.PutAsync("k", "v");
+        Task<WatchBatch> next = watch.FirstAsync().AsTask();
+        await Eventually.HoldsAsync(() =>
+        {
+            time.Advance(TimeSpan.FromSeconds(1));
+            return next.IsCompleted;
+        });
+        Assert.Equal(revision, (await next).Revision);
     }
 
     [Fact]

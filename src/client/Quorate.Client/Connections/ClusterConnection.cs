@@ -25,6 +25,7 @@ internal class ClusterConnection : IAsyncDisposable
     /// <summary>The time limit for calls that the client makes by itself, if the options have none.</summary>
     private static readonly TimeSpan s_ownCallTimeout = TimeSpan.FromSeconds(5);
 
+    /// <summary>It is never disposed, because its waiters would then wait forever.</summary>
     private readonly SemaphoreSlim _authenticating = new(1, 1);
     private readonly CancellationTokenSource _closing = new();
     private string? _token;
@@ -235,7 +236,6 @@ internal class ClusterConnection : IAsyncDisposable
     {
         _closing.Cancel();
         Endpoints.Dispose();
-        _authenticating.Dispose();
         return default;
     }
 

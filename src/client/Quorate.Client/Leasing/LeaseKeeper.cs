@@ -271,7 +271,8 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     {
         lock (_lock)
         {
-            if (!_leases.Remove(lease.Id))
+            // A resumed session may be renewing the same id by now.
+            if (_leases.GetValueOrDefault(lease.Id) != lease || !_leases.Remove(lease.Id))
             {
                 return false;
             }
