@@ -16,6 +16,7 @@ internal sealed class HttpConnector(TlsClient tls, WebProxies? proxies)
     {
         UseProxy = false,
         UseCookies = false,
+        ActivityHeadersPropagator = null,
         ConnectCallback = async (context, cancellation) =>
         {
             Stream connection = await OpenAsync(context.DnsEndPoint, proxies, wrap: null, cancellation).ConfigureAwait(false);
@@ -31,6 +32,7 @@ internal sealed class HttpConnector(TlsClient tls, WebProxies? proxies)
     {
         UseProxy = false,
         UseCookies = false,
+        ActivityHeadersPropagator = null,
         AllowAutoRedirect = false,
         ConnectCallback = async (context, cancellation) =>
         {

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
@@ -22,6 +23,9 @@ internal sealed class HttpListeners(BoundSockets sockets)
     /// The bytes that a client connection receives before anybody asks for them. A call that waits must count them.
     /// </summary>
     public const int ReadAhead = 64 * 1024;
+
+    /// <summary>Under ASP.NET's name, a host would trace the requests to its embedded member as its own.</summary>
+    private const string TraceSource = "Quorate.Http";
 
     private readonly ConnectionLimit _limit = ConnectionLimit.OfProcess();
 
@@ -53,6 +57,8 @@ internal sealed class HttpListeners(BoundSockets sockets)
         WebApplicationBuilder builder =
             WebApplication.CreateEmptyBuilder(new WebApplicationOptions { Args = [], ApplicationName = "etcd" });
         builder.Services.AddSingleton<IHostLifetime, EmbeddedLifetime>();
+        builder.Services.AddSingleton(_ => new ActivitySource(TraceSource));
+        builder.Services.AddSingleton(_ => new DiagnosticListener(TraceSource));
         builder.Logging.ClearProviders();
         if (urls.Any(url => url.IsTls))
         {

@@ -28,6 +28,9 @@ internal static class PeerTransportFactory
             MaxConnectionsPerServer = 1024,
             UseCookies = false,
 
+            // Keeps the requests of an embedded member out of its host's traces.
+            ActivityHeadersPropagator = null,
+
             // Ignore proxies from the environment: members must connect directly.
             UseProxy = false,
         };

@@ -34,6 +34,7 @@ internal sealed class IncomingStream : IDisposable
                 return connection;
             },
             ConnectTimeout = settings.ConnectTimeout,
+            ActivityHeadersPropagator = settings.ActivityHeadersPropagator,
             SslOptions = settings.SslOptions,
             UseProxy = settings.UseProxy,
             Proxy = settings.Proxy,

@@ -29,6 +29,7 @@ public static class Page
     {
         await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync();
         HostApplicationBuilder host = Host.CreateEmptyApplicationBuilder(null);
+        using ConfigurationManager settings = host.Configuration;
         host.Configuration.AddInMemoryCollection([new("ConnectionStrings:etcd", cluster.Endpoints[0])]);
         host.Configuration.AddInMemoryCollection([new("ConnectionStrings:orders", cluster.Endpoints[0])]);
         configure?.Invoke(host);
