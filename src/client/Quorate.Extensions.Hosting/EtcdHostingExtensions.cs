@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Quorate.Client;
@@ -47,6 +48,7 @@ public static class EtcdHostingExtensions
         var options = new LeaderElectedOptions();
         configure?.Invoke(options);
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.Ttl, TimeSpan.Zero);
+        services.TryAddSingleton<ShutdownBudget>();
         return services.AddSingleton<IHostedService>(provider => new LeaderElectedService<TWorker>(provider,
             Client(provider, options.Client), name, options, provider.GetRequiredService<ILogger<TWorker>>()));
     }
@@ -70,8 +72,10 @@ public static class EtcdHostingExtensions
         var options = new EtcdRegistrationOptions();
         configure?.Invoke(options);
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.Ttl, TimeSpan.Zero);
+        services.TryAddSingleton<ShutdownBudget>();
         return services.AddSingleton<IHostedService>(provider => new RegistrationService(Client(provider, options.Client), name,
-            () => url(provider), options, provider.GetRequiredService<ILogger<RegistrationService>>()));
+            () => url(provider), provider.GetRequiredService<ShutdownBudget>(), options,
+            provider.GetRequiredService<ILogger<RegistrationService>>()));
     }
 
     private static EtcdClient Client(IServiceProvider provider, string? key) =>

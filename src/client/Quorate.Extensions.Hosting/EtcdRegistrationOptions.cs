@@ -12,6 +12,9 @@ public sealed class EtcdRegistrationOptions
     /// <summary>The prefix of the keys of all services.</summary>
     public string Prefix { get; set; } = "services/";
 
+    /// <summary>How the registration is stored. Clients in Go need <see cref="EtcdRegistrationFormat.Json"/>.</summary>
+    public EtcdRegistrationFormat Format { get; set; }
+
     /// <summary>The key of the client among several registered clients; null for the client without a key.</summary>
     public string? Client { get; set; }
 }

@@ -17,6 +17,21 @@ internal sealed partial class LeaderElectedService<
         .Any(constructor => constructor.GetParameters().Any(parameter => parameter.ParameterType == typeof(Leadership)));
 
     private readonly BackgroundLoop _loop = new($"The election {name}", logger, client.Options.TimeProvider);
+    private readonly ShutdownBudget _budget = services.GetRequiredService<ShutdownBudget>();
+    private readonly SemaphoreSlim _leading = new(1, 1);
+
+    /// <summary>Waits for the worker as long as the host allows, but for the cluster only within the budget.</summary>
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        Task resigned = base.StopAsync(cancellationToken);
+        Task idle = _leading.WaitAsync(cancellationToken);
+        await idle.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (idle.IsCompletedSuccessfully)
+        {
+            _leading.Release();
+            await _budget.WaitAsync(client, resigned, cancellationToken).ConfigureAwait(false);
+        }
+    }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -40,6 +55,19 @@ internal sealed partial class LeaderElectedService<
 
     /// <summary>Runs one worker. The host resigns when this method ends, which it always does by throwing.</summary>
     private async Task LeadAsync(Leadership leadership, CancellationToken term, CancellationToken hostStopping)
+    {
+        await _leading.WaitAsync(hostStopping).ConfigureAwait(false);
+        try
+        {
+            await SuperviseAsync(leadership, term, hostStopping).ConfigureAwait(false);
+        }
+        finally
+        {
+            _leading.Release();
+        }
+    }
+
+    private async Task SuperviseAsync(Leadership leadership, CancellationToken term, CancellationToken hostStopping)
     {
         LogElected(name);
         var overdue = new CancellationTokenSource();

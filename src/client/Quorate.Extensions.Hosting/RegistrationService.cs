@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Quorate.Client;
@@ -5,7 +6,7 @@ using Quorate.Client;
 namespace Quorate.Extensions.Hosting;
 
 /// <summary>Keeps a service registered from the moment when the host has started until it begins to stop.</summary>
-internal sealed partial class RegistrationService(EtcdClient client, string name, Func<string> url,
+internal sealed partial class RegistrationService(EtcdClient client, string name, Func<string> url, ShutdownBudget budget,
     EtcdRegistrationOptions options, ILogger<RegistrationService> logger) : IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
@@ -25,22 +26,39 @@ internal sealed partial class RegistrationService(EtcdClient client, string name
         string address = url();
         var uri = new Uri(address);
         string key = $"{options.Prefix}{name}/{uri.Host}:{uri.Port}";
+        string value = address;
+        if (options.Format == EtcdRegistrationFormat.Json)
+        {
+            (key, value) = ($"{key}.json", ToJson(uri));
+        }
+
         _registering = new BackgroundLoop($"The registration {key}", logger, client.Options.TimeProvider).RunAsync(async stop =>
         {
-            _registration ??= await client.RegisterAsync(key, address, options.Ttl, stop).ConfigureAwait(false);
+            _registration ??= await client.RegisterAsync(key, value, options.Ttl, stop).ConfigureAwait(false);
             LogRegistered(key, address);
         }, _stopping.Token);
         return Task.CompletedTask;
     }
 
     /// <summary>Ends the registration before the web server stops, so that other hosts no longer send requests to it.</summary>
-    public async Task StoppingAsync(CancellationToken cancellationToken) => await DisposeAsync().ConfigureAwait(false);
+    public Task StoppingAsync(CancellationToken cancellationToken) => budget.WaitAsync(client, EndAsync(), cancellationToken);
 
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public async ValueTask DisposeAsync()
+    public ValueTask DisposeAsync() => new(StoppingAsync(CancellationToken.None));
+
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    /// <summary>The value of Go's name service (spec 03). Go ignores "Url", which keeps the scheme and the path.</summary>
+    private static string ToJson(Uri url)
+    {
+        var address = JsonEncodedText.Encode(url.Port < 0 ? url.Host : $"{url.Host}:{url.Port}");
+        return $$"""{"Op":0,"Addr":"{{address}}","Metadata":null,"Url":"{{JsonEncodedText.Encode(url.OriginalString)}}"}""";
+    }
+
+    private async Task EndAsync()
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _registering.ConfigureAwait(false);
@@ -49,8 +67,6 @@ internal sealed partial class RegistrationService(EtcdClient client, string name
             await registration.DisposeAsync().ConfigureAwait(false);
         }
     }
-
-    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     [LoggerMessage(1, LogLevel.Information, "Registered as {Key}: {Address}")]
     private partial void LogRegistered(string key, string address);

@@ -66,6 +66,44 @@ public sealed class HostingTests
         Assert.Equal(0, await etcd.Client.CountAsync(KeyRange.Prefix("services/")));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_stopping_host_waits_for_its_workers_and_at_most_one_call_timeout_for_the_cluster(bool isDown)
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        TimeSpan timeout = TimeSpan.FromHours(1), ttl = TimeSpan.FromDays(1);
+        var runs = new Runs();
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = Timeout.InfiniteTimeSpan);
+        builder.Services.AddSingleton(runs).AddSingleton(etcd.Connect(options => options with { CallTimeout = timeout }));
+        foreach (string name in (string[])["a", "a", "b"])
+        {
+            builder.Services.AddLeaderElected<Worker>(name, options => options.Ttl = ttl);
+        }
+
+        builder.Services.AddEtcdRegistration("web", "http://127.0.0.1:1", options => options.Ttl = ttl);
+        builder.Services.AddEtcdRegistration("web", "http://127.0.0.1:2", options => options.Ttl = ttl);
+        IHost host = builder.Build();
+        await host.StartAsync();
+        await Eventually.HoldsAsync(async () => runs.Started == 2 && await etcd.Client.CountAsync(KeyRange.All) == 5);
+        if (isDown)
+        {
+            await etcd.StopAsync(0);
+            Task stopping = host.StopAsync();
+            await etcd.AdvanceAsync(timeout);
+            await stopping.WaitAsync(TimeSpan.FromSeconds(60));
+        }
+        else
+        {
+            await host.StopAsync();
+            Assert.Equal(0, await etcd.Client.CountAsync(KeyRange.All));
+        }
+
+        Assert.Empty(runs.Current);
+        host.Dispose();
+    }
+
     [Fact]
     public async Task AddEtcdServer_runs_an_embedded_member_in_a_generic_host()
     {
