@@ -1,3 +1,4 @@
+using Grpc.Net.Client.Balancer;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.ServiceDiscovery;
 using Quorate.Client;
@@ -9,7 +10,7 @@ namespace Microsoft.Extensions.DependencyInjection;
 public static class EtcdServiceDiscoveryExtensions
 {
     /// <summary>
-    /// Lets service discovery find the hosts that have put their URLs at <c>services/NAME/ANYTHING</c>. It uses the registered
+    /// Lets service discovery find the hosts at <c>services/NAME/ANYTHING</c>, as URLs or in Go's JSON. It uses the registered
     /// <see cref="EtcdClient"/>. For names without such keys, service discovery asks its other providers.
     /// </summary>
     /// <param name="prefix">The prefix of the keys of all services.</param>
@@ -18,4 +19,13 @@ public static class EtcdServiceDiscoveryExtensions
         services.AddSingleton(provider => new ServiceDirectory(provider.GetRequiredService<EtcdClient>(), prefix,
                 provider.GetRequiredService<ILogger<ServiceDirectory>>()))
             .AddSingleton<IServiceEndpointProviderFactory, EtcdServiceEndpointProviderFactory>();
+
+    /// <summary>
+    /// Lets gRPC channels resolve <c>etcd:///NAME</c> to the hosts under <c>services/NAME/</c>. It uses the registered
+    /// <see cref="EtcdClient"/>. A channel finds the resolver through its <c>GrpcChannelOptions.ServiceProvider</c>.
+    /// </summary>
+    /// <param name="prefix">The prefix of the keys of all services. If it is empty, an address means the same as in Go.</param>
+    public static IServiceCollection AddEtcdGrpcResolver(this IServiceCollection services, string prefix = "services/") =>
+        services.AddLogging().AddSingleton<ResolverFactory>(provider => new EtcdResolverFactory(
+            provider.GetRequiredService<EtcdClient>(), prefix, provider.GetRequiredService<ILogger<EtcdResolver>>()));
 }

@@ -31,22 +31,22 @@ internal sealed class EtcdServiceEndpointProviderFactory(ServiceDirectory direct
                 return;
             }
 
-            (IReadOnlyList<Uri> urls, CancellationToken changed) = await directory.FindAsync(_name, cancellationToken)
+            (IReadOnlyList<ServiceAddress> hosts, CancellationToken changed) = await directory.FindAsync(_name, cancellationToken)
                 .ConfigureAwait(false);
             endpoints.AddChangeToken(new Microsoft.Extensions.Primitives.CancellationChangeToken(changed));
-            foreach (Uri url in WithPreferredScheme(urls))
+            foreach (ServiceAddress host in WithPreferredScheme(hosts))
             {
-                endpoints.Endpoints.Add(ServiceEndpoint.Create(new UriEndPoint(url)));
+                endpoints.Endpoints.Add(ServiceEndpoint.Create(host.ToEndPoint()));
             }
         }
 
         public ValueTask DisposeAsync() => default;
 
         /// <summary>"https+http" means the hosts with https, and those with http only if there are none.</summary>
-        private IEnumerable<Uri> WithPreferredScheme(IReadOnlyList<Uri> urls) =>
-            query.IncludedSchemes.Count == 0 && options.AllowAllSchemes ? urls
+        private IEnumerable<ServiceAddress> WithPreferredScheme(IReadOnlyList<ServiceAddress> hosts) =>
+            query.IncludedSchemes.Count == 0 && options.AllowAllSchemes ? hosts
             : options.ApplyAllowedSchemes(query.IncludedSchemes)
-                .Select(scheme => urls.Where(url => url.Scheme.Equals(scheme, StringComparison.OrdinalIgnoreCase)))
-                .FirstOrDefault(hosts => hosts.Any()) ?? [];
+                .Select(scheme => hosts.Where(host => host.Serves(scheme)))
+                .FirstOrDefault(serving => serving.Any()) ?? [];
     }
 }

@@ -4,24 +4,26 @@ using Quorate.Client;
 namespace Quorate.Extensions.ServiceDiscovery;
 
 /// <summary>
-/// Holds the URLs of all registered services and keeps them up to date with one watch. The watch starts with the first request.
-/// While it fails, the last known URLs stay in use. Names are compared without regard to case, like host names.
+/// Holds the hosts of all registered services and keeps them up to date with one watch. The watch starts with the first request.
+/// While it fails, the last known hosts stay in use. Names are compared without regard to case, like host names.
 /// </summary>
 internal sealed class ServiceDirectory(EtcdClient client, string prefix, ILogger logger) : IAsyncDisposable, IDisposable
 {
     private readonly Lock _lock = new();
     private readonly BackgroundLoop _loop = new($"The discovery of the services {prefix}", logger, client.Options.TimeProvider);
+    private readonly RegistrationWatch _watch = new(client, prefix, logger);
     private readonly Dictionary<string, CancellationTokenSource> _changes = new(StringComparer.OrdinalIgnoreCase);
     private readonly CancellationTokenSource _closing = new();
     private readonly TaskCompletionSource _tried = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private ILookup<string, Uri>? _urls;
+    private ILookup<string, ServiceAddress>? _hosts;
     private Task? _following;
 
     /// <summary>
-    /// Returns the URLs of a service, and a token that is cancelled when they change. The list is empty if the cluster has not
+    /// Returns the hosts of a service, and a token that is cancelled when they change. The list is empty if the cluster has not
     /// answered yet.
     /// </summary>
-    public async Task<(IReadOnlyList<Uri> Urls, CancellationToken Changed)> FindAsync(string name, CancellationToken cancellation)
+    public async Task<(IReadOnlyList<ServiceAddress> Hosts, CancellationToken Changed)> FindAsync(string name,
+        CancellationToken cancellation)
     {
         lock (_lock)
         {
@@ -37,7 +39,7 @@ internal sealed class ServiceDirectory(EtcdClient client, string prefix, ILogger
                 _changes[name] = change = new CancellationTokenSource();
             }
 
-            return ([.. _urls?[name].Distinct() ?? []], change.Token);
+            return ([.. _hosts?[name].Distinct() ?? []], change.Token);
         }
     }
 
@@ -54,17 +56,11 @@ internal sealed class ServiceDirectory(EtcdClient client, string prefix, ILogger
     {
         try
         {
-            EtcdCache cache = await client.OpenCacheAsync(KeyRange.Prefix(prefix), closing).ConfigureAwait(false);
-            await using (cache.ConfigureAwait(false))
+            await _watch.FollowAsync(hosts =>
             {
-                await foreach (CacheView view in cache.ViewsAsync(closing).ConfigureAwait(false))
-                {
-                    Apply(UrlsOf(view));
-                    _tried.TrySetResult();
-                }
-            }
-
-            throw new OperationCanceledException("the watch has ended");
+                Apply(ByName(hosts));
+                _tried.TrySetResult();
+            }, closing).ConfigureAwait(false);
         }
         finally
         {
@@ -72,31 +68,25 @@ internal sealed class ServiceDirectory(EtcdClient client, string prefix, ILogger
         }
     }
 
-    private void Apply(ILookup<string, Uri> urls)
+    private void Apply(ILookup<string, ServiceAddress> hosts)
     {
         List<CancellationTokenSource> changed = [];
         lock (_lock)
         {
-            foreach (string name in _changes.Keys.Where(name => !urls[name].SequenceEqual(_urls?[name] ?? [])).ToArray())
+            foreach (string name in _changes.Keys.Where(name => !hosts[name].SequenceEqual(_hosts?[name] ?? [])).ToArray())
             {
                 _changes.Remove(name, out CancellationTokenSource? change);
                 changed.Add(change!);
             }
 
-            _urls = urls;
+            _hosts = hosts;
         }
 
         changed.ForEach(change => _loop.Try("a subscriber to changes", change.Cancel));
     }
 
-    /// <summary>
-    /// Groups the URLs by the part of their keys between the prefix and the last slash. It skips values that are not URLs.
-    /// </summary>
-    private ILookup<string, Uri> UrlsOf(CacheView view) =>
-        (from pair in view.Pairs
-         let end = pair.KeyText.LastIndexOf('/')
-         let url = Uri.TryCreate(pair.ValueText, UriKind.Absolute, out Uri? parsed) ? parsed : null
-         where end > prefix.Length && url is { Host.Length: > 0 }
-         select (Name: pair.KeyText[prefix.Length..end], Url: url))
-        .ToLookup(host => host.Name, host => host.Url, StringComparer.OrdinalIgnoreCase);
+    /// <summary>Groups the addresses by the part of their keys before the last slash.</summary>
+    private static ILookup<string, ServiceAddress> ByName(List<(string Key, ServiceAddress Address)> hosts) =>
+        hosts.Where(host => host.Key.LastIndexOf('/') > 0)
+            .ToLookup(host => host.Key[..host.Key.LastIndexOf('/')], host => host.Address, StringComparer.OrdinalIgnoreCase);
 }

@@ -6,6 +6,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Primitives;
 using Microsoft.Extensions.ServiceDiscovery;
+using Microsoft.Extensions.ServiceDiscovery.Http;
 using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests;
@@ -34,6 +35,35 @@ public sealed class ServiceDiscoveryTests
         // While the etcd cluster is down, the service name still resolves to its last known hosts.
         await etcd.StopAsync(0);
         Assert.Single((await FindAsync(resolver, "https+http://catalog")));
+    }
+
+    [Theory]
+    [InlineData("""{"Op":0,"Addr":"10.0.0.1:81","Metadata":null}""", "10.0.0.1:81")]
+    [InlineData("""{"Addr":"10.0.0.1","Metadata":{"Addr":"other"}}""", "10.0.0.1")]
+    [InlineData("\uFEFF{ \"addr\": \"[::1]:80\" }\r\n", "[::1]:80")]
+    [InlineData("""{"Addr":"http://web-1:81"}""", "http://web-1:81/")]
+    [InlineData("""{"Addr":"web-1:81","Url":"http://web-1:81/shop"}""", "http://web-1:81/shop")]
+    [InlineData("""{"Addr":"web-1:81","Url":"/health"}""", "web-1:81")]
+    [InlineData("""{"Addr":"web-1:81" """, null)]
+    [InlineData("""{"Addr":"web-1:99999"}""", null)]
+    [InlineData("""{"Addr":"unix:/run/web"}""", null)]
+    [InlineData("""{"Addr":"\ud800"}""", null)]
+    [InlineData("""{"Addr":81}""", null)]
+    [InlineData("no url", null)]
+    public async Task A_value_in_the_JSON_format_of_Go_resolves_and_one_without_an_address_is_logged_once(string value,
+        string? expected)
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        var logs = new RecordingLogs();
+        await etcd.Client.PutAsync("services/web/1", value);
+        await using ServiceProvider provider = new ServiceCollection().AddSingleton(etcd.Client)
+            .AddSingleton<ILoggerFactory>(logs).AddServiceDiscoveryCore().AddEtcdServiceEndpointProvider().BuildServiceProvider();
+        var resolver = provider.GetRequiredService<ServiceEndpointResolver>();
+        Assert.Equal(expected, (await resolver.GetEndpointsAsync("http://web", default)).Endpoints.SingleOrDefault()?.ToString());
+        await etcd.Client.PutAsync("services/web/2", "http://10.0.0.2");
+        await Eventually.HoldsAsync(async () => (await FindAsync(resolver, "http://web")).Contains("http://10.0.0.2/"));
+        Assert.Equal(expected is null ? 1 : 0,
+            logs.Lines.Count(line => line.StartsWith("Warning: The value of services/web/1 ", StringComparison.Ordinal)));
     }
 
     [Theory]
@@ -123,6 +153,15 @@ public sealed class ServiceDiscoveryTests
             HttpResponseMessage answer = await http.GetAsync("/items");
             return answer.IsSuccessStatusCode && await answer.Content.ReadAsStringAsync() == "a book";
         });
+
+        // A service in Go registers no scheme.
+        await etcd.Client.PutAsync("services/go/1", $$"""{"Addr":"{{new Uri(etcd.Endpoints[0]).Authority}}"}""");
+        await etcd.Client.PutAsync("proxy/ReverseProxy/Clusters/go/Destinations/all/Address", "http://go");
+        await etcd.Client.PutAsync("proxy/ReverseProxy/Routes/go", """{ "ClusterId": "go", "Match": { "Path": "/version" } }""");
+        await Eventually.HoldsAsync(async () => (await http.GetAsync("/version")).IsSuccessStatusCode);
+        using var direct = new HttpClient(proxy.Services.GetRequiredService<IServiceDiscoveryHttpMessageHandlerFactory>()
+            .CreateHandler(new SocketsHttpHandler()));
+        Assert.Contains("etcdserver", await direct.GetStringAsync("http://go/version"));
         await proxy.StopAsync();
         await catalog.StopAsync();
     }

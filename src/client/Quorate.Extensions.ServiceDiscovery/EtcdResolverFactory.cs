@@ -1,0 +1,25 @@
+using Grpc.Net.Client.Balancer;
+using Microsoft.Extensions.Logging;
+using Quorate.Client;
+
+namespace Quorate.Extensions.ServiceDiscovery;
+
+/// <summary>Creates the resolvers of gRPC channels. They end with the factory, because channels are rarely disposed.</summary>
+internal sealed class EtcdResolverFactory(EtcdClient client, string prefix, ILogger logger) : ResolverFactory, IDisposable
+{
+    private readonly CancellationTokenSource _closing = new();
+
+    public override string Name => "etcd";
+
+    /// <exception cref="ArgumentException">The address names no service.</exception>
+    public override Resolver Create(ResolverOptions options)
+    {
+        // Only the first slash belongs to the URL: keys may begin with one.
+        string path = Uri.UnescapeDataString(options.Address.AbsolutePath).TrimEnd('/');
+        return path is ['/', .. string service]
+            ? new EtcdResolver(client, $"{prefix}{service}/", options, logger, _closing.Token)
+            : throw new ArgumentException($"{options.Address} names no service: write etcd:///NAME, with three slashes");
+    }
+
+    public void Dispose() => _closing.Cancel();
+}

@@ -1,0 +1,55 @@
+using System.Net;
+using System.Text.Json;
+using Microsoft.Extensions.ServiceDiscovery;
+
+namespace Quorate.Extensions.ServiceDiscovery;
+
+/// <summary>Where a registered host is reached: a URL, or only a host with an optional port.</summary>
+internal sealed record ServiceAddress
+{
+    /// <summary>Lets <see cref="Uri"/> parse an address without a scheme. It has no default port.</summary>
+    private const string AnyScheme = "any";
+
+    private readonly Uri _url;
+
+    private ServiceAddress(Uri url) => _url = url;
+
+    /// <summary>Reads a URL, or the JSON of Go's name service (spec 03). Returns null for any other value.</summary>
+    public static ServiceAddress? Parse(string value)
+    {
+        value = value.TrimStart('\uFEFF').Trim();
+        if (!value.StartsWith('{'))
+        {
+            return OfUrl(value);
+        }
+
+        try
+        {
+            using var json = JsonDocument.Parse(value);
+            return Field(json, "Addr") is { } address ? OfUrl(Field(json, "Url")) ?? OfUrl(address) ?? OfHost(address) : null;
+        }
+        catch (Exception error) when (error is JsonException or InvalidOperationException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>An address without a scheme leaves the choice to its caller.</summary>
+    public bool Serves(string scheme) =>
+        _url.Scheme == AnyScheme || _url.Scheme.Equals(scheme, StringComparison.OrdinalIgnoreCase);
+
+    public DnsEndPoint ToHostAndPort(int defaultPort) => new(_url.Host, _url.Port < 0 ? defaultPort : _url.Port);
+
+    /// <summary>For service discovery, port 0 is the default port of the request's scheme.</summary>
+    public EndPoint ToEndPoint() => _url.Scheme == AnyScheme ? ToHostAndPort(defaultPort: 0) : new UriEndPoint(_url);
+
+    private static ServiceAddress? OfUrl(string? text) =>
+        Uri.TryCreate(text, UriKind.Absolute, out Uri? url) && url.Host.Length > 0 ? new ServiceAddress(url) : null;
+
+    private static ServiceAddress? OfHost(string text) => text.Contains('/') ? null : OfUrl($"{AnyScheme}://{text}");
+
+    /// <summary>Go matches the names of JSON fields without regard to case.</summary>
+    private static string? Field(JsonDocument json, string name) => json.RootElement.EnumerateObject()
+        .Where(each => each.Value.ValueKind == JsonValueKind.String && each.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
+        .Select(each => each.Value.GetString()).LastOrDefault();
+}
