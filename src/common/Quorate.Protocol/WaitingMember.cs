@@ -17,6 +17,12 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
     /// </summary>
     public const string Path = "/quorate/founding";
 
+    /// <summary>Empty from Quorate 0.3.0.</summary>
+    public IReadOnlyList<string> PeerUrls { get; init; } = [];
+
+    /// <summary>What has kept the member from joining for some seconds, and the remedy; otherwise null.</summary>
+    public string? Problem { get; init; }
+
     /// <summary>Returns null if the text is not the result of <see cref="ToJson"/>.</summary>
     public static WaitingMember? FromJson(string json)
     {
@@ -25,8 +31,13 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
             using JsonDocument document = JsonDocument.Parse(json);
             JsonElement root = document.RootElement;
             return new WaitingMember(Text("name"), Text("run"), Text("join").Split(','), root.GetProperty("learner").GetBoolean(),
-                root.GetProperty("obstacle").GetString());
+                root.GetProperty("obstacle").GetString())
+            {
+                PeerUrls = Optional("peers")?.Split(',', StringSplitOptions.RemoveEmptyEntries) ?? [],
+                Problem = Optional("problem"),
+            };
 
+            string? Optional(string name) => root.TryGetProperty(name, out JsonElement value) ? value.GetString() : null;
             string Text(string name) => root.GetProperty(name).GetString() ?? "";
         }
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException)
@@ -46,6 +57,8 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
             writer.WriteString("join", string.Join(',', JoinUrls));
             writer.WriteBoolean("learner", StaysLearner);
             writer.WriteString("obstacle", Obstacle);
+            writer.WriteString("peers", string.Join(',', PeerUrls));
+            writer.WriteString("problem", Problem);
             writer.WriteEndObject();
         }
 

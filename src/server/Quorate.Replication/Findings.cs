@@ -8,20 +8,30 @@ internal sealed class Findings(MemberLog log)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Concern[]> _byCheck = [];
-    private volatile Concern[] _all = [];
+    private readonly Dictionary<string, Func<Concern, bool>?> _conditions = [];
 
-    public IReadOnlyList<Concern> All => _all;
+    public IReadOnlyList<Concern> All
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return [.. _byCheck.SelectMany(check => check.Value.Where(_conditions[check.Key] ?? (_ => true)))];
+            }
+        }
+    }
 
     /// <summary>Replaces the findings of one check, and logs those that are new.</summary>
     /// <param name="found">Each text gives the cause and then the remedy, without a final period.</param>
-    public void Report(string check, IEnumerable<Concern> found)
+    /// <param name="holds">Hides a finding that has become outdated before the next run of the check.</param>
+    public void Report(string check, IEnumerable<Concern> found, Func<Concern, bool>? holds = null)
     {
         Concern[] current = [.. found];
         Concern[] before;
         lock (_gate)
         {
-            (before, _byCheck[check]) = (_all, current);
-            _all = [.. _byCheck.Values.SelectMany(each => each)];
+            before = _byCheck.GetValueOrDefault(check, []);
+            (_byCheck[check], _conditions[check]) = (current, holds);
         }
 
         foreach (Concern concern in current.Except(before))

@@ -56,6 +56,10 @@ public interface IPeerTransport
     /// <summary>Why the last request to one of these URLs has failed; null if none has, or if that is unknown.</summary>
     internal string? LastFailureOf(IReadOnlyList<string> peerUrls) => null;
 
+    /// <summary>Returns why nothing responds at these URLs; null if something does, even a member without an id.</summary>
+    internal Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
+        Task.FromResult<string?>(null);
+
     /// <summary>
     /// Whether a member can serve a linearizable read now, which proves that it has applied all committed entries. Members make
     /// such a read to answer /downgrade/enabled (spec 04 §4.7).

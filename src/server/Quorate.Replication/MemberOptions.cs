@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Quorate.Replication;
+using Quorate.Replication.Membership;
 using Quorate.Server.Logging;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;
@@ -33,6 +34,8 @@ public sealed record MemberOptions
 
     /// <summary>Whether the member has --join, so that it gets its id by itself.</summary>
     internal bool UsesJoin { get; init; }
+
+    internal SharedSettings SharedSettings { get; init; }
 
     /// <summary>For a first start with --join, the cluster that lists this member as a learner; otherwise null.</summary>
     internal RemoteCluster? Enrolled { get; init; }

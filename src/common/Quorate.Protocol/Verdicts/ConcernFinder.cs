@@ -20,7 +20,10 @@ internal static class ConcernFinder
                 "etcdctl alarm disarm"));
         }
 
-        found.AddRange(cluster.Members.SelectMany(member => member.Findings).Distinct().OrderBy(each => each.IsFault ? 0 : 1));
+        found.AddRange(cluster.Members.SelectMany(member => member.Findings).Distinct()
+            .Where(each => each.Kind != ConcernKind.PeerUnreachable
+                || cluster.Members.Any(member => member.Id == each.MemberId && member.IsUp))
+            .OrderBy(each => each.IsFault ? 0 : 1));
         found.AddRange(cluster.Members.Where(member => member.IsDiskLow).Select(member => new Concern(ConcernKind.DiskLow,
             member.Id, $"The disk of {member.Label} is nearly full. Free some space, or compact the history")));
         if (cluster.Members.Any(member => member.NeedsCompaction))

@@ -7,13 +7,17 @@ namespace Quorate.Transport.NameResolution;
 internal static class MemberAddresses
 {
     /// <summary>
-    /// Returns the IPv4 addresses of a host, or its IPv6 addresses if it has none, in a fixed order. So a member with an address
-    /// of each kind counts once. Throws a <see cref="SocketException"/> if there is none.
+    /// Returns the addresses of a host in a fixed order, IPv4 first. Throws a <see cref="SocketException"/> if there is none.
     /// </summary>
-    public static async Task<IPAddress[]> FindAsync(string host, CancellationToken cancellation)
-    {
-        IPAddress[] all = await HostLookup.FindAsync(host, cancellation).ConfigureAwait(false);
-        IPAddress[] version4 = Array.FindAll(all, address => address.AddressFamily == AddressFamily.InterNetwork);
-        return [.. (version4.Length > 0 ? version4 : all).OrderBy(each => each.ToString(), StringComparer.Ordinal)];
-    }
+    public static async Task<IPAddress[]> FindAsync(string host, CancellationToken cancellation) =>
+        [.. (await HostLookup.FindAsync(host, cancellation).ConfigureAwait(false))
+            .OrderBy(each => (int)each.AddressFamily).ThenBy(each => each.ToString(), StringComparer.Ordinal)];
+
+    /// <summary>
+    /// Members with an address of each IP version may listen on only one. So if all addresses of one version have responded, this
+    /// drops the failures of the other.
+    /// </summary>
+    /// <param name="results">The result for each address of one name.</param>
+    public static IEnumerable<T> WithoutUnused<T>(IEnumerable<T> results, Func<T, bool> isVersion6, Func<T, bool> hasResponded) =>
+        results.GroupBy(isVersion6).Any(version => version.All(hasResponded)) ? results.Where(hasResponded) : results;
 }

@@ -18,7 +18,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
     [
         new("cluster init", "[options]",
             "Creates a cluster from members that were started with \"etcd --join\" and have no data yet, and waits until all of "
-            + "them are voting members. Does nothing if the cluster already exists",
+            + "them are voting members. Only waits if the cluster already exists",
             "etcdctl --endpoints=http://10.0.0.1:2379 cluster init", flags => flags
                 .Add("size", FlagSet.Kind.Integer, "0",
                     "Number of members in the new cluster; 0 means the number of URLs given to \"etcd --join\". Required if "
@@ -59,7 +59,8 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         {
             if (Stopwatch.GetElapsedTime(start) >= context.Flags.Duration("wait"))
             {
-                string state = command._voters > 0 ? "a member has founded the cluster, and the others are still joining it"
+                string state = command._voters > 0 || command._hasSeenCluster
+                    ? "a member has founded the cluster, and the others are still joining it"
                     : "no cluster was founded";
                 throw new CommandException(ExitCodes.Error, $"{state}: {reason}");
             }
@@ -87,6 +88,8 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
                 : await FoundAsync(answers).ConfigureAwait(false);
         }
 
+        string[] waiting = [.. answers.Select(answer => answer.Member).OfType<WaitingMember>().DistinctBy(member => member.Run)
+            .Select(member => $"{member.Name} has not joined{(member.Problem is null ? "" : $": {member.Problem}")}")];
         MemberListResponse? listed;
         try
         {
@@ -94,6 +97,12 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         }
         catch (EtcdException error) when (error.Kind is EtcdErrorKind.UserNameEmpty or EtcdErrorKind.PermissionDenied)
         {
+            _hasSeenCluster = true;
+            if (waiting.Length > 0)
+            {
+                return string.Join("; ", waiting);
+            }
+
             await Console.Error.WriteLineAsync("A cluster exists already, and has users.").ConfigureAwait(false);
             return null;
         }
@@ -105,9 +114,19 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
 
         _hasSeenCluster = true;
         string[] voters = [.. listed.Members.Where(member => !member.IsLearner).Select(member => member.Name).Order()];
-        if (voters.Length < _voters)
+
+        // A repeated command does not know how many members are to stay learners.
+        long expected = _voters > 0 ? _voters
+            : context.Flags.Integer("size") - listed.Members.Count(member => member is { IsLearner: true, Name.Length: > 0 });
+        if (voters.Length < expected)
         {
-            return $"{voters.Length} of {_voters} voters have joined ({string.Join(", ", voters)})";
+            string count = $"{voters.Length} of {expected} voters have joined ({string.Join(", ", voters)})";
+            return string.Join("; ", waiting.Prepend(count));
+        }
+
+        if (_voters == 0 && waiting.Length > 0)
+        {
+            return string.Join("; ", waiting);
         }
 
         Printer printer = context.Printer;

@@ -5,6 +5,7 @@ using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Protocol;
 using Quorate.Transport;
+using Quorate.Transport.NameResolution;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdctl.Commands;
@@ -64,11 +65,11 @@ internal sealed class WaitingEndpoints(CtlContext context)
     {
         try
         {
-            // A member with an address of each IP version may listen on only one, as at "localhost".
             IReadOnlyList<EndpointAddress> all = await resolver.ResolveAsync(target, default).ConfigureAwait(false);
-            EndpointAddress[] version4 = [.. all.Where(each => each.Address.AddressFamily == AddressFamily.InterNetwork)];
-            return await Task.WhenAll((version4.Length > 0 ? version4 : all).Select(address => AskAsync(address, connector)))
-                .ConfigureAwait(false);
+            Answer[] answers = await Task.WhenAll(all.Select(address => AskAsync(address, connector))).ConfigureAwait(false);
+            return [.. MemberAddresses.WithoutUnused(Enumerable.Range(0, all.Count),
+                at => all[at].Address.AddressFamily == AddressFamily.InterNetworkV6, at => answers[at].HasResponded)
+                .Select(at => answers[at])];
         }
         catch (SocketException error)
         {
@@ -86,9 +87,10 @@ internal sealed class WaitingEndpoints(CtlContext context)
                 ? new Answer(member.Obstacle is null ? null : $"{member.Name} {member.Obstacle}")
                 {
                     Member = member,
+                    HasResponded = true,
                     Send = (method, query, timeout) => SendAsync(connector, address, method, query, timeout),
                 }
-                : new Answer($"{address.Address} does not wait with --join") { MayServe = true };
+                : new Answer($"{address.Address} does not wait with --join") { MayServe = true, HasResponded = true };
         }
         catch (Exception error) when (error is HttpRequestException or OperationCanceledException)
         {
@@ -106,6 +108,8 @@ internal sealed class WaitingEndpoints(CtlContext context)
     {
         /// <summary>Null if the endpoint is no waiting member.</summary>
         public WaitingMember? Member { get; init; }
+
+        public bool HasResponded { get; init; }
 
         /// <summary>Whether the endpoint may be a member of a running cluster.</summary>
         public bool MayServe { get; init; }

@@ -28,7 +28,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     private int _turn;
 
     /// <summary>Returns the answers of all members at the URLs, and why the other addresses gave none.</summary>
-    public async Task<(List<MemberListing> Answers, List<string> Failures)> AskAllAsync(IEnumerable<string> urls,
+    public async Task<(List<MemberListing> Answers, List<Outcome<MemberListing>> Failures)> AskAllAsync(IEnumerable<string> urls,
         CancellationToken cancellation)
     {
         HashSet<JoinEndpoint> failed = ++_looks % PatientLooks == 0 ? [] : _failed;
@@ -37,7 +37,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
                 cancellation), cancellation).ConfigureAwait(false);
         List<MemberListing> answers = [.. outcomes.Select(each => each.Answer).OfType<MemberListing>()];
         _failed = answers.Count == 0 ? [] : [.. outcomes.Where(each => each.Answer is null).Select(each => each.Endpoint)];
-        return (answers, [.. outcomes.Where(each => each.Answer is null).Select(each => $"{each.Endpoint}: {each.Failure}")]);
+        return (answers, [.. outcomes.Where(each => each.Answer is null)]);
     }
 
     /// <summary>
@@ -133,7 +133,10 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
 
         return agreeing.Count >= Majority.Of(voters.Length) ? agreeing
             : throw new WaitException("waiting for a majority of the voters to answer at their peer URLs",
-                string.Join("; ", faults), $"check the firewall and this member's --peer-* certificates, or {Recovery}");
+                string.Join("; ", faults),
+                voters.All(voter => Preflight.IsOnLoopback(voter.PeerUrls)) && network.IsOnOtherHost(listing.Endpoint)
+                    ? $"{Preflight.Loopback}: restart the voters with --join and without URLs on localhost"
+                    : $"check the firewall and this member's --peer-* certificates, or {Recovery}");
     }
 
     /// <summary>Returns what answers at the peer URLs of a member; null if no running member does.</summary>

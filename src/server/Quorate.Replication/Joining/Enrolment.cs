@@ -4,12 +4,19 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// Gets an id for a member without data. Each step follows from the list of members alone, so a crash at any point is harmless.
-/// The only id that it takes is that of a learner which has never started.
+/// Gets an id for a member without data. Each step follows from the list of members, so a crash at any point is harmless. It
+/// takes only the id of a learner that has never started, or of such a voter in a cluster of two.
 /// </summary>
-internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJoinNetwork network, MemberLog log)
+internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJoinNetwork network, EmptyDirectory directory,
+    MemberLog log)
 {
+    private const string WaitsForCall = "waiting for the cluster to reach this member at its peer URL";
+    private const string Remedy = "correct --initial-advertise-peer-urls, DNS, the firewall or the peer certificates";
+
     private static readonly Version s_oldest = new(3, 4);
+
+    private readonly Preflight _preflight = new(settings, options, network);
+    private readonly LearnerClaim _claim = new(options);
 
     /// <summary>Whether this member has had an id beside its namesake, to which an operator must have agreed.</summary>
     private bool _mayShareName;
@@ -18,29 +25,43 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
     public ulong SpentId { get; init; }
 
     /// <summary>Takes one step. Returns the options for the first start if that is the next step; otherwise null.</summary>
-    public async Task<MemberOptions?> StepAsync(ClusterFinder finder, MemberListing listing, CancellationToken cancellation)
+    /// <param name="answers">The lists of all members that have responded, read without a quorum.</param>
+    public async Task<MemberOptions?> StepAsync(ClusterFinder finder, List<MemberListing> answers, CancellationToken cancellation)
     {
+        if (await TryCompletePairAsync(finder, answers, cancellation).ConfigureAwait(false) is { } start)
+        {
+            return start;
+        }
+
+        MemberListing listing = await finder.ListAsync(answers, cancellation).ConfigureAwait(false);
+        if (await TryWithdrawAsync(finder, listing, cancellation).ConfigureAwait(false))
+        {
+            return null;
+        }
+
         ClusterMember? own = listing.Members.FirstOrDefault(HasOwnUrl);
         CheckName(listing, own);
         bool isUnused = own is { IsLearner: true, IsStarted: false } && own.Id != SpentId;
-        if (own is null || isUnused)
+        if (own is null && _claim.IsPausing)
         {
-            CheckTurn(listing);
+            throw new WaitException(WaitsForCall,
+                $"no call arrived at {string.Join(',', options.PeerUrls)}, so it has withdrawn and will retry", Remedy);
         }
 
+        CheckTurn(listing);
         List<(ClusterMember Voter, RemoteCluster Answer)> voters =
             await finder.ConfirmAsync(listing, HasOwnUrl, cancellation).ConfigureAwait(false);
-        Version version = await ChooseVersionAsync(finder, voters[0].Voter, cancellation).ConfigureAwait(false);
+        start = await PrepareAsync(finder, listing, voters, cancellation).ConfigureAwait(false);
         (string, object?) cluster = ("cluster-id", listing.ClusterId.ToString("x"));
         if (own is null)
         {
+            _claim.Record();
             await ClusterFinder.ChangeAsync(network.AddLearnerAsync(listing.Endpoint, options.PeerUrls, cancellation),
                 "waiting for the cluster to add this member").ConfigureAwait(false);
             log.Info("added this member to the cluster as a learner", cluster, ("peer-urls", options.PeerUrls));
             return null;
         }
 
-        await CheckAddressAsync(finder, own, cancellation).ConfigureAwait(false);
         if (!isUnused)
         {
             _mayShareName = true;
@@ -52,8 +73,74 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
         }
 
         log.Info("joining the cluster as a learner", cluster, ("local-member-id", own.HexId),
-            ("compat-version", version.ToString(2)));
+            ("compat-version", start.CompatVersion.ToString(2)));
+        return start;
+    }
+
+    /// <summary>
+    /// After <c>member add</c>, a cluster of one has no quorum until the new voter runs. Its id is safe to take even if it has
+    /// voted: of two voters, the other one was part of every majority.
+    /// </summary>
+    private async Task<MemberOptions?> TryCompletePairAsync(ClusterFinder finder, List<MemberListing> answers,
+        CancellationToken cancellation)
+    {
+        MemberListing listing = answers[0];
+        if (settings.StaysLearner || answers.Exists(each => each.MemberId != listing.MemberId)
+            || listing.Members is not [{ IsLearner: false }, { IsLearner: false }]
+            || listing.Members.FirstOrDefault(HasOwnUrl) is not { IsStarted: false } own || own.Id == SpentId)
+        {
+            return null;
+        }
+
+        CheckName(listing, own);
+        List<(ClusterMember Voter, RemoteCluster Answer)> other = await finder.ConfirmAsync(
+            listing with { Members = [.. listing.Members.Where(each => each.Id != own.Id)] }, each => each.Id != own.Id,
+            cancellation).ConfigureAwait(false);
+        MemberOptions start = await PrepareAsync(finder, listing, other, cancellation).ConfigureAwait(false);
+        log.Info("joining the cluster as the second voter, which an operator has added", ("local-member-id", own.HexId));
+        return start;
+    }
+
+    private async Task<bool> TryWithdrawAsync(ClusterFinder finder, MemberListing listing, CancellationToken cancellation)
+    {
+        if (_claim.FindIn(listing) is not { } learner)
+        {
+            return false;
+        }
+
+        bool isReached = (network.CalledIds.Contains(learner.Id) && learner.PeerUrls.ToHashSet().SetEquals(options.PeerUrls))
+            || (await finder.AskPeerAsync(learner, cancellation).ConfigureAwait(false))?.ClusterId == listing.ClusterId;
+        directory.Check();
+        if (!_claim.GivesUp(learner, isReached))
+        {
+            return false;
+        }
+
+        await finder.ConfirmAsync(listing, each => each.Id == learner.Id, cancellation).ConfigureAwait(false);
+        await ClusterFinder.ChangeAsync(network.RemoveAsync(listing.Endpoint, learner.Id, cancellation),
+            "waiting for the cluster to remove the unreachable learner of this member").ConfigureAwait(false);
+        log.Warn("withdrew the learner of this member, because the cluster does not reach it", ("peer-urls", learner.PeerUrls),
+            ("remedy", Remedy));
+        return true;
+    }
+
+    /// <summary>Makes all checks that precede a change, the disk last. Returns the options for a first start.</summary>
+    private async Task<MemberOptions> PrepareAsync(ClusterFinder finder, MemberListing listing,
+        List<(ClusterMember Voter, RemoteCluster Answer)> voters, CancellationToken cancellation)
+    {
         RemoteCluster[] answers = [.. voters.Select(each => each.Answer)];
+        if (_preflight.FindProblem([listing.Endpoint], answers) is { } problem)
+        {
+            throw problem;
+        }
+
+        Version version = await ChooseVersionAsync(finder, voters[0].Voter, cancellation).ConfigureAwait(false);
+        if (listing.Members.FirstOrDefault(HasOwnUrl) is { } own)
+        {
+            await CheckAddressAsync(finder, own, cancellation).ConfigureAwait(false);
+        }
+
+        directory.Check();
         return options with
         {
             CompatVersion = version,
@@ -107,7 +194,6 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
     /// </summary>
     private async Task CheckAddressAsync(ClusterFinder finder, ClusterMember own, CancellationToken cancellation)
     {
-        const string Remedy = "correct --initial-advertise-peer-urls, DNS, the firewall or the peer certificates";
         if (await finder.AskPeerAsync(own, cancellation).ConfigureAwait(false) is not null)
         {
             throw new WaitException("waiting, because another running member answers at the peer URL of this member",
@@ -116,8 +202,7 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
 
         if (!network.CalledIds.Contains(own.Id))
         {
-            throw new WaitException("waiting for the cluster to reach this member at its peer URL",
-                $"no call for {own.Label} arrives here",
+            throw new WaitException(WaitsForCall, $"no call for {own.Label} arrives here",
                 own.IsStarted ? Remedy : $"{Remedy}; if the URL is wrong, also run `etcdctl member remove {own.HexId}`");
         }
     }

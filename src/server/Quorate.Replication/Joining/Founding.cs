@@ -2,6 +2,8 @@ using System.Net;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Server.Hosting;
+using Quorate.Server.Replication;
+using Quorate.Transport.NameResolution;
 
 namespace Quorate.Replication.Joining;
 
@@ -12,11 +14,12 @@ namespace Quorate.Replication.Joining;
 internal static class Founding
 {
     /// <summary>
-    /// Checks that every member at the URLs of --join is empty. Returns how many of them will vote. Throws an
+    /// Checks that every member at the URLs of --join is empty and reachable. Returns how many will vote. Throws an
     /// <see cref="EtcdException"/> otherwise, which is transient unless a flag has to change.
     /// </summary>
     /// <param name="size">The number of members at the URLs; 0 for one at each URL.</param>
-    public static async Task<int> CheckAsync(WaitingMember own, int size, IJoinNetwork network, CancellationToken cancellation)
+    public static async Task<int> CheckAsync(WaitingMember own, int size, IJoinNetwork network, IPeerTransport transport,
+        CancellationToken cancellation)
     {
         if (own.StaysLearner)
         {
@@ -31,6 +34,8 @@ internal static class Founding
 
         Outcome<WaitingMember>[] outcomes = await Outcome<WaitingMember>.OfAllAsync(network, own.JoinUrls,
             endpoint => network.DescribeAsync(endpoint, cancellation), cancellation).ConfigureAwait(false);
+        outcomes = [.. outcomes.GroupBy(each => each.Endpoint.Url).SelectMany(ofUrl => MemberAddresses.WithoutUnused(ofUrl,
+            each => each.Endpoint.Address?.Contains(':') == true, each => each.Answer is not null))];
         string[] faults = [.. outcomes.Select(outcome => GetRefusalReason(outcome, own)).OfType<string>()];
         if (faults.Length > 0)
         {
@@ -55,6 +60,15 @@ internal static class Founding
         if (members.Length != expected)
         {
             throw NotYet($"--join of {own.Name} leads to {members.Length} members ({names}), but --size is {expected}");
+        }
+
+        foreach (WaitingMember member in members.Where(member => member.Run != own.Run && member.PeerUrls.Count > 0))
+        {
+            if (await transport.ProbeAsync(member.PeerUrls, cancellation).ConfigureAwait(false) is { } failure)
+            {
+                throw NotYet($"{own.Name} cannot call {member.Name} at its peer URL {string.Join(',', member.PeerUrls)} "
+                    + $"({failure}); check the firewall, DNS and the peer certificates");
+            }
         }
 
         return Array.Exists(members, member => member.Run == own.Run) ? members.Count(member => !member.StaysLearner)

@@ -17,6 +17,12 @@ internal interface IJoinNetwork
     /// <summary>Returns an endpoint for each address of a URL, and at least one.</summary>
     Task<IReadOnlyList<JoinEndpoint>> ResolveAsync(string url, CancellationToken cancellation);
 
+    /// <summary>False if the address of the endpoint is unknown.</summary>
+    bool IsOnOtherHost(JoinEndpoint endpoint);
+
+    /// <summary>Logs in again, and throws a <see cref="JoinFlagException"/> if the user may not change the members.</summary>
+    Task CheckCredentialsAsync(JoinEndpoint endpoint, CancellationToken cancellation);
+
     Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout, CancellationToken cancellation);
 
     Task AddLearnerAsync(JoinEndpoint endpoint, IReadOnlyList<string> peerUrls, CancellationToken cancellation);

@@ -9,4 +9,10 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
 
     /// <summary>Whether the member behaves like the version of its cluster, because --compat-version is not set.</summary>
     public bool FollowsClusterVersion { get; init; } = true;
+
+    /// <summary>The flags that require certificates and were explicitly set to false.</summary>
+    public IReadOnlyList<string> WaivedProtections { get; init; } = [];
+
+    /// <summary>Reads the peer certificate, and returns why it is valid for none of the peer URLs, or null.</summary>
+    public Func<string?>? GetCertificateError { get; init; }
 }

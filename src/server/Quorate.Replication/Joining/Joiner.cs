@@ -22,6 +22,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     private readonly string _run = NewToken(options.Random);
     private readonly Lock _gate = new();
     private volatile string? _obstacle = "is reading its data directory";
+    private volatile EmptyDirectory? _directory;
+    private volatile WaitException? _stuck;
     private bool _takesRequests;
     private (int Size, TaskCompletionSource<int> Voters)? _request;
 
@@ -35,7 +37,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
     /// <summary>
     /// Waits until the member has an id, and starts it like <see cref="Member.StartAsync"/>. Throws a
-    /// <see cref="BootstrapException"/> if waiting cannot help. Until it returns, the peer port must answer no request.
+    /// <see cref="BootstrapException"/> if waiting cannot help, and a <see cref="DataAppearedException"/> if the start must be
+    /// repeated. Until it returns, the peer port must answer no request.
     /// </summary>
     public async Task<Member> StartAsync(IPeerTransport transport, CancellationToken cancellation,
         Action<Member>? identified = null)
@@ -49,13 +52,15 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
         else
         {
+            _directory = new EmptyDirectory(_options);
             new Bootstrap(_options, transport, _log).CheckEmpty();
-            start = await WaitForIdAsync(finder, cancellation).ConfigureAwait(false);
+            start = await WaitForIdAsync(finder, transport, cancellation).ConfigureAwait(false);
             new VersionFile(_options).Write(start.CompatVersion);
         }
 
         Member member = await Member.StartAsync(start, transport, cancellation, identified).ConfigureAwait(false);
         Settled = new Settling(settings, member, network, transport).RunAsync();
+        _ = new JoinWatch(settings, member, network, transport).RunAsync();
         return member;
     }
 
@@ -87,7 +92,12 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         failure is RaftFatalException { LogLacksEntries: true } or BootstrapException { HasRunBefore: true };
 
     /// <summary>Says whether a cluster may be founded with this member. Any thread may call it.</summary>
-    public WaitingMember Describe() => new(_options.Name, _run, settings.Urls, settings.StaysLearner, _obstacle ?? FindCallers());
+    public WaitingMember Describe() => new(_options.Name, _run, settings.Urls, settings.StaysLearner,
+        _directory is { HasData: true } ? IsStarting : _obstacle ?? FindCallers())
+    {
+        PeerUrls = _options.PeerUrls,
+        Problem = _stuck?.Explanation,
+    };
 
     /// <summary>
     /// Makes this member found a cluster. Returns how many voters it will have when the other members of --join have joined.
@@ -114,18 +124,26 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
     private string? FindCallers() => network.CalledIds.Count > 0 ? "is called by the members of a cluster" : null;
 
-    private async Task<MemberOptions> WaitForIdAsync(ClusterFinder finder, CancellationToken cancellation)
+    private async Task<MemberOptions> WaitForIdAsync(ClusterFinder finder, IPeerTransport transport,
+        CancellationToken cancellation)
     {
-        var enrolment = new Enrolment(settings, _options, network, _log) { SpentId = SpentId };
+        var enrolment = new Enrolment(settings, _options, network, _directory!, _log) { SpentId = SpentId };
         MemberOptions? start = null;
         _log.Info("this member has no data; looking for its cluster", ("join", settings.Urls));
         SetState(obstacle: null, takesRequests: true);
         try
         {
-            await new StepLoop(_options, _log).RunAsync(async () =>
-                (start = await StepAsync(finder, enrolment, cancellation).ConfigureAwait(false)) is not null, cancellation)
-                .ConfigureAwait(false);
+            await new StepLoop(_options, _log) { Stuck = wait => _stuck = wait }.RunAsync(async () =>
+                (start = await StepAsync(finder, transport, enrolment, cancellation).ConfigureAwait(false)) is not null,
+                cancellation).ConfigureAwait(false);
             return start!;
+        }
+        catch (DataAppearedException appeared)
+        {
+            SetState(IsStarting, takesRequests: false);
+            _log.Warn($"{appeared.Message}; starting from it when it stops changing", ("data-dir", _options.DataDirectory));
+            await _directory!.WaitUntilQuietAsync(cancellation).ConfigureAwait(false);
+            throw;
         }
         finally
         {
@@ -133,9 +151,11 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
     }
 
-    private async Task<MemberOptions?> StepAsync(ClusterFinder finder, Enrolment enrolment, CancellationToken cancellation)
+    private async Task<MemberOptions?> StepAsync(ClusterFinder finder, IPeerTransport transport, Enrolment enrolment,
+        CancellationToken cancellation)
     {
-        (List<MemberListing> answers, List<string> failures) =
+        _directory!.Check();
+        (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
             await finder.AskAllAsync(settings.Urls, cancellation).ConfigureAwait(false);
         if (answers.Count == 0)
         {
@@ -146,12 +166,18 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         {
             SetState($"is joining cluster {answers[0].ClusterId:x}", takesRequests: false);
             ClusterFinder.CheckOneCluster(answers);
-            MemberListing listing = await finder.ListAsync(answers, cancellation).ConfigureAwait(false);
-            return await enrolment.StepAsync(finder, listing, cancellation).ConfigureAwait(false);
+            return await enrolment.StepAsync(finder, answers, cancellation).ConfigureAwait(false);
+        }
+
+        if ((new Preflight(settings, _options, network).FindProblem(failures.Select(each => each.Endpoint), [])
+            ?? Preflight.FindWrongFlag(failures)) is { } problem)
+        {
+            SetState($"cannot join: {problem.Explanation}", takesRequests: false);
+            throw problem;
         }
 
         SetState(obstacle: null, takesRequests: true);
-        if (await TryFoundAsync(cancellation).ConfigureAwait(false))
+        if (await TryFoundAsync(transport, cancellation).ConfigureAwait(false))
         {
             // The ids of the member and the cluster follow from the token.
             string token = NewToken(_options.Random);
@@ -162,11 +188,11 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             ? "to found a new cluster, run `etcdctl cluster init`. If there is one already, "
             : "members of a cluster call this one, so ";
         throw new WaitException("waiting for a cluster at the URLs of --join", string.Join("; ", failures),
-            $"{remedy}check --join and the --join-* credentials, or {ClusterFinder.Recovery}");
+            $"{remedy}check --join, or {ClusterFinder.Recovery}");
     }
 
     /// <summary>Decides on a request to found a cluster, if there is one.</summary>
-    private async Task<bool> TryFoundAsync(CancellationToken cancellation)
+    private async Task<bool> TryFoundAsync(IPeerTransport transport, CancellationToken cancellation)
     {
         (int Size, TaskCompletionSource<int> Voters) request;
         lock (_gate)
@@ -182,7 +208,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         try
         {
             int voters = FindCallers() is { } obstacle ? throw Founding.NotYet($"{_options.Name} {obstacle}")
-                : await Founding.CheckAsync(Describe(), request.Size, network, cancellation).ConfigureAwait(false);
+                : await Founding.CheckAsync(Describe(), request.Size, network, transport, cancellation).ConfigureAwait(false);
+            _directory!.Check();
             _log.Info("founding a new cluster, because all members of --join are empty", ("voters", voters));
             request.Voters.SetResult(voters);
             return true;

@@ -1,9 +1,13 @@
 namespace Quorate.Replication.Joining;
 
 /// <summary>The answer of one endpoint, or why it gave none.</summary>
-internal sealed record Outcome<T>(JoinEndpoint Endpoint, T? Answer, string? Failure)
+internal sealed record Outcome<T>(JoinEndpoint Endpoint, T? Answer, EtcdException? Error)
     where T : class
 {
+    public string? Failure => Error?.Advice is null ? Error?.Message : $"{Error.Message} ({Error.Advice})";
+
+    public override string ToString() => $"{Endpoint}: {Failure}";
+
     /// <summary>Asks at all addresses of all URLs at once. A URL without an address has one failed outcome.</summary>
     public static async Task<Outcome<T>[]> OfAllAsync(IJoinNetwork network, IEnumerable<string> urls,
         Func<JoinEndpoint, Task<T>> ask, CancellationToken cancellation) =>
@@ -20,11 +24,11 @@ internal sealed record Outcome<T>(JoinEndpoint Endpoint, T? Answer, string? Fail
         }
         catch (EtcdException error)
         {
-            return [new(new JoinEndpoint(url), null, error.Message)];
+            return [new(new JoinEndpoint(url), null, error)];
         }
     }
 
-    private static async Task<Outcome<T>> OfAsync(JoinEndpoint endpoint, Func<JoinEndpoint, Task<T>> ask)
+    public static async Task<Outcome<T>> OfAsync(JoinEndpoint endpoint, Func<JoinEndpoint, Task<T>> ask)
     {
         try
         {
@@ -32,7 +36,7 @@ internal sealed record Outcome<T>(JoinEndpoint Endpoint, T? Answer, string? Fail
         }
         catch (EtcdException error)
         {
-            return new(endpoint, null, error.Advice is null ? error.Message : $"{error.Message} ({error.Advice})");
+            return new(endpoint, null, error);
         }
     }
 }

@@ -20,7 +20,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
     {
         try
         {
-            await new StepLoop(_options, _log).RunAsync(StepAsync, member.Ending).ConfigureAwait(false);
+            await new StepLoop(_options, _log) { Stuck = Report }.RunAsync(StepAsync, member.Ending).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -36,6 +36,9 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
             Advice = $"to keep cluster {clusterId:x}, take that URL out of --join. To give up its data and join the other, "
                 + Refusals.Rejoin(options),
         };
+
+    private void Report(WaitException? wait) => member.Findings.Report("settling", wait is null ? []
+        : [new Concern(ConcernKind.JoinWaits, member.Id, $"{_options.Name} is {wait.Message}: {wait.Explanation}")]);
 
     private async Task<bool> StepAsync()
     {
@@ -107,9 +110,6 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
             && !answer.Members.Any(each => each.ClientUrls.Intersect(_options.ClientUrls).Any())));
     }
 
-    private static bool IsOnLoopback(ClusterMember record) =>
-        record.PeerUrls.All(url => Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed) && parsed.IsLoopback);
-
     private bool HasMoved(ClusterMember record) => !record.PeerUrls.ToHashSet().SetEquals(_options.PeerUrls);
 
     private WaitException CatchingUp() => new("waiting for this member to catch up with its cluster", member.LeaderId == 0
@@ -120,15 +120,16 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
     private async Task<MemberListing> ListAsync()
     {
         IEnumerable<string> known = member.Cluster.Voters.SelectMany(each => each.ClientUrls);
-        (List<MemberListing> answers, List<string> failures) =
+        (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
             await _finder.AskAllAsync(settings.Urls.Union(known), member.Ending).ConfigureAwait(false);
-        failures.AddRange(answers.Where(answer => answer.ClusterId != member.ClusterId).Select(answer =>
-            $"{answer.Endpoint} belongs to cluster {answer.ClusterId:x}, and this member to cluster {member.ClusterId:x}"));
+        string[] strangers = [.. answers.Where(answer => answer.ClusterId != member.ClusterId).Select(answer =>
+            $"{answer.Endpoint} belongs to cluster {answer.ClusterId:x}, and this member to cluster {member.ClusterId:x}")];
         answers.RemoveAll(answer => answer.ClusterId != member.ClusterId);
         if (answers.Count == 0)
         {
-            throw new WaitException("waiting for a voter of this member's cluster to answer", string.Join("; ", failures),
-                $"check --join and the --join-* credentials, or {ClusterFinder.Recovery}");
+            throw Preflight.FindWrongFlag(failures) ?? new WaitException("waiting for a voter of this member's cluster to answer",
+                string.Join("; ", failures.Select(each => $"{each}").Concat(strangers)),
+                $"check --join, or {ClusterFinder.Recovery}");
         }
 
         // A restored or recovered copy of the cluster can have the same ids.
@@ -175,9 +176,16 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
     private async Task<string?> GetUrlErrorAsync(MemberListing listing, ClusterMember listed)
     {
         ClusterMember moved = listed with { PeerUrls = _options.PeerUrls };
-        if (IsOnLoopback(moved) && !listing.Members.All(each => each.Id == member.Id || IsOnLoopback(each)))
+        if (Preflight.IsOnLoopback(moved.PeerUrls)
+            && !listing.Members.All(each => each.Id == member.Id || Preflight.IsOnLoopback(each.PeerUrls)))
         {
-            return "other hosts cannot reach a loopback address";
+            return Preflight.Loopback;
+        }
+
+        // A cluster of one can always correct its URL. Its host may resolve its own name differently than others do.
+        if (listing.Members.Count == 1)
+        {
+            return settings.GetCertificateError?.Invoke();
         }
 
         RemoteCluster? answer = await _finder.AskPeerAsync(moved, member.Ending).ConfigureAwait(false);

@@ -11,12 +11,16 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
     /// <summary>Shorter waits are part of every join, and are not logged.</summary>
     private static readonly TimeSpan s_quietTime = TimeSpan.FromMilliseconds(500);
 
+    private static readonly TimeSpan s_lastingTime = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(15);
 
     private readonly TimeProvider _time = options.Time;
 
     /// <summary>For each reason since the last step that was taken, how long the member had waited at its next line.</summary>
     private readonly Dictionary<string, TimeSpan> _nextLines = [];
+
+    /// <summary>Gets the reason after each attempt if the member has been stuck for some seconds, and otherwise null.</summary>
+    public required Action<WaitException?> Stuck { get; init; }
 
     /// <param name="step">Returns true if the work is done, and false if it has taken a step.</param>
     public async Task RunAsync(Func<Task<bool>> step, CancellationToken cancellation)
@@ -26,7 +30,9 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
         {
             try
             {
-                if (await step().ConfigureAwait(false))
+                bool isDone = await step().ConfigureAwait(false);
+                Stuck(null);
+                if (isDone)
                 {
                     return;
                 }
@@ -38,6 +44,7 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
             {
                 cancellation.ThrowIfCancellationRequested();
                 Log(wait, _time.GetElapsedTime(since));
+                Stuck(wait.Remedy is not null && _time.GetElapsedTime(since) >= s_lastingTime ? wait : null);
             }
 
             // The pauses differ, so that members that were started together do not keep colliding.
@@ -56,7 +63,7 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
         _nextLines[wait.Message] = waited + s_logInterval;
         (string, object?)[] fields = wait.Remedy is null ? [("cause", wait.Cause)]
             : [("cause", wait.Cause), ("remedy", wait.Remedy)];
-        if (waited < s_logInterval)
+        if (waited < s_logInterval && !wait.NeedsOperator)
         {
             log.Info(wait.Message, fields);
         }

@@ -6,7 +6,13 @@ namespace Quorate.Replication.Joining;
 /// <param name="remedy">What an operator can do if it lasts.</param>
 internal sealed class WaitException(string message, string cause, string? remedy = null) : Exception(message)
 {
+    /// <summary>Whether waiting alone cannot help.</summary>
+    public bool NeedsOperator => Message.StartsWith("waiting for an operator", StringComparison.Ordinal);
+
     public string Cause => cause;
 
     public string? Remedy => remedy;
+
+    /// <summary>The cause and the remedy, for a finding.</summary>
+    public string Explanation => remedy is null ? cause : $"{cause}. {char.ToUpperInvariant(remedy[0])}{remedy[1..]}";
 }

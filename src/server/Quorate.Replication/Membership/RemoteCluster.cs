@@ -13,6 +13,9 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// <summary>The history of the reporting member; null if it has none.</summary>
     internal History? History { get; init; }
 
+    /// <summary>The settings of the reporting member.</summary>
+    internal SharedSettings Settings { get; init; }
+
     /// <summary>Whether the reporting member runs Go etcd.</summary>
     internal bool RunsGo { get; init; }
 

@@ -64,6 +64,7 @@ internal sealed class MemberParts
         }
 
         _ = Survey.RunAsync();
+        _ = new PeerChecks(Local).RunAsync();
         DivergenceCheck.Start();
         Local.Lifetime.SetRunning();
     }

@@ -6,6 +6,8 @@ namespace Quorate.Replication.Starting;
 /// <summary>The errors of members that must not run with their flags or their data directory, each with its remedy.</summary>
 internal static class Refusals
 {
+    public const string OutdatedData = "the data directory belongs to a former id of this member";
+
     public const string SecondCluster = "this member has founded a second cluster with the id of the cluster that it belongs to";
 
     /// <summary>The member has no data, but a peer knows that a member with its id has run.</summary>
@@ -41,6 +43,12 @@ internal static class Refusals
 
     public static string ReplaceDiverged(string name) =>
         $"Stop it, keep a copy of its data directory, and replace it with `etcdctl member replace {name}`";
+
+    public static BootstrapException Superseded(ulong id, ClusterMember successor, MemberOptions options) => new(OutdatedData)
+    {
+        Advice = $"{options.DataDirectory} belongs to the removed id {id:x}, and the cluster now expects {successor.Label}, as "
+            + $"after a start without this disk. Put the data of that member back, or {Rejoin(options)}",
+    };
 
     /// <summary>The steps that give a removed member a new id.</summary>
     public static string Rejoin(MemberOptions options)

@@ -28,6 +28,9 @@ internal sealed class Removal(MemberContext local)
     private readonly MemberLog _log = local.Log;
     private int _isChecking;
 
+    /// <summary>The member that the cluster lists at this one's peer URL after the removal, if any.</summary>
+    private ClusterMember? _successor;
+
     /// <summary>Whether a forced recovery has removed this member. Nobody needs its vote then.</summary>
     private volatile bool _isReplaced;
 
@@ -89,6 +92,13 @@ internal sealed class Removal(MemberContext local)
             await _time.PauseAsync(linger, local.Ending).ConfigureAwait(false);
             bool isKnown = IsPlanted(Bug.RemovedMemberLeavesAtOnce)
                 || await WaitUntilKnownAsync(local.Ending).ConfigureAwait(false);
+            if (_successor is not null && local is { Options.UsesJoin: true, IsRestart: true, IsReady: false })
+            {
+                // The cluster still counts on this host, so the exit must not look like a success.
+                local.Lifetime.Fail("identity", Refusals.Superseded(local.Id, _successor, local.Options));
+                return;
+            }
+
             WasRemoved = true;
             string keepOut = local.Options.UsesJoin ? ". To keep it out, disable its service before you delete its data" : "";
             _log.Warn("server error", ("error", Reason),
@@ -140,6 +150,7 @@ internal sealed class Removal(MemberContext local)
             PeerAnswer[] answers = await local.AskOthersAsync(remaining, cancellation).ConfigureAwait(false);
             PeerAnswer[] voters = [.. answers.Where(each => !each.Member.IsLearner)];
             RemoteCluster? newest = answers.Where(Omits).Select(each => each.Cluster).MaxBy(each => each!.AppliedIndex ?? 0);
+            _successor = newest?.Members.FirstOrDefault(each => each.PeerUrls.Intersect(local.Options.PeerUrls).Any());
             bool knowsAll = newest is null
                 || newest.Members.All(each => each.IsLearner || voters.Any(voter => voter.Member.Id == each.Id));
             if (knowsAll && (voters.HasMajority(Omits) || voters.Length == 0))

@@ -1,6 +1,7 @@
 using Quorate.Http.Http2;
 using Quorate.Replication;
 using Quorate.Replication.Joining;
+using Quorate.Replication.Membership;
 using Quorate.Server.Api;
 using Quorate.Server.Browser;
 using Quorate.Server.Hosting.Flags;
@@ -35,6 +36,7 @@ internal static class ComponentOptions
         InitialElectionTickAdvance = options.Member.InitialElectionTickAdvance.Value,
         StrictReconfigCheck = options.Clustering.StrictReconfigCheck.Value,
         MaxLearners = int.CreateSaturating(options.Features.MaxLearners.Value),
+        SharedSettings = SharedSettingsOf(options),
         DropsV2Keys = options.Clustering.DropsV2Keys,
         SnapshotCount = (ulong)options.Member.SnapshotCount.PositiveOrFallback,
         SnapshotCatchUpEntries = (ulong)options.Member.SnapshotCatchUpEntries.PositiveOrFallback,
@@ -76,6 +78,8 @@ internal static class ComponentOptions
     {
         StaysLearner = options.Join.AsLearner.Value,
         FollowsClusterVersion = !options.Features.CompatVersion.IsSet,
+        WaivedProtections = [.. ((Flag<bool>[])[options.Security.ClientCertAuth, options.Security.PeerClientCertAuth])
+            .Where(flag => flag is { IsSet: true, Value: false }).Select(flag => flag.Name)],
     };
 
     public static ApiOptions ForApi(EtcdOptions options) => new()
@@ -114,6 +118,28 @@ internal static class ComponentOptions
     /// <exception cref="FormatException">--auto-compaction-retention is malformed.</exception>
     public static CompactionRetention Retention(EtcdOptions options) =>
         CompactionRetention.Parse(options.Clustering.AutoCompactionMode.Value, options.Clustering.AutoCompactionRetention.Value);
+
+    private static SharedSettings SharedSettingsOf(EtcdOptions options)
+    {
+        SecurityFlags security = options.Security;
+        CompactionRetention kept = Retention(options);
+        string retention = kept.Period > TimeSpan.Zero ? GoDuration.Format(kept.Period) : $"{Math.Max(kept.Revisions, 0)}";
+        return new(string.Join(' ',
+            $"{options.Clustering.AutoCompactionRetention.Name}={retention}",
+            Protection(security.ClientCertAuth, security.TrustedCaFile,
+                [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value]),
+            Protection(security.PeerClientCertAuth, security.PeerTrustedCaFile, options.PeerListenUrls),
+            Number(options.Features.MaxLearners), Number(options.Member.MaxRequestBytes), Number(options.Member.MaxTxnOps)));
+
+        static string Number<T>(Flag<T> flag) => FormattableString.Invariant($"{flag.Name}={flag.Value}");
+
+        // A further listener without TLS exposes nothing if only this host can reach it.
+        static string Protection(Flag<bool> flag, Flag<string> caFile, IReadOnlyList<EtcdUrl> urls) =>
+            (flag.Value || caFile.Value.Length > 0) && urls.Any(url => url.IsTls)
+            && urls.All(url => url.IsTls || url.IsUnix || Preflight.IsOnLoopback([url.Text]))
+                ? $"{flag.Name}=true"
+                : $"{flag.Name}=false";
+    }
 
     /// <summary>
     /// Parses --initial-cluster. Errors are ignored if the member already has a log, because it does not need the value.

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Logging;
 
 namespace Quorate.Server.Hosting;
@@ -51,27 +52,12 @@ internal static class DefaultHost
         // Addresses reserved for documentation (RFC 5737, RFC 3849), which are never in the local network.
         foreach (string far in (string[])["192.0.2.1", "198.51.100.1", "2001:db8::1"])
         {
-            if (SourceFor(IPAddress.Parse(far)) is { } local && !IPAddress.IsLoopback(local))
+            if (LocalAddresses.SourceFor(IPAddress.Parse(far)) is { } local && !IPAddress.IsLoopback(local))
             {
                 return local;
             }
         }
 
         return null;
-    }
-
-    /// <summary>Returns the source address that a packet to an address would have; null if there is no route to it.</summary>
-    public static IPAddress? SourceFor(IPAddress address)
-    {
-        try
-        {
-            using var socket = new Socket(address.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
-            socket.Connect(address, 9);
-            return (socket.LocalEndPoint as IPEndPoint)?.Address;
-        }
-        catch (SocketException)
-        {
-            return null;
-        }
     }
 }

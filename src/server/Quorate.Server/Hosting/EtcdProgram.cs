@@ -124,8 +124,11 @@ public static partial class EtcdProgram
 
         using var signals = new StopSignals(HandleSignal);
 
+        // Otherwise `systemctl start` would block until `etcdctl cluster init`, which comes after it.
+        var starter = new EtcdServerStarter(log) { Waiting = () => InitDaemon.Notify(log) };
+
         // Start on another thread: the start may wait for a database that another process has open, and a signal must end that.
-        Task<EtcdServer> starting = Task.Run(() => EtcdServer.StartAsync(options, log, CancellationToken.None));
+        Task<EtcdServer> starting = Task.Run(() => starter.RunAsync(options, CancellationToken.None));
         await Task.WhenAny(starting, signalled.Task).ConfigureAwait(false);
         if (!starting.IsCompleted)
         {

@@ -22,12 +22,16 @@ internal sealed class EtcdServerStarter(EtcdLog log)
 {
     /// <inheritdoc cref="Joiner.SpentId"/>
     private ulong _spentId;
+    private bool _isRepeated;
 
     /// <inheritdoc cref="MemberOptions.LeaseTime"/>
     public TimeProvider? LeaseTime { get; init; }
 
     /// <summary>Gets the client URLs once, as soon as their ports are bound. The start waits for its task.</summary>
     public Func<IReadOnlyList<string>, Task>? PortsBound { get; init; }
+
+    /// <summary>Called when a member with --join and no data has opened its ports, and begins to wait.</summary>
+    public Action? Waiting { get; init; }
 
     /// <summary>Whether a start with --join returns only when the member is no learner any more.</summary>
     public bool WaitsForVote { get; init; }
@@ -38,15 +42,22 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         {
             using var sockets = new BoundSockets(options.Member.SocketReusePort.Value);
             Prepared prepared = await PrepareAsync(options, sockets, cancellation).ConfigureAwait(false);
-            if (await TryStartAsync(prepared, sockets, cancellation).ConfigureAwait(false) is { } server)
+            try
             {
-                return server;
+                if (await TryStartAsync(prepared, sockets, cancellation).ConfigureAwait(false) is { } server)
+                {
+                    return server;
+                }
+
+                log.Warn("this member has run before under its id, and has lost that data; starting again to get a new id");
+            }
+            catch (DataAppearedException)
+            {
+                log.Info("starting again with the data that has appeared");
             }
 
-            log.Warn("this member has run before under its id, and has lost that data; starting again to get a new id");
-
             // Keep the ports that the system has chosen.
-            options = prepared.Options;
+            (options, _isRepeated) = (prepared.Options, true);
         }
     }
 
@@ -62,7 +73,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         TlsFiles clientTls = tls.ForClients();
         var binder = new PortBinder(sockets, log);
         EtcdOptions bound = binder.BindClients(binder.BindPeers(unbound, peerTls), clientTls);
-        if (PortsBound is not null && _spentId == 0)
+        if (PortsBound is not null && !_isRepeated)
         {
             await PortsBound(bound.Clustering.AdvertiseClientUrls.Texts).ConfigureAwait(false);
         }
@@ -100,6 +111,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         {
             await waiting.OpenAsync(joiner, [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value],
                 options.Monitoring.ListenMetricsUrls.Value).ConfigureAwait(false);
+            Waiting?.Invoke();
         }
 
         Member member = await StartMemberAsync(settings, joiner, transport, cancellation).ConfigureAwait(false);
@@ -181,12 +193,16 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         return options.With((clustering.InitialCluster, listed));
     }
 
-    private Joiner CreateJoiner(Prepared prepared, MemberOptions settings, PeerCalls calls) =>
-        new(ComponentOptions.ForJoin(prepared.Options), settings,
-            new JoinNetwork(prepared.Options.Join, prepared.Options.UrlsToJoin, prepared.ClientTls, calls))
+    private Joiner CreateJoiner(Prepared prepared, MemberOptions member, PeerCalls calls)
+    {
+        EtcdOptions options = prepared.Options;
+        JoinSettings settings = ComponentOptions.ForJoin(options) with
         {
-            SpentId = _spentId,
+            GetCertificateError = () => CertifiedHost.GetError(prepared.PeerTls, options.Clustering.AdvertisePeerUrls.Value),
         };
+        var network = new JoinNetwork(options.Join, options.UrlsToJoin, prepared.ClientTls, calls);
+        return new Joiner(settings, member, network) { SpentId = _spentId };
+    }
 
     private async Task<Member> StartMemberAsync(MemberOptions options, Joiner? joiner, PeerTransport transport,
         CancellationToken cancellation)

@@ -1,8 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Logging;
 using Quorate.Transport.NameResolution;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting;
 
@@ -31,14 +33,14 @@ internal static class JoinUrls
         bool peersUseTls = security.PeerCertFile.Value.Length > 0 || security.PeerAutoTls.Value;
         List<(Flag, string)> changes = [];
         IPAddress? address = null;
-        await ChooseAsync(options.Member.ListenPeerUrls, options.Clustering.AdvertisePeerUrls, peersUseTls, PeerPort)
-            .ConfigureAwait(false);
-        await ChooseAsync(options.Member.ListenClientUrls, options.Clustering.AdvertiseClientUrls, clientsUseTls, ClientPort)
-            .ConfigureAwait(false);
+        await ChooseAsync(options.Member.ListenPeerUrls, options.Clustering.AdvertisePeerUrls, peersUseTls, PeerPort,
+            security.PeerCertFile.Value).ConfigureAwait(false);
+        await ChooseAsync(options.Member.ListenClientUrls, options.Clustering.AdvertiseClientUrls, clientsUseTls, ClientPort,
+            security.CertFile.Value).ConfigureAwait(false);
         return (options.With(changes), address);
 
         async Task ChooseAsync(Flag<IReadOnlyList<EtcdUrl>> listen, Flag<IReadOnlyList<EtcdUrl>> advertise, bool usesTls,
-            int port)
+            int port, string certFile)
         {
             if (advertise.IsSet)
             {
@@ -55,17 +57,62 @@ internal static class JoinUrls
                 address ??= await FindHostAsync(options, log, cancellation).ConfigureAwait(false);
             }
 
-            string host = address?.AddressFamily == AddressFamily.InterNetworkV6 ? $"[{address}]" : $"{address}";
-            string urls = listen.IsSet
-                ? string.Join(',', listen.Value.Select(url => IsEverywhere(url) ? $"{url.Scheme}://{host}:{url.Port}" : url.Text))
-                : $"{(usesTls ? "https" : "http")}://{host}:{port}";
-            changes.Add((advertise, urls));
+            string scheme = usesTls ? "https" : "http";
+            IReadOnlyList<EtcdUrl> given = listen.IsSet ? listen.Value : [EtcdUrl.Parse($"{scheme}://0.0.0.0:{port}")];
+            List<string> announced = [];
+            foreach (EtcdUrl url in given)
+            {
+                announced.Add(await AnnounceAsync(options, url, address, certFile, cancellation).ConfigureAwait(false));
+            }
+
+            changes.Add((advertise, string.Join(',', announced.Distinct())));
             if (!listen.IsSet)
             {
-                changes.Add((listen, urls));
+                IEnumerable<IPAddress> local =
+                    port == ClientPort ? await FindLoopbacksAsync(options, address!, cancellation).ConfigureAwait(false) : [];
+                IEnumerable<string> urls = local.Prepend(address!).Select(each => $"{scheme}://{new IPEndPoint(each, port)}");
+                changes.Add((listen, string.Join(',', urls)));
             }
         }
     }
+
+    /// <summary>Returns the URL under which others can use a listener.</summary>
+    private static async Task<string> AnnounceAsync(EtcdOptions options, EtcdUrl listener, IPAddress? chosen, string certFile,
+        CancellationToken cancellation)
+    {
+        if (listener.IsUnix || !IPAddress.TryParse(listener.Host, out IPAddress? address))
+        {
+            return listener.Text;
+        }
+
+        address = IsEverywhere(listener) ? chosen! : address;
+
+        // With port 0, the URL is completed later by its text. A missing file is reported when the port is bound.
+        if (listener is { IsTls: true, Port: not 0 } && File.Exists(certFile) && await CertifiedHost.ChooseAsync(
+            CertificateNames.Of(PemFile.Certificates(certFile, PemFile.Read(certFile))[0]), address, HostsToJoin(options),
+            host => FindAddressesAsync(host, cancellation)).ConfigureAwait(false) is { } name)
+        {
+            return $"{listener.Scheme}://{name}:{listener.Port}";
+        }
+
+        return IsEverywhere(listener) ? $"{listener.Scheme}://{new IPEndPoint(address, listener.Port)}" : listener.Text;
+    }
+
+    /// <summary>
+    /// Returns the loopback addresses at which programs on this host look for the member: the default of etcdctl, and that of
+    /// the host's own name in --join. Those that another server uses are left out.
+    /// </summary>
+    private static async Task<IEnumerable<IPAddress>> FindLoopbacksAsync(EtcdOptions options, IPAddress chosen,
+        CancellationToken cancellation)
+    {
+        IPAddress[][] named = await Task.WhenAll(HostsToJoin(options).Where(host => !IPAddress.TryParse(host, out _))
+            .Select(host => FindAddressesAsync(host, cancellation))).ConfigureAwait(false);
+        return named.SelectMany(each => each).Where(LocalAddresses.OfOwnName.Equals).Append(IPAddress.Loopback).Except([chosen])
+            .Where(each => LocalAddresses.IsFree(new IPEndPoint(each, ClientPort)));
+    }
+
+    private static string[] HostsToJoin(EtcdOptions options) =>
+        [.. options.UrlsToJoin.Where(url => !url.IsUnix).Select(url => url.Host)];
 
     /// <summary>Stores the chosen address for a restart at which the names of --join have no addresses.</summary>
     public static void Remember(EtcdOptions options, IPAddress address, EtcdLog log)
@@ -86,7 +133,7 @@ internal static class JoinUrls
     /// <summary>Returns the address of the last start; null if there is none, or if this host no longer has it.</summary>
     private static IPAddress? Recall(EtcdOptions options) =>
         File.Exists(PathOfAddress(options)) && IPAddress.TryParse(File.ReadAllText(PathOfAddress(options)).Trim(), out var last)
-        && last.Equals(DefaultHost.SourceFor(last)) ? last : null;
+        && last.Equals(LocalAddresses.SourceFor(last)) ? last : null;
 
     private static string PathOfAddress(EtcdOptions options) => Path.Combine(options.DataDirectory, "member", "joined-address");
 
@@ -111,14 +158,17 @@ internal static class JoinUrls
             bool reachesAll = true;
             foreach (EtcdUrl url in urls)
             {
-                IPAddress[] addresses = await FindAddressesAsync(url, cancellation).ConfigureAwait(false);
+                IPAddress[] addresses =
+                    url.IsUnix ? [IPAddress.Loopback] : await FindAddressesAsync(url.Host, cancellation).ConfigureAwait(false);
                 int before = sources.Count;
-                sources.AddRange(addresses.Select(DefaultHost.SourceFor).OfType<IPAddress>());
+                sources.AddRange(addresses.Select(LocalAddresses.SourceFor).OfType<IPAddress>());
                 reachesAll &= sources.Count > before;
             }
 
             // Some systems give their own name a loopback address, and know it before the names of other hosts.
-            if ((sources.Find(each => !IPAddress.IsLoopback(each)) ?? (reachesAll ? sources[0] : null)) is { } source)
+            IPAddress? routable = sources.Where(each => !IPAddress.IsLoopback(each) && !each.IsIPv6LinkLocal)
+                .MinBy(each => (int)each.AddressFamily);
+            if ((routable ?? (reachesAll ? sources[0] : null)) is { } source)
             {
                 log.Info("chose the address from which this host reaches --join", ("host", source.ToString()));
                 return source;
@@ -141,12 +191,11 @@ internal static class JoinUrls
         }
     }
 
-    private static async Task<IPAddress[]> FindAddressesAsync(EtcdUrl url, CancellationToken cancellation)
+    private static async Task<IPAddress[]> FindAddressesAsync(string host, CancellationToken cancellation)
     {
         try
         {
-            return url.IsUnix ? [IPAddress.Loopback]
-                : await MemberAddresses.FindAsync(url.Host, cancellation).ConfigureAwait(false);
+            return await MemberAddresses.FindAsync(host, cancellation).ConfigureAwait(false);
         }
         catch (SocketException)
         {

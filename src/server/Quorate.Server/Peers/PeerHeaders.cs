@@ -21,6 +21,9 @@ internal static class PeerHeaders
     /// <summary>In a list of members: what its sender knows about the member that asked for it.</summary>
     public const string Standing = "X-Quorate-Standing";
 
+    /// <summary>In a list of members: the settings of its sender that should be the same on all members.</summary>
+    public const string Settings = "X-Quorate-Settings";
+
     /// <summary>In a list of members: the storage quota of its sender, in bytes.</summary>
     public const string Quota = "X-Quorate-Quota";
 

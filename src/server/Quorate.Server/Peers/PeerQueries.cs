@@ -48,6 +48,10 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
                 document.RootElement.GetProperty("etcdcluster").GetString() ?? "");
         }, _ => null, cancellation);
 
+    public Task<string?> ProbeAsync(IReadOnlyList<string> urls, CancellationToken cancellation) =>
+        AskAsync<string?>(urls, new Query(HttpMethod.Get, "/version", s_versionLimit), (_, _) => null, PeerTransport.Describe,
+            cancellation);
+
     public Task<bool?> GetDowngradeEnabledAsync(ClusterMember member, CancellationToken cancellation) =>
         AskAsync<bool?>(member.PeerUrls, new Query(HttpMethod.Get, "/downgrade/enabled", s_downgradeLimit), (response, body) =>
         {
@@ -120,6 +124,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
             PeerHeaders.NumberOf(response, PeerHeaders.AppliedIndex, NumberStyles.None))
         {
             History = PeerHeaders.HistoryOf(response),
+            Settings = new(PeerHeaders.TextOf(response, PeerHeaders.Settings)),
             RunsGo = !response.Headers.Contains(PeerHeaders.AppliedIndex),
             HasDiverged = response.Headers.Contains(PeerHeaders.Diverged),
             SpareBytes = (long?)PeerHeaders.NumberOf(response, PeerHeaders.DiskLow, NumberStyles.None),

@@ -137,6 +137,9 @@ public sealed partial class PeerTransport : IPeerTransport
 
     string? IPeerTransport.LastFailureOf(IReadOnlyList<string> peerUrls) => _queries.LastFailureOf(peerUrls);
 
+    Task<string?> IPeerTransport.ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
+        _queries.ProbeAsync(peerUrls, cancellation);
+
     public Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation) =>
         _queries.GetVersionAsync(member, cancellation);
 

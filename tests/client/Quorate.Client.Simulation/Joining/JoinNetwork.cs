@@ -33,6 +33,11 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
             ? [.. site.Hosts.Select(host => new JoinEndpoint(url, host.ClientUrl))]
             : [new JoinEndpoint(url)]);
 
+    public bool IsOnOtherHost(JoinEndpoint endpoint) => (endpoint.Address ?? endpoint.Url) != own.ClientUrl;
+
+    public Task CheckCredentialsAsync(JoinEndpoint endpoint, CancellationToken cancellation) =>
+        throw new NotSupportedException("the simulated cluster has no authentication");
+
     public Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
         CancellationToken cancellation) => CallAsync(endpoint, "list", timeout, async machine =>
     {
@@ -50,8 +55,12 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
     public Task UpdateAsync(JoinEndpoint endpoint, ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         ChangeAsync(endpoint, $"update {id:x}", member => member.UpdateMemberAsync(id, peerUrls, CancellationToken.None));
 
-    public Task RemoveAsync(JoinEndpoint endpoint, ulong id, CancellationToken cancellation) =>
-        ChangeAsync(endpoint, $"remove {id:x}", member => member.RemoveMemberAsync(id, CancellationToken.None));
+    public Task RemoveAsync(JoinEndpoint endpoint, ulong id, CancellationToken cancellation)
+    {
+        World.Expect(own.Id != id, "a member removes the id that is on its disk", own.Name);
+        site.GivenUp.Add(id);
+        return ChangeAsync(endpoint, $"remove {id:x}", member => member.RemoveMemberAsync(id, CancellationToken.None));
+    }
 
     public Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation) =>
         CallAsync(endpoint, Describe, s_timeout, machine => Task.FromResult(machine.Joiner!.Describe()));

@@ -31,4 +31,10 @@ internal enum JoiningFault
 
     /// <summary>The operator interrupts the command that replaces a member, and runs the command again.</summary>
     Interruption,
+
+    /// <summary>A host restarts without its disk, which is mounted later.</summary>
+    LateDisk,
+
+    /// <summary>A further host tries to join, and its peer port stays closed after the other faults.</summary>
+    UnreachableJoiner,
 }

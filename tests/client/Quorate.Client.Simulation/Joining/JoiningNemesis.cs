@@ -129,7 +129,19 @@ internal sealed class JoiningNemesis
                 _site.Count("lost disks");
                 _rules.LoseDataOf(machine);
                 machine.LoseDisk();
+
+                // It has forgotten that a learner is its own, and cannot withdraw it. That case needs the operator.
+                machine.IsPeerPortClosed = false;
                 World.Scheduler.After(time, machine.StartIfDown);
+                break;
+            case JoiningFault.LateDisk when machine.Id is { } id && !_site.Leaving.Contains(machine) && MayLose(machine):
+                MountLate(machine, id, time);
+                break;
+            case JoiningFault.UnreachableJoiner when _rules.View is not null && !_site.Counts.ContainsKey("unreachable joiners"):
+                _site.Count("unreachable joiners");
+                Machine stray = _site.AddHost();
+                stray.IsPeerPortClosed = true;
+                _site.Start(stray);
                 break;
             case JoiningFault.Crash:
                 machine.Crash(loss);
@@ -166,6 +178,37 @@ internal sealed class JoiningNemesis
             case JoiningFault.SlowApplier:
                 machine.Hold("applier", time);
                 break;
+        }
+    }
+
+    private void MountLate(Machine machine, ulong id, TimeSpan delay)
+    {
+        _rules.LoseDataOf(machine);
+        Func<bool> mount = machine.UnmountDisk();
+        machine.StartIfDown();
+        Disturb([machine], delay + _site.Plan.Duration);
+        World.Scheduler.After(delay, () =>
+        {
+            if (mount())
+            {
+                _site.Count("late disks");
+                _rules.RecoverDataOf(machine);
+                if (_site.GivenUp.Contains(id))
+                {
+                    _rules.AllowRemoval(id, () => true);
+                    machine.Left += DiscardOutdatedData;
+                }
+            }
+        });
+
+        // The disk has come too late. The operator follows the advice in the log.
+        void DiscardOutdatedData()
+        {
+            if (machine.Id == id && !_site.Leaving.Contains(machine))
+            {
+                _rules.LoseDataOf(machine);
+                machine.LoseDisk();
+            }
         }
     }
 

@@ -17,6 +17,7 @@ internal sealed class JoiningRun : IRun
     private const int Writers = 2;
 
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan s_timeToReport = TimeSpan.FromSeconds(6);
     private static readonly TimeSpan s_recovery = TimeSpan.FromSeconds(120);
 
     private readonly Site _site;
@@ -44,7 +45,7 @@ internal sealed class JoiningRun : IRun
     public IEnumerable<(string What, int Count)> Counts =>
         [("writes", _acknowledged.Count), .. _site.Counts.Select(pair => (pair.Key, pair.Value))];
 
-    private IEnumerable<Machine> Staying => _site.Hosts.Except(_site.Leaving);
+    private IEnumerable<Machine> Staying => _site.Staying;
 
     public async Task RunAsync()
     {
@@ -66,6 +67,7 @@ internal sealed class JoiningRun : IRun
         await AwaitAsync(() => _acknowledged.Count > before ? null : new Finding("a write stays impossible", ""));
         _isWriting = false;
         await AwaitAsync(() => FindUnfinished() ?? Staying.Select(FindLostWrite).FirstOrDefault(finding => finding is not null));
+        await CheckVerdictAsync();
     }
 
     public void Dispose()
@@ -99,6 +101,48 @@ internal sealed class JoiningRun : IRun
         TimeSpan end = World.Now + TimeSpan.FromSeconds(JoinNetwork.LongestDelay);
         await AwaitAsync(() => World.Now < end ? new Finding("time stands still", "") : null);
         return false;
+    }
+
+    /// <summary>
+    /// Leaves random damage. If the verdict then shows no fault, the cluster must work without as many voters as it allows.
+    /// </summary>
+    private async Task CheckVerdictAsync()
+    {
+        Random random = World.NewRandom();
+        Machine[] voters = [.. _site.Hosts.Where(_rules.IsVoter)];
+        if (voters.Length < 3)
+        {
+            return;
+        }
+
+        random.Shuffle(voters);
+        if (random.Chance(0.6))
+        {
+            _site.Cluster.Network.Cut(voters[^1].Number, voters[^2].Number);
+        }
+        else if (random.Chance(0.3))
+        {
+            voters[^1].Retire();
+        }
+
+        (ClusterVerdict? verdict, bool hasEnded) = (null, false);
+        World.Begin("operator", async () =>
+        {
+            await World.SleepAsync(s_timeToReport, _stop.Token);
+            (verdict, hasEnded) = (await _operator.GetVerdictAsync(_stop.Token), true);
+        });
+        await AwaitAsync(() => hasEnded ? null : new Finding("member status does not finish", ""));
+        if (verdict is null || verdict.Concerns.Any(concern => concern.IsFault))
+        {
+            return;
+        }
+
+        _site.Count("verdicts put to the test");
+        Array.ForEach(voters[..verdict.FailureTolerance], voter => voter.Retire());
+        _isWriting = true;
+        World.Begin("writer", () => WriteAsync("last", random));
+        await AwaitAsync(() => _acknowledged.Any(key => key.StartsWith("last", StringComparison.Ordinal)) ? null
+            : new Finding("the verdict promises too much", verdict.Summary));
     }
 
     private Finding? FindUnfinished()

@@ -75,6 +75,9 @@ internal sealed class MembershipRules
         }
     }
 
+    /// <summary>Must be called when the disk of a machine is back.</summary>
+    public void RecoverDataOf(Machine machine) => _lost.Remove(_idOnDisk[machine] = machine.Id!.Value);
+
     /// <summary>
     /// By default, the simulation fails if a voter that still has its data is removed from the cluster. This method allows the
     /// removal of the given member while the condition is true.

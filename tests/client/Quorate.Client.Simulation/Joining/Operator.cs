@@ -83,6 +83,14 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
         }
     }
 
+    /// <summary>Returns what <c>etcdctl member status</c> shows; null if it fails.</summary>
+    public async Task<ClusterVerdict?> GetVerdictAsync(CancellationToken stop)
+    {
+        ClusterVerdict? verdict = null;
+        await CommandAsync(async client => verdict = await client.GetVerdictAsync(stop), stop);
+        return verdict;
+    }
+
     /// <summary>
     /// Asks a random initial member to create the cluster. Unlike <c>etcdctl cluster init</c>, this method does not check the
     /// state of the members first, so the member itself must reject an unsafe request.
@@ -119,7 +127,7 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
             await CommandAsync(client => client.RemoveMemberAsync(id, stop), stop);
 
             // Give up if only one voter is left and all hosts are due for removal. The cluster never removes its last voter.
-            if (site.Hosts.Count(rules.IsVoter) == 1 && site.Hosts.All(site.Leaving.Contains))
+            if (site.Hosts.Count(rules.IsVoter) == 1 && !site.Staying.Any())
             {
                 return;
             }

@@ -62,6 +62,12 @@ internal sealed class Site
     /// <summary>The hosts whose members the simulated operator is replacing or removing.</summary>
     public HashSet<Machine> Leaving { get; } = [];
 
+    /// <summary>The hosts that are to be voters at the end.</summary>
+    public IEnumerable<Machine> Staying => Hosts.Except(Leaving).Where(host => !host.IsPeerPortClosed);
+
+    /// <summary>The ids whose removal a member without data has requested.</summary>
+    public HashSet<ulong> GivenUp { get; } = [];
+
     /// <summary>The number of "etcdctl cluster init" requests that have been sent and may still take effect.</summary>
     public int OpenFoundings { get; set; }
 

@@ -59,6 +59,7 @@ internal static class MemberServices
     private static ContactListResponse ContactsOf(IMember member, ResponseHeader header) => new()
     {
         Header = header,
+        Findings = { member.Verdict.Members.SelectMany(each => each.Findings).Select(each => each.ToFinding()) },
         Contacts =
         {
             member.Verdict.Members.Where(peer => peer.Id != member.Id).Select(peer => new Contact

@@ -61,6 +61,15 @@ public sealed class FoundingTests
     }
 
     [Fact]
+    public void Cluster_init_fails_if_the_peer_port_of_a_member_is_closed()
+    {
+        _cluster[2].Adjust = options => options with { PeerUrls = ["http://closed:2380"] };
+        StartAll();
+
+        AssertRefused(_joining.Found(_cluster[0]), "a cannot call c at its peer URL http://closed:2380");
+    }
+
+    [Fact]
     public void Cluster_init_fails_if_a_member_does_not_answer()
     {
         StartAll();

@@ -68,6 +68,10 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
                 ? [.. machines.Select(machine => new JoinEndpoint(machine.ClientUrl))]
                 : [new JoinEndpoint(url)]);
 
+        public bool IsOnOtherHost(JoinEndpoint endpoint) => endpoint.Url != own.ClientUrl;
+
+        public Task CheckCredentialsAsync(JoinEndpoint endpoint, CancellationToken cancellation) => Task.CompletedTask;
+
         public async Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
             CancellationToken cancellation)
         {

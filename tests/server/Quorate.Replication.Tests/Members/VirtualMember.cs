@@ -186,6 +186,9 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     bool IPeerTransport.HonoursProposalTerms(ulong id) => cluster.Find(id) is not { ImitatesGo: true };
 
+    Task<string?> IPeerTransport.ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
+        Task.FromResult(cluster.Machines.Exists(machine => peerUrls.Contains(machine.PeerUrl)) ? null : "connection refused");
+
     public bool Knows(ulong id) => _peers.ContainsKey(id);
 
     public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> peerUrls, TimeSpan timeout,
@@ -199,6 +202,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
             {
                 History = found.Running.History,
                 SpareBytes = found.Running.Options.Disk?.Announced,
+                Settings = found.Running.Options.SharedSettings,
                 RunsGo = found.ImitatesGo,
                 HasDiverged = found.Running.Divergence.Reason is not null,
                 StandingOfAsker = Member is null

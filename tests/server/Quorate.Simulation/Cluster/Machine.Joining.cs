@@ -16,6 +16,7 @@ public sealed partial class Machine
     private readonly Dictionary<ulong, TimeSpan> _peerCalls = [];
     private Func<MemberOptions, ulong, Joiner>? _newJoiner;
     private ulong _spentId;
+    private MountPoint? _mountPoint;
 
     /// <summary>Raised when the process has exited because its member was removed.</summary>
     public event Action? Left;
@@ -25,6 +26,9 @@ public sealed partial class Machine
 
     /// <summary>The URL uses an IP address, because the client library would try to resolve a host name.</summary>
     public string ClientUrl => $"http://127.0.0.1:{FirstClientPort + Number}";
+
+    /// <summary>Whether a firewall drops the calls of peers while this machine waits to join.</summary>
+    public bool IsPeerPortClosed { get; set; }
 
     public bool UsesJoin => _newJoiner is not null;
 
@@ -50,6 +54,29 @@ public sealed partial class Machine
         Forget();
     }
 
+    /// <summary>
+    /// Like <see cref="LoseDisk"/>, but returns a function that mounts the disk again under the running process. That function
+    /// does nothing and returns false if the machine has started under a new id, or has lost another disk.
+    /// </summary>
+    public Func<bool> UnmountDisk()
+    {
+        (SimulatedDisk disk, ulong? id) = (_disk, Id);
+        LoseDisk();
+        SimulatedDisk empty = _disk;
+        return () =>
+        {
+            if (Id is not null || _disk != empty || IsGone)
+            {
+                return false;
+            }
+
+            _cluster.Trace.Mark(Number, "mounts its disk", "!");
+            (_disk, Id) = (disk, id);
+            _mountPoint!.Mounted = Files = IsUp ? disk.Mount() : Files;
+            return true;
+        };
+    }
+
     /// <param name="newJoiner">
     /// Creates the object that implements --join, each time the process starts. Its arguments are the member's options and the
     /// machine's previous member id, which must not be reused (<see cref="Joiner.SpentId"/>).
@@ -62,7 +89,7 @@ public sealed partial class Machine
 
     internal void NoticeCall(ulong id)
     {
-        if (IsUp && _member is null)
+        if (IsUp && _member is null && !IsPeerPortClosed)
         {
             _peerCalls[id] = Now;
         }
@@ -72,7 +99,8 @@ public sealed partial class Machine
     {
         int incarnation = Incarnation;
         _peerCalls.Clear();
-        Joiner joiner = Joiner = _newJoiner!(Options() with { ClientUrls = [ClientUrl] }, _spentId);
+        _mountPoint = new MountPoint(Files);
+        Joiner joiner = Joiner = _newJoiner!(Options() with { ClientUrls = [ClientUrl], Files = _mountPoint }, _spentId);
         _spentId = 0;
         Member member = await joiner.StartAsync(_transport!, CancellationToken.None, Identified);
         _cluster.Begin(async () =>

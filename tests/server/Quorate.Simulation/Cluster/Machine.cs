@@ -1,5 +1,7 @@
 using System.Globalization;
 using Quorate.Replication;
+using Quorate.Replication.Joining;
+using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
@@ -224,6 +226,11 @@ public sealed partial class Machine
         {
             EndByFault(error);
         }
+        catch (DataAppearedException)
+        {
+            Crash(CrashLoss.None);
+            _cluster.Scheduler.After(TimeSpan.Zero, StartIfDown);
+        }
         catch (BootstrapException error) when (IsWiped)
         {
             RefuseWiped(error.Message);
@@ -345,7 +352,8 @@ public sealed partial class Machine
     private void Check()
     {
         Member member = _member!;
-        if (member.Failure is { } failure)
+        bool isOutdated = member.Failure?.Message == Refusals.OutdatedData;
+        if (member.Failure is { } failure && !isOutdated)
         {
             if (Is<SimulatedCrashException>(failure))
             {
@@ -398,7 +406,7 @@ public sealed partial class Machine
 
         if (member.Stopped.IsCompleted)
         {
-            Truth.Expect(member.WasRemoved, $"machine {Number} stopped by itself");
+            Truth.Expect(member.WasRemoved || isOutdated, $"machine {Number} stopped by itself");
             Truth.Expect(_cluster.Invariants.WasRemoved(member.Id), $"machine {Number} has left, but nobody removed it");
             _cluster.Trace.Mark(Number, "was removed from the cluster");
             IsGone = !UsesJoin;

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
@@ -22,6 +23,8 @@ namespace Quorate.Server.Hosting.Joining;
 internal sealed class JoinNetwork : IJoinNetwork
 {
     private const int MaxDescriptionBytes = 64 * 1024;
+    private const string NoGrpc = "it serves no gRPC";
+    private const string CheckTls = "check the scheme in --join, --join-cacert and --join-cert";
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
 
@@ -33,6 +36,9 @@ internal sealed class JoinNetwork : IJoinNetwork
     private readonly ConnectionSettings _tls;
     private readonly bool _allowsPlainLogin;
     private readonly ConcurrentDictionary<JoinEndpoint, string?> _tokens = new();
+
+    /// <summary>The endpoints at which a member was last seen waiting. With TLS, it would log each attempt at gRPC.</summary>
+    private readonly ConcurrentDictionary<JoinEndpoint, bool> _waiting = new();
 
     /// <param name="urls">The endpoints of --join, with their schemes.</param>
     /// <param name="own">The member's TLS settings for clients, which are the defaults.</param>
@@ -71,7 +77,59 @@ internal sealed class JoinNetwork : IJoinNetwork
             return [.. addresses.Select(address => new JoinEndpoint(url, address.ToString()))];
         }, s_timeout, cancellation);
 
+    public bool IsOnOtherHost(JoinEndpoint endpoint) =>
+        IPAddress.TryParse(endpoint.Address ?? ClientEndpoint.Parse(endpoint.Url).Host, out IPAddress? address)
+        && !LocalAddresses.Contains(address);
+
+    /// <summary>Like a change of the members, the list of roles needs the role root.</summary>
+    public Task CheckCredentialsAsync(JoinEndpoint endpoint, CancellationToken cancellation)
+    {
+        _tokens.TryRemove(endpoint, out _);
+        return InvokeAsync(endpoint, (calls, options) =>
+            new Protocol.Auth.AuthClient(calls).RoleListAsync(new AuthRoleListRequest(), options), s_changeTimeout, cancellation);
+    }
+
     public async Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
+        CancellationToken cancellation)
+    {
+        if (_waiting.TryRemove(endpoint, out _)
+            && await ExplainAsync(endpoint, timeout, cancellation).ConfigureAwait(false) is not JoinFlagException and var reason)
+        {
+            throw reason;
+        }
+
+        try
+        {
+            return await ReadListAsync(endpoint, isLinearizable, timeout, cancellation).ConfigureAwait(false);
+        }
+        catch (EtcdException error) when (error.Message == NoGrpc)
+        {
+            throw await ExplainAsync(endpoint, timeout, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Finds out why an endpoint serves no gRPC.</summary>
+    private async Task<EtcdException> ExplainAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation)
+    {
+        try
+        {
+            if (await TryDescribeAsync(endpoint, timeout, cancellation).ConfigureAwait(false) is null)
+            {
+                return new JoinFlagException("this is not the client port of a member",
+                    "give --join the client URLs (port 2379 by default), not the peer URLs");
+            }
+
+            _waiting[endpoint] = true;
+            return new EtcdException(StatusCode.Unavailable, "it has no cluster yet");
+        }
+        catch (EtcdException error)
+        {
+            return error.Message == NoGrpc ? new JoinFlagException("it closes the connection, and may expect TLS", CheckTls)
+                : error;
+        }
+    }
+
+    private async Task<MemberListing> ReadListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
         CancellationToken cancellation)
     {
         MemberListResponse response = await CallAsync(endpoint, (cluster, options) =>
@@ -101,7 +159,12 @@ internal sealed class JoinNetwork : IJoinNetwork
         CallAsync(endpoint, (cluster, options) => cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, options),
             s_changeTimeout, cancellation);
 
-    public Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation) => TryAsync(async limit =>
+    public async Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation) =>
+        await TryDescribeAsync(endpoint, s_timeout, cancellation).ConfigureAwait(false)
+        ?? throw new EtcdException(StatusCode.Unavailable, "it is not a member that has --join and no data");
+
+    private Task<WaitingMember?> TryDescribeAsync(JoinEndpoint endpoint, TimeSpan timeout,
+        CancellationToken cancellation) => TryAsync(async limit =>
     {
         var url = ClientEndpoint.Parse(endpoint.Url);
         Uri uri = url.ToUri(hasTlsOptions: false);
@@ -110,9 +173,8 @@ internal sealed class JoinNetwork : IJoinNetwork
         SocketsHttpHandler handler = new HttpConnector(tls, proxies: null).CreateHandler(place, url.ServerName);
         using var http = new HttpClient(handler) { MaxResponseContentBufferSize = MaxDescriptionBytes };
         using HttpResponseMessage response = await http.GetAsync(new Uri(uri, WaitingMember.Path), limit).ConfigureAwait(false);
-        return WaitingMember.FromJson(await response.Content.ReadAsStringAsync(limit).ConfigureAwait(false))
-            ?? throw new FormatException("it is not a member that has --join and no data");
-    }, s_timeout, cancellation);
+        return WaitingMember.FromJson(await response.Content.ReadAsStringAsync(limit).ConfigureAwait(false));
+    }, timeout, cancellation);
 
     /// <summary>Runs a call within a time limit, and converts its errors into an <see cref="EtcdException"/>.</summary>
     private static async Task<T> TryAsync<T>(Func<CancellationToken, Task<T>> call, TimeSpan timeout,
@@ -136,18 +198,25 @@ internal sealed class JoinNetwork : IJoinNetwork
     {
         if (error is EtcdException { InnerException: RpcException { Status.DebugException: null } } refusal)
         {
-            return NeedsLogin(refusal)
-                ? new(refusal.Code, refusal.Message) { Advice = "give --join-user or --join-cert a user with the role root" }
-                : refusal;
+            if (NeedsLogin(refusal) || refusal.Kind == EtcdErrorKind.AuthenticationFailed)
+            {
+                return new JoinFlagException(refusal.Message,
+                    "give --join-user and its password, or --join-cert, for a user with the role root");
+            }
+
+            return refusal.Code == StatusCode.Unimplemented ? new(StatusCode.Unavailable, NoGrpc) : refusal;
         }
 
         Exception cause = error.GetBaseException();
         bool lacksGrpc = cause is HttpProtocolException or HttpIOException
             || cause.Message.Contains("HTTP/2", StringComparison.Ordinal)
             || cause.Message.Contains("no application protocol", StringComparison.Ordinal);
-        return new EtcdException(StatusCode.Unavailable, lacksGrpc
-            ? "it serves no gRPC: it has no cluster yet, or expects other TLS settings"
-            : cause.Message);
+        if (!lacksGrpc && (cause is AuthenticationException || cause.Message.Contains("certificate", StringComparison.Ordinal)))
+        {
+            return new JoinFlagException(cause.Message, CheckTls);
+        }
+
+        return new EtcdException(StatusCode.Unavailable, lacksGrpc ? NoGrpc : cause.Message);
     }
 
     private static bool NeedsLogin(EtcdException error) => ClusterConnection.IsStale(error.Message)
@@ -157,8 +226,12 @@ internal sealed class JoinNetwork : IJoinNetwork
     /// <summary>Members may also announce URLs without TLS. The password goes there only if --join has such a URL, too.</summary>
     private bool MayLogIn(JoinEndpoint endpoint) => _flags.User.Value.Length > 0 && (_allowsPlainLogin || UsesTls(endpoint));
 
-    /// <summary>Logs in only if a member asks for it. So the same flags work before and after users are turned on.</summary>
     private Task<T> CallAsync<T>(JoinEndpoint endpoint, Func<Cluster.ClusterClient, CallOptions, AsyncUnaryCall<T>> call,
+        TimeSpan timeout, CancellationToken cancellation) =>
+        InvokeAsync(endpoint, (calls, options) => call(new Cluster.ClusterClient(calls), options), timeout, cancellation);
+
+    /// <summary>Logs in only if a member asks for it. So the same flags work before and after users are turned on.</summary>
+    private Task<T> InvokeAsync<T>(JoinEndpoint endpoint, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
         TimeSpan timeout, CancellationToken cancellation) => TryAsync(async limit =>
     {
         ConnectionSettings anonymous = SettingsFor(endpoint) with { DialTimeout = timeout, CallTimeout = timeout };
@@ -180,8 +253,7 @@ internal sealed class JoinNetwork : IJoinNetwork
                 : any);
             try
             {
-                return await client.CallAsync((calls, options) => call(new Cluster.ClusterClient(calls), options), isRead: false,
-                    limit).ConfigureAwait(false);
+                return await client.CallAsync(call, isRead: false, limit).ConfigureAwait(false);
             }
             finally
             {

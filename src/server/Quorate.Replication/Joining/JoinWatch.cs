@@ -1,0 +1,126 @@
+using Quorate.Protocol;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+using Member = Quorate.Server.Replication.Member;
+
+namespace Quorate.Replication.Joining;
+
+/// <summary>
+/// Repeats the checks of joining while a member runs, and changes nothing. It reports what would keep this member from returning
+/// after a lost disk, and what keeps the other members behind its --join from joining now.
+/// </summary>
+internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwork network, IPeerTransport transport)
+{
+    private const int TicksPerRound = 30;
+    private const int TicksAfterChange = 8;
+
+    private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(1);
+
+    /// <summary>A login costs a password hash and a log entry.</summary>
+    private static readonly TimeSpan s_loginInterval = TimeSpan.FromMinutes(10);
+
+    private readonly MemberOptions _options = member.Options;
+    private readonly ClusterFinder _finder = new(network, transport);
+    private (ulong Revision, long Timestamp)? _login;
+    private bool _wasAlone;
+
+    public async Task RunAsync()
+    {
+        try
+        {
+            ClusterView? seen = null;
+            bool hadAuthentication = false;
+            for (int ticksLeft = TicksPerRound; ; ticksLeft--)
+            {
+                await _options.Time.PauseAsync(s_tick, member.Ending).ConfigureAwait(false);
+                if (!member.IsReady || !ReferenceEquals(seen, member.Cluster))
+                {
+                    (seen, ticksLeft) = (member.Cluster, TicksAfterChange);
+                }
+
+                if (member.IsReady && (ticksLeft <= 0 || hadAuthentication != member.Auth.IsEnabled))
+                {
+                    (hadAuthentication, ticksLeft) = (member.Auth.IsEnabled, TicksPerRound);
+                    await CheckAsync(member.Cluster).ConfigureAwait(false);
+                }
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The member is stopping.
+        }
+    }
+
+    private async Task CheckAsync(ClusterView view)
+    {
+        member.Findings.Report("version", FindRisingVersion(view), _ => member.Cluster.Version == view.Version);
+        (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
+            await _finder.AskAllAsync(settings.Urls.Except(_options.ClientUrls), member.Ending).ConfigureAwait(false);
+
+        // A smaller cluster has no quorum after the loss of a disk, whatever its flags are.
+        string? obstacle = view.Voters.Length < 3 ? null : await FindObstacleAsync(view, answers, failures).ConfigureAwait(false);
+        member.Findings.Report("rejoin", obstacle is null ? []
+            : [new Concern(ConcernKind.CannotRejoin, member.Id, $"{_options.Name} cannot rejoin after a lost disk: {obstacle}")]);
+
+        Outcome<WaitingMember>[] others = await Task.WhenAll(failures.Select(failure => Outcome<WaitingMember>
+            .OfAsync(failure.Endpoint, endpoint => network.DescribeAsync(endpoint, member.Ending)))).ConfigureAwait(false);
+        member.Findings.Report("waiting", others.Select(each => each.Answer).Where(each => each?.Problem is not null)
+            .Select(each => new Concern(ConcernKind.JoinWaits, 0, $"{each!.Name} is waiting to join: {each.Problem}")),
+            _ => member.Cluster.Voters.Length <= view.Voters.Length);
+    }
+
+    private Concern[] FindRisingVersion(ClusterView view) =>
+        !settings.FollowsClusterVersion && view.Version is { Minor: >= 4 } version && version.Minor < _options.CompatVersion.Minor
+        && view.DowngradeTarget is null
+            ? [new Concern(ConcernKind.SettingsDiffer, member.Id, $"{_options.Name} has --compat-version="
+                + $"{_options.CompatVersion.ToString(2)}, so the cluster leaves {version.ToString(2)} with its last older "
+                + "member, which closes the way back. Unless you are upgrading, remove that setting and restart the member")]
+            : [];
+
+    private async Task<string?> FindObstacleAsync(ClusterView view, List<MemberListing> answers,
+        List<Outcome<MemberListing>> failures)
+    {
+        ClusterMember[] voters = [.. view.Voters.Where(each => each.Id != member.Id)];
+        bool wasAlone = _wasAlone;
+        _wasAlone = answers.Count == 0 && voters.All(each => transport.ActiveSince(each.Id) is not null);
+        if (answers.Count == 0)
+        {
+            // Silence counts only if it lasts while all voters run.
+            string alone = string.Join("; ", failures.Select(each => $"{each}").Prepend("its --join leads to no other voter"));
+            return Preflight.FindWrongFlag(failures)?.Explanation
+                ?? (wasAlone && _wasAlone ? $"{alone}. List the client URLs of the current members in --join" : null);
+        }
+
+        if (answers.Find(answer => answer.ClusterId != member.ClusterId) is { } stranger)
+        {
+            return $"{stranger.Endpoint} belongs to another cluster, {stranger.ClusterId:x}. Take that URL out of --join";
+        }
+
+        RemoteCluster?[] told =
+            await Task.WhenAll(voters.Select(voter => _finder.AskPeerAsync(voter, member.Ending))).ConfigureAwait(false);
+        JoinEndpoint endpoint = answers[0].Endpoint;
+        return new Preflight(settings, _options, network).FindProblem([endpoint], [.. told.OfType<RemoteCluster>()])?.Explanation
+            ?? await FindRefusalAsync(endpoint).ConfigureAwait(false);
+    }
+
+    private async Task<string?> FindRefusalAsync(JoinEndpoint endpoint)
+    {
+        ulong revision = member.Auth.Revision;
+        if (!member.Auth.IsEnabled || (_login is { } last && last.Revision == revision
+            && _options.Time.GetElapsedTime(last.Timestamp) < s_loginInterval))
+        {
+            return null;
+        }
+
+        try
+        {
+            await network.CheckCredentialsAsync(endpoint, member.Ending).ConfigureAwait(false);
+            _login = (revision, _options.Time.GetTimestamp());
+            return null;
+        }
+        catch (EtcdException error)
+        {
+            return Preflight.FindWrongFlag([new Outcome<MemberListing>(endpoint, null, error)])?.Explanation;
+        }
+    }
+}

@@ -1,0 +1,81 @@
+using Quorate.Replication.Membership;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Upkeep;
+
+/// <summary>
+/// Reports peers that this member cannot call, and settings in which the members differ. Both go unnoticed until the leader
+/// changes: followers do not need each other, and only the leader compacts.
+/// </summary>
+internal sealed class PeerChecks(MemberContext local)
+{
+    private const int TicksPerRound = 10;
+    private const int FailuresToReport = 4;
+
+    private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(1);
+
+    /// <summary>The peers whose last calls have failed, and how often since they last connected or disconnected.</summary>
+    private Dictionary<ulong, Silence> _silent = [];
+
+    public async Task RunAsync()
+    {
+        try
+        {
+            ClusterView? checkedView = null;
+            for (long tick = 0; ; tick++)
+            {
+                await local.Options.Time.PauseAsync(s_tick, local.Ending).ConfigureAwait(false);
+                if (local.IsReady && (tick % TicksPerRound == 0 || _silent.Count > 0
+                    || !ReferenceEquals(checkedView, local.Cluster) || !local.Cluster.Members.Keys.All(local.IsConnected)))
+                {
+                    checkedView = local.Cluster;
+                    PeerAnswer[] answers = await local.AskOthersAsync(checkedView.Sorted.Where(each => each.HasPublished),
+                        local.Ending).ConfigureAwait(false);
+                    ReportSilent(answers);
+                    ReportSettings(answers);
+                }
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The member is stopping.
+        }
+    }
+
+    private void ReportSilent(PeerAnswer[] answers)
+    {
+        ClusterMember[] failed = [.. answers.Where(each => !each.IsOurs).Select(each => each.Member)];
+        Dictionary<ulong, Silence> silent = _silent = failed.ToDictionary(peer => peer.Id, peer =>
+            _silent.TryGetValue(peer.Id, out Silence? before) && before.IsConnected == local.IsConnected(peer.Id)
+                ? before with { Failures = before.Failures + 1 }
+                : new Silence(local.IsConnected(peer.Id), 1));
+        local.Findings.Report("peers", failed.Where(peer => silent[peer.Id].Failures >= FailuresToReport).Select(peer =>
+            new Concern(ConcernKind.PeerUnreachable, peer.Id, $"{local.Options.Name} cannot call {peer.Label} "
+                + $"({local.Transport.LastFailureOf(peer.PeerUrls) ?? "no response"}). If that member is running, check the "
+                + "firewall, DNS and the peer certificates")),
+            concern => silent[concern.MemberId].IsConnected == local.IsConnected(concern.MemberId));
+    }
+
+    /// <summary>All members use the same words, so the verdict shows each difference once.</summary>
+    private void ReportSettings(PeerAnswer[] answers)
+    {
+        SharedSettings own = local.Options.SharedSettings;
+        List<Concern> found = [];
+        foreach (string flag in own.Names)
+        {
+            PeerAnswer[] told = [.. answers.Where(each => each.IsOurs && each.Cluster!.Settings[flag] is not null)];
+            if (told.Any(each => each.Cluster!.Settings[flag] != own[flag]))
+            {
+                IEnumerable<string> values = told.Select(each => $"{each.Member.Name}: {each.Cluster!.Settings[flag]}")
+                    .Append($"{local.Options.Name}: {own[flag]}").Order(StringComparer.Ordinal);
+                found.Add(new Concern(ConcernKind.SettingsDiffer, 0, $"--{flag} differs ({string.Join(", ", values)}), so its "
+                    + "effect depends on which member leads or is called. Restart the members one by one with the same value"));
+            }
+        }
+
+        local.Findings.Report("settings", found);
+    }
+
+    private sealed record Silence(bool IsConnected, long Failures);
+}
