@@ -90,7 +90,7 @@ internal static class JoinUrls
         // With port 0, the URL is completed later by its text. A missing file is reported when the port is bound.
         if (listener is { IsTls: true, Port: not 0 } && File.Exists(certFile) && await CertifiedHost.ChooseAsync(
             CertificateNames.Of(PemFile.Certificates(certFile, PemFile.Read(certFile))[0]), address, HostsToJoin(options),
-            host => FindAddressesAsync(host, cancellation)).ConfigureAwait(false) is { } name)
+            host => FindAddressesAsync(host, cancellation), LocalAddresses.Contains).ConfigureAwait(false) is { } name)
         {
             return $"{listener.Scheme}://{name}:{listener.Port}";
         }

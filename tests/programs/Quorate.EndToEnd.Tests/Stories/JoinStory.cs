@@ -45,6 +45,10 @@ public sealed partial class JoinStory : IAsyncDisposable
         await ctl.RunAsync("put", "key", "value");
         Assert.Contains("exists already", await ctl.RunAsync("cluster", "init"));
         Assert.Contains("value", await ctl.RunAsync("get", "key"));
+
+        var larger = RunningProgram.Start(Programs.Etcdctl, [.. commands[1], "--size=4", "--wait=0s"]);
+        _programs.Add(larger);
+        Assert.Equal(1, await larger.ExitAsync());
     }
 
     [Theory]

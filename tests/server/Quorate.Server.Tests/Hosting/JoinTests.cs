@@ -7,6 +7,7 @@ using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Replication;
 using Quorate.Server.Security;
 using Quorate.Server.Tests.Security;
+using Quorate.Transport.NameResolution;
 
 namespace Quorate.Server.Tests.Hosting;
 
@@ -68,6 +69,71 @@ public sealed class JoinTests : IDisposable
         Assert.Contains("it has no cluster yet", error.Message);
         await _limit.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
+    }
+
+    [Theory]
+    [InlineData("own.example", "localhost all.example other.example own.example", "a b")]
+    [InlineData("debian.example", "*.example", "other.example debian.example")]
+    [InlineData("own.example", "early.example own.example", "early.example")]
+    [InlineData(null, "other.example", "own.example other.example")]
+    public async Task A_member_announces_a_name_of_its_certificate_that_leads_to_it_alone(
+        string? expected, string names, string join)
+    {
+        IPAddress own = IPAddress.Parse("192.0.2.101"), other = IPAddress.Parse("192.0.2.102");
+        Dictionary<string, IPAddress[]> dns = new()
+        {
+            ["localhost"] = [IPAddress.Loopback],
+            ["all.example"] = [own, other],
+            ["other.example"] = [other],
+            ["own.example"] = [own],
+            ["early.example"] = [own],
+            ["debian.example"] = [IPAddress.Parse("127.0.1.1")],
+        };
+        Task<string?> ChooseAsync(params IPAddress[] covered) => CertifiedHost.ChooseAsync(new(covered, names.Split(' ')), own,
+            join.Split(' '), name => Task.FromResult(dns.GetValueOrDefault(name, [])), IPAddress.IsLoopback);
+
+        Assert.Equal(expected, await ChooseAsync());
+        Assert.Null(await ChooseAsync(own));
+    }
+
+    /// <param name="results">The IP version of each address, and whether it has responded.</param>
+    [Theory]
+    [InlineData("4- 4- 6+ 6+", "6+ 6+")]
+    [InlineData("4+ 6- 6+", "4+ 6+")]
+    [InlineData("4+ 4- 6-", "4+ 4- 6-")]
+    public void Members_behind_a_name_need_to_respond_in_only_one_IP_version(string results, string counted) => Assert.Equal(
+        counted.Split(' '), MemberAddresses.WithoutUnused(results.Split(' '), each => each[0] == '6', each => each[1] == '+'));
+
+    [Theory]
+    [InlineData("auto-compaction-retention", "1h0m0s", "--auto-compaction-retention=1")]
+    [InlineData("auto-compaction-retention", "1h0m0s", "--auto-compaction-retention=60m")]
+    [InlineData("client-cert-auth", "true", "--trusted-ca-file=c", "--listen-client-urls=https://0.0.0.0:1,http://127.0.0.1:2")]
+    [InlineData("client-cert-auth", "false", "--client-cert-auth", "--listen-client-urls=https://0.0.0.0:1,http://0.0.0.0:2")]
+    public void Members_compare_the_effect_of_their_settings(string name, string expected, params string[] flags) => Assert.Equal(
+        expected, ComponentOptions.ForMember(Parse(flags), isInitialized: true, new RecordedLog().Log).SharedSettings[name]);
+
+    [Fact]
+    public async Task A_joining_member_names_the_flag_that_makes_its_calls_fail()
+    {
+        await using EtcdServer server = await EtcdServer.StartAsync(Embedded("first"), _limit.Token);
+        await using var root = new EtcdClient(new EtcdClientOptions { Endpoints = server.ClientUrls });
+        await root.AddUserAsync("reader", "pw", _limit.Token);
+        await root.AddUserAsync("root", "pw", _limit.Token);
+        await root.GrantRoleAsync("root", "root", _limit.Token);
+        await root.EnableAuthAsync(_limit.Token);
+        JoinEndpoint clients = new(server.ClientUrls[0]), peers = new(server.PeerUrls[0]);
+        JoinNetwork As(string user) => new(Parse($"--join-user={user}").Join, [EtcdUrl.Parse(clients.Url)],
+            new TlsFiles { CertFile = "", KeyFile = "" }, new PeerCalls(TimeProvider.System));
+        static async Task AssertAdvisesAsync(string advice, Task call) =>
+            Assert.Contains(advice, (await Assert.ThrowsAsync<JoinFlagException>(() => call)).Advice);
+
+        await As("root:pw").CheckCredentialsAsync(clients, _limit.Token);
+        foreach (string user in (string[])["", "root:wrong", "reader:pw"])
+        {
+            await AssertAdvisesAsync("--join-user", As(user).CheckCredentialsAsync(clients, _limit.Token));
+        }
+
+        await AssertAdvisesAsync("not the peer URLs", As("").ListAsync(peers, false, TimeSpan.FromMinutes(1), _limit.Token));
     }
 
     [Fact]

@@ -14,7 +14,7 @@ internal static class CertifiedHost
     /// <param name="joined">The hosts of --join.</param>
     /// <param name="resolve">Returns the addresses of a name; none if it is unknown.</param>
     public static async Task<string?> ChooseAsync(CertificateNames certificate, IPAddress address, IReadOnlyList<string> joined,
-        Func<string, Task<IPAddress[]>> resolve)
+        Func<string, Task<IPAddress[]>> resolve, Func<IPAddress, bool> isLocal)
     {
         if (certificate.Match(address.ToString()))
         {
@@ -27,7 +27,7 @@ internal static class CertifiedHost
         {
             IPAddress[] found = await resolve(name).ConfigureAwait(false);
             if (found.Any(each => each.Equals(address) || each.Equals(LocalAddresses.OfOwnName))
-                && found.All(each => each.Equals(address) || LocalAddresses.Contains(each)))
+                && found.All(each => each.Equals(address) || isLocal(each)))
             {
                 return name;
             }
