@@ -79,8 +79,9 @@ for system in "${systems[@]}"; do
   [[ $system != win-* ]] || suffix=.exe
   mkdir "$folder"
   cp -p "$from"/{etcd,etcdctl,etcdutl}"$suffix" "$from/THIRD-PARTY-LICENSES.txt" "$folder"
-  git archive HEAD LICENSE NOTICE README.md CHANGELOG.md SECURITY.md docs deploy ':!deploy/'{debian,image,licenses,'*.cs'} |
-    tar -x -C "$folder"
+  git archive HEAD LICENSE NOTICE README.md CHANGELOG.md SECURITY.md docs deploy \
+    ':!deploy/'{debian,image,licenses,helm/render,'*.cs'} | tar -x -C "$folder"
+  sed -i "s/^version: .*/version: $version/" "$folder/deploy/helm/quorate/Chart.yaml"
 
   if [[ $system = win-* ]]; then
     chmod -R u=rwX,go=rX "$folder"

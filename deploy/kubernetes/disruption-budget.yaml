@@ -1,3 +1,4 @@
+# Source: quorate/templates/disruption-budget.yaml
 # Draining nodes stops one member at a time, and none while another one is down.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,3 +1,4 @@
+# Source: quorate/templates/services.yaml
 # Gives each pod a name of its own, and resolves to all of them. Pods need their names to join, before they are ready.
 apiVersion: v1
 kind: Service
@@ -14,6 +15,7 @@ spec:
     - name: peer
       port: 2380
 ---
+# Source: quorate/templates/services.yaml
 # For clients: only the members that are ready.
 apiVersion: v1
 kind: Service

@@ -1,4 +1,5 @@
-# Every pod has the same command line for its whole life. ../README.md says how to found, grow and shrink the cluster.
+# Source: quorate/templates/statefulset.yaml
+# Every pod has the same command line for its whole life.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -8,6 +9,12 @@ spec:
   serviceName: etcd
   # No member is ready without a majority, so no pod may wait for the one before it.
   podManagementPolicy: Parallel
+  # A rollout gives clients this long to return to a restarted member before it stops the next one.
+  minReadySeconds: 30
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate:
+      partition: 0
   selector:
     matchLabels:
       app.kubernetes.io/name: etcd
@@ -19,6 +26,7 @@ spec:
       automountServiceAccountToken: false
       # The variables for Services would begin with ETCD_, like those for flags.
       enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
         runAsUser: 1654
@@ -27,6 +35,14 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      # A node gets a second member only when every node has one. Unlike a required anti-affinity, this also fits a single node.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          topologyKey: kubernetes.io/hostname
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: etcd
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -36,10 +52,20 @@ spec:
                 labelSelector:
                   matchLabels:
                     app.kubernetes.io/name: etcd
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: etcd
       containers:
         - name: etcd
-          # The image of a release, copied to your registry as ../README.md says.
           image: registry.example/quorate:VERSION
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           command:
             - etcd
             - --name=$(POD)
@@ -55,7 +81,7 @@ spec:
             - --peer-key-file=/run/tls/tls.key
             - --peer-trusted-ca-file=/run/tls/ca.crt
             - --peer-client-cert-auth
-            # Clients have certificates of the same authority, and must not pass for members.
+            # Clients have certificates of the same CA, and must not pass for members.
             - --peer-cert-allowed-cn=root
             - --auto-compaction-retention=1h
             - --quota-backend-bytes=2147483648
@@ -68,6 +94,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            - name: ETCDCTL_CACERT
+              value: /run/tls/ca.crt
+            - name: ETCDCTL_CERT
+              value: /run/tls/tls.crt
+            - name: ETCDCTL_KEY
+              value: /run/tls/tls.key
             - name: SERVICE
               value: etcd.$(NAMESPACE).svc
             # The volume's own folder belongs to root.
@@ -76,12 +108,6 @@ spec:
             # For etcdctl in "kubectl exec".
             - name: ETCDCTL_ENDPOINTS
               value: https://localhost:2379
-            - name: ETCDCTL_CACERT
-              value: /run/tls/ca.crt
-            - name: ETCDCTL_CERT
-              value: /run/tls/tls.crt
-            - name: ETCDCTL_KEY
-              value: /run/tls/tls.key
           ports:
             - name: client
               containerPort: 2379
@@ -111,16 +137,11 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
           resources:
+            limits:
+              memory: 1Gi
             requests:
               cpu: 250m
               memory: 1Gi
-            limits:
-              memory: 1Gi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - name: data
               mountPath: /var/lib/etcd

@@ -21,7 +21,7 @@ public sealed partial class OperatorFilesTests
         try
         {
             string path = Path.Combine(folder.FullName, "etcd.conf.yml");
-            string text = await File.ReadAllTextAsync(InRepository("deploy/etcd.conf.yml"));
+            string text = DefaultMark().Replace(await File.ReadAllTextAsync(InRepository("deploy/etcd.conf.yml")), "");
             await File.WriteAllTextAsync(path, text.Replace("localhost:23", host.Address + ":23", StringComparison.Ordinal)
                 .Replace("/var/lib/etcd", folder.FullName, StringComparison.Ordinal));
             await using RunningProgram member = RunningProgram.Start(Programs.Etcd, ["--config-file", path]);
@@ -71,6 +71,9 @@ public sealed partial class OperatorFilesTests
 
         return Path.Combine(folder.FullName, path);
     }
+
+    [GeneratedRegex("^#(?=[a-z])", RegexOptions.Multiline)]
+    private static partial Regex DefaultMark();
 
     [GeneratedRegex("^[a-z_]+", RegexOptions.Multiline)]
     private static partial Regex Name();

@@ -20,7 +20,7 @@ internal sealed class Containers(NamespaceNetwork network, string folder) : IAsy
         echo "$2" > /proc/sys/kernel/hostname
         shift 2
         while [ "$1" != -- ]; do
-          mount -n -t tmpfs none "${2%/*}"
+          case $covered in *" ${2%/*} "*) ;; *) mount -n -t tmpfs none "${2%/*}"; covered="$covered ${2%/*} " ;; esac
           mkdir "$2"
           mount -n --bind "$1" "$2"
           shift 2
@@ -135,7 +135,7 @@ internal sealed class Containers(NamespaceNetwork network, string folder) : IAsy
         await network.DisposeAsync();
     }
 
-    /// <summary>Returns the arguments for ip(8) that run etcd or etcdctl in a container.</summary>
+    /// <summary>Returns the arguments for ip(8) that run a program of the image in a container.</summary>
     private string[] Inside(ContainerSpec spec, Host host, string[] command) =>
     [
         "netns", "exec", host.NetworkNamespace!, "unshare", "--mount", "--uts", "sh", "-c", Enter, "enter", folder, spec.Name,
@@ -144,6 +144,7 @@ internal sealed class Containers(NamespaceNetwork network, string folder) : IAsy
         {
             "etcd" => Programs.Etcd,
             "etcdctl" => Programs.Etcdctl,
+            "etcdutl" => Programs.Etcdutl,
             _ => throw new ArgumentException($"the test does not know the program {command[0]}", nameof(command)),
         },
         .. command[1..],

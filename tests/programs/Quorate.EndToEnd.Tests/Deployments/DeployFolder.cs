@@ -17,17 +17,23 @@ internal static class DeployFolder
             .Select(variable => $"{variable}".Split('=', 2)).Where(pair => pair[0] != "PATH")
             .ToDictionary(pair => pair[0], pair => pair[1]);
 
-    /// <summary>Returns the code block of deploy/README.md that contains the given text.</summary>
-    public static string Block(string text) => File.ReadAllText(PathOf("README.md")).Split("```")
+    /// <summary>Returns the code block of the folder's pages that contains the given text.</summary>
+    public static string Block(string text) => ReadPages().Split("```")
         .Where((part, index) => index % 2 == 1 && part.Contains(text, StringComparison.Ordinal)).Single();
 
     /// <summary>
-    /// Finds the line of deploy/README.md that runs the given etcdctl command through a tool such as kubectl. Returns "etcdctl"
+    /// Finds the line of the pages that runs the given etcdctl command through a tool such as kubectl. Returns "etcdctl"
     /// and its arguments.
     /// </summary>
-    public static string[] Etcdctl(string tool, string command) =>
+    public static string[] Etcdctl(string tool, string command) => FindCommand(tool, "etcdctl", command);
+
+    public static string[] Etcdutl(string command) => FindCommand("kubectl", "etcdutl", command);
+
+    private static string[] FindCommand(string tool, string program, string command) =>
     [
-        .. File.ReadLines(PathOf("README.md")).First(line => line.StartsWith(tool, StringComparison.Ordinal)
-            && line.Contains($"etcdctl {command}", StringComparison.Ordinal)).Split(' ').SkipWhile(word => word != "etcdctl"),
+        .. ReadPages().Split('\n').First(line => line.StartsWith(tool, StringComparison.Ordinal)
+            && line.Contains($"{program} {command}", StringComparison.Ordinal)).Split(' ').SkipWhile(word => word != program),
     ];
+
+    private static string ReadPages() => File.ReadAllText(PathOf("README.md")) + File.ReadAllText(PathOf("kubernetes.md"));
 }

@@ -3,13 +3,23 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Deployments;
 
-/// <summary>Tests deploy/kubernetes, and the commands that deploy/README.md gives for it.</summary>
+/// <summary>Tests the Helm chart, the plain manifests, and the commands of deploy/kubernetes.md.</summary>
 [Interop]
 public sealed class KubernetesManifestTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-manifests-").FullName;
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
+
+    /// <summary>To update the manifests, run deploy/helm/render.</summary>
+    [Fact]
+    public async Task The_plain_manifests_equal_the_output_of_the_chart()
+    {
+        await Command.OutputAsync(DeployFolder.PathOf("helm/render"), [_folder],
+            environment: new Dictionary<string, string> { ["HELM"] = ControlPlane.Find("helm"), ["KUBECONFIG"] = "/dev/null" });
+
+        Assert.Empty(await Command.OutputAsync("diff", ["-ru", DeployFolder.PathOf("kubernetes"), _folder]));
+    }
 
     [Fact]
     public async Task The_Kubernetes_API_server_accepts_Quorates_manifests_under_the_restricted_Pod_Security_Standard()
@@ -20,12 +30,12 @@ public sealed class KubernetesManifestTests : IDisposable
             $"--etcd-servers={store.Members[0].Host.ClientUrl}");
         Task<string> KubectlAsync(params string[] words) => Command.OutputAsync(ControlPlane.Find("kubectl"),
         [
-            plane.AccessFlag, $"--cache-dir={_folder}/cache", $"--namespace={StatefulSet.Namespace}", "--warnings-as-errors",
+            plane.AccessFlag, $"--cache-dir={_folder}/cache", $"--namespace={PodManifest.Namespace}", "--warnings-as-errors",
             .. words,
         ]);
 
-        await KubectlAsync("create", "namespace", StatefulSet.Namespace);
-        await KubectlAsync("label", "namespace", StatefulSet.Namespace, "pod-security.kubernetes.io/warn=restricted");
+        await KubectlAsync("create", "namespace", PodManifest.Namespace);
+        await KubectlAsync("label", "namespace", PodManifest.Namespace, "pod-security.kubernetes.io/warn=restricted");
         await KubectlAsync("apply", "--validate=strict", $"--filename={DeployFolder.PathOf("kubernetes")}");
 
         // Check what the Kubernetes API server does not validate: that the names and label selectors in the manifests match, and
@@ -37,13 +47,35 @@ public sealed class KubernetesManifestTests : IDisposable
             + "{.items[1].metadata.name} {.items[1].spec['clusterIP', 'publishNotReadyAddresses', 'selector']};"
             + "{.items[2].metadata.name} {.items[2].spec.selector};"
             + "{.items[3].spec.maxUnavailable} {.items[3].spec.selector.matchLabels}"));
+        await KubectlAsync("create", "--dry-run=server", "--validate=strict",
+            $"--filename={DeployFolder.PathOf("kubernetes/optional")}");
+
+        // Helm takes the objects over, which fails if an immutable field differs.
+        Assert.Equal("", await HelmErrorAsync("--take-ownership", "--force-conflicts", "--set=spread=required,nodeSelector.a=b,"
+            + "backup.enabled=true,backup.s3=s3://b/p,backup.environmentSecret=s3,backup.encryptionSecret=key,"
+            + "backup.serviceAccountName=backup,rescue.enabled=true,tls.enabled=false,extraFlags={--log-level=warn}"));
+        Assert.Contains("the members use the dataFolder \"data\"", await HelmErrorAsync("--set=dataFolder=restored"));
+        await KubectlAsync("patch", "statefulset/etcd", "--subresource=status",
+            """--patch={"status":{"replicas":3,"readyReplicas":2}}""");
+        Assert.Contains("only 2 of 3 members are ready", await HelmErrorAsync());
+        Assert.Equal("", await HelmErrorAsync("--set=rollout.strategy=OnDelete"));
+
+        async Task<string> HelmErrorAsync(params string[] flags)
+        {
+            Command helm = await Command.RunAsync(ControlPlane.Find("helm"),
+            [
+                plane.AccessFlag, $"--namespace={PodManifest.Namespace}", "upgrade", "--install", "etcd",
+                DeployFolder.PathOf("helm/quorate"), "--set=image=quorate", .. flags,
+            ], environment: new Dictionary<string, string> { ["KUBECACHEDIR"] = $"{_folder}/cache" });
+            return helm.Error;
+        }
     }
 
     /// <summary>One pod returns with a new address, and another pod returns without its volume.</summary>
     [Fact]
-    public async Task The_etcd_cluster_survives_replacing_its_pods_and_scaling_its_StatefulSet()
+    public async Task The_etcd_cluster_survives_replacing_its_pods_and_scaling_and_is_restored_from_its_backup()
     {
-        StatefulSet set = await StatefulSet.ReadAsync(_folder);
+        PodManifest set = await PodManifest.RenderAsync(_folder, "statefulset");
         await Command.OutputAsync("bash", ["-e"],
             $"mkdir {_folder}/etcd-tls; cd {_folder}/etcd-tls\n{DeployFolder.Block("openssl")}");
         await using Containers pods = await Containers.CreateAsync(_folder);
@@ -87,6 +119,36 @@ public sealed class KubernetesManifestTests : IDisposable
         Assert.Equal(repaired, await IdsAsync());
         await pods.ExecUntilAsync("etcd-0", "can lose 1 more member", status);
         Assert.Equal("greeting\nhello\n", await ExecAsync("etcdctl", "get", "greeting"));
+
+        // A mistake is made after the backup has stopped. The restore reverts it on all members.
+        Directory.CreateDirectory($"{_folder}/key");
+        await File.WriteAllTextAsync($"{_folder}/key/key", string.Concat(Enumerable.Repeat("0123456789abcdef", 4)));
+        const string Values = "backup.enabled=true,backup.encryptionSecret=key", Key = "--encryption-key-file=/run/backup/key";
+        ContainerSpec backup = (await PodManifest.RenderAsync(_folder, "backup", Values)).Pod(0);
+        ContainerSpec rescue = (await PodManifest.RenderAsync(_folder, "rescue", $"{Values},rescue.enabled=true")).Pod();
+        await pods.StartAsync(backup);
+        await pods.ExecUntilAsync(backup.Name, "", [.. DeployFolder.Etcdutl("backup verify"), Key]);
+        Assert.True(await pods.ProbeAsync(backup.Name, "9379/metrics"));
+        await pods.DeleteAsync(backup.Name);
+        await ExecAsync("etcdctl", "put", "greeting", "mistake");
+        foreach (string name in repaired.Keys)
+        {
+            await pods.DeleteAsync(name);
+        }
+
+        await pods.StartAsync(rescue);
+        pods.PublishNames();
+        await pods.LogsAsync(rescue.Name, "ready to proxy");
+        await pods.ExecUntilAsync(rescue.Name, "", [.. DeployFolder.Etcdutl("backup restore"), Key]);
+        set = await PodManifest.RenderAsync(_folder, "statefulset", "dataFolder=restored");
+        await StartAsync(0, 1, 2);
+        await pods.ExecUntilAsync("etcd-0", "can lose 1 more member", status);
+        Assert.Equal("greeting\nhello\n", await pods.ExecUntilAsync("etcd-2", "", "etcdctl", "get", "greeting"));
+
+        await pods.StartAsync(backup);
+        await pods.ExecUntilAsync(backup.Name, "unexpected", "etcdutl", "backup", "list", "/var/lib/backup/etcd", Key);
+        await pods.DeleteAsync(backup.Name);
+        await pods.ExecUntilAsync(rescue.Name, "", [.. DeployFolder.Etcdutl("backup accept"), Key]);
 
         async Task StartAsync(params int[] ordinals)
         {

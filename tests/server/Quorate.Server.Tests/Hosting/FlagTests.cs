@@ -351,6 +351,7 @@ public sealed class FlagTests : IDisposable
         }
 
         string sample = File.ReadAllText(Path.Combine(folder.FullName, "deploy", "etcd.conf.yml"));
+        sample = System.Text.RegularExpressions.Regex.Replace(sample, "(?m)^#(?=[a-z])", "");
         string Settings(string text, System.Text.Encoding encoding)
         {
             File.WriteAllText(_file, text, encoding);

@@ -4,25 +4,31 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Deployments;
 
-/// <summary>Creates containers from deploy/kubernetes/statefulset.yaml, as Kubernetes would.</summary>
+/// <summary>Creates containers from a StatefulSet or a Pod of the Helm chart, as Kubernetes would.</summary>
 /// <param name="folder">Contains a subfolder for each Secret. This class adds a subfolder for each volume claim.</param>
-internal sealed class StatefulSet(JsonNode manifest, string folder)
+internal sealed class PodManifest(JsonNode manifest, string folder)
 {
-    /// <summary>The Kubernetes namespace that deploy/README.md uses.</summary>
+    /// <summary>The Kubernetes namespace that deploy/kubernetes.md uses.</summary>
     public const string Namespace = "quorate";
 
     public int Replicas => (int)manifest["spec"]!["replicas"]!;
 
-    private JsonNode PodSpec => manifest["spec"]!["template"]!["spec"]!;
+    private JsonNode PodSpec => (manifest["spec"]!["template"] ?? manifest)["spec"]!;
 
     private JsonNode Container => PodSpec["containers"]!.AsArray().Single()!;
 
-    public static async Task<StatefulSet> ReadAsync(string folder) => new(JsonNode.Parse(await Command.OutputAsync(
-        ControlPlane.Find("kubectl"),
+    /// <param name="values">The argument of Helm's --set.</param>
+    public static async Task<PodManifest> RenderAsync(string folder, string template, string values = "")
+    {
+        string yaml = await Command.OutputAsync(ControlPlane.Find("helm"),
         [
-            "--kubeconfig=/dev/null", "patch", "--local", "--type=merge", "--patch={}", "--output=json",
-            $"--filename={DeployFolder.PathOf("kubernetes/statefulset.yaml")}",
-        ]))!, folder);
+            "--kubeconfig=/dev/null", "template", "etcd", DeployFolder.PathOf("helm/quorate"),
+            $"--show-only=templates/{template}.yaml", $"--set=image=quorate,{values}",
+        ]);
+        string json = await Command.OutputAsync(ControlPlane.Find("kubectl"),
+            ["--kubeconfig=/dev/null", "patch", "--local", "--type=merge", "--patch={}", "--output=json", "--filename=-"], yaml);
+        return new PodManifest(JsonNode.Parse(json)!, folder);
+    }
 
     /// <summary>Returns the port and path of a probe, such as "2381/livez".</summary>
     public string Probe(string kind)
@@ -31,10 +37,11 @@ internal sealed class StatefulSet(JsonNode manifest, string folder)
         return $"{Named(Container["ports"], request["port"])!["containerPort"]}{request["path"]}";
     }
 
-    public ContainerSpec Pod(int ordinal)
+    /// <param name="ordinal">Null for a pod outside a StatefulSet.</param>
+    public ContainerSpec Pod(int? ordinal = null)
     {
-        string name = $"{manifest["metadata"]!["name"]}-{ordinal}";
-        string service = $"{manifest["spec"]!["serviceName"]}.{Namespace}.svc";
+        string name = $"{manifest["metadata"]!["name"]}-{ordinal}".TrimEnd('-');
+        string service = $"{manifest["spec"]!["serviceName"] ?? name}.{Namespace}.svc";
         Dictionary<string, string> variables = DeployFolder.ImageVariables();
         foreach (JsonNode? variable in Container["env"]!.AsArray())
         {
@@ -48,11 +55,15 @@ internal sealed class StatefulSet(JsonNode manifest, string folder)
         }
 
         // A reverse DNS lookup returns the first name in this list. The other names imitate the DNS search domains of a pod.
-        return new ContainerSpec(name, [$"{name}.{service}.cluster.local", $"{name}.{service}", service],
+        string forClients = $"{manifest["metadata"]!["name"]}-client.{Namespace}.svc";
+        return new ContainerSpec(name, [$"{name}.{service}.cluster.local", $"{name}.{service}", service, forClients],
             [.. Container["command"]!.AsArray().Select(word => Expand(word, variables))], variables,
             Container["volumeMounts"]!.AsArray().ToDictionary(mount => $"{mount!["mountPath"]}", mount =>
-                $"{folder}/{Named(PodSpec["volumes"], mount!["name"])?["secret"]!["secretName"] ?? $"{mount["name"]}-{name}"}"));
+                $"{folder}/{SourceOf(Named(PodSpec["volumes"], mount!["name"])) ?? $"{mount["name"]}-{name}"}"));
     }
+
+    private static JsonNode? SourceOf(JsonNode? volume) =>
+        volume?["secret"]?["secretName"] ?? volume?["persistentVolumeClaim"]?["claimName"];
 
     private static JsonNode? Named(JsonNode? list, JsonNode? name) =>
         list!.AsArray().SingleOrDefault(each => $"{each!["name"]}" == $"{name}");

@@ -1,0 +1,22 @@
+{{/* Refuses an upgrade that would harm the running cluster. "helm template" sees no cluster, and so checks nothing. */}}
+{{- define "quorate.checkUpgrade" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+  {{- $members := min .spec.replicas $.Values.replicas }}
+  {{- $ready := int64 .status.readyReplicas }}
+
+  {{- /* A rollout of parallel pods stops the last one even if another one is down, and ignores the disruption budget. */}}
+  {{- if and (eq $.Values.rollout.strategy "RollingUpdate") (lt $ready $members) (eq $ready (add1 (div $members 2))) }}
+    {{- cat "only" $ready "of" $members "members are ready, so a rollout could cost the quorum. Repair the others first,"
+      "or add --set rollout.strategy=OnDelete, which stops no pod" | fail }}
+  {{- end }}
+
+  {{- /* After a restore, the previous folder still has the old cluster. */}}
+  {{- $hasPods := or .spec.replicas .status.replicas }}
+  {{- range (first .spec.template.spec.containers).env }}
+    {{- if and $hasPods (eq .name "ETCD_DATA_DIR") (ne (base .value) $.Values.dataFolder) }}
+      {{- cat "the members use the dataFolder" (base .value | quote) "and not" (print (quote $.Values.dataFolder) ".")
+        "Correct your values. To change the folder, first set replicas=0 and wait until the pods are gone" | fail }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}

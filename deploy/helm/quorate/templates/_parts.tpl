@@ -1,0 +1,133 @@
+{{- define "quorate.scheme" -}}
+{{ ternary "https" "http" .Values.tls.enabled }}
+{{- end }}
+
+{{/* Helm would print a large number from a file with an exponent. */}}
+{{- define "quorate.plain" -}}
+{{ kindIs "string" . | ternary . (int64 .) }}
+{{- end }}
+
+{{/* Takes the chart's context and a label of nodes. */}}
+{{- define "quorate.membersBy" -}}
+topologyKey: {{ last . }}
+labelSelector:
+  matchLabels:
+    app.kubernetes.io/name: {{ (first .).Release.Name }}
+{{- end }}
+
+{{- define "quorate.pod" -}}
+automountServiceAccountToken: false
+# The variables for Services would begin with ETCD_, like those for flags.
+enableServiceLinks: false
+terminationGracePeriodSeconds: 60
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 1654
+  runAsGroup: 1654
+  fsGroup: 1654
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+{{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
+{{- if $value }}
+{{ $key }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "quorate.container" -}}
+image: {{ required "set image to the name of Quorate's image in your registry" .Values.image }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end }}
+
+{{- define "quorate.variables" -}}
+- name: NAMESPACE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.namespace
+{{- if .Values.tls.enabled }}
+- name: ETCDCTL_CACERT
+  value: /run/tls/ca.crt
+- name: ETCDCTL_CERT
+  value: /run/tls/tls.crt
+- name: ETCDCTL_KEY
+  value: /run/tls/tls.key
+{{- end }}
+{{- end }}
+
+{{- define "quorate.tlsVolume" -}}
+- name: tls
+  secret:
+    secretName: {{ .Values.tls.secretName | default (print .Release.Name "-tls") }}
+    defaultMode: 0440
+{{- end }}
+
+{{- define "quorate.claim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .className }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests:
+    storage: {{ .size }}
+{{- end }}
+
+{{/* The container of the backup and of the rescue pod. It ends in the list of mounts. */}}
+{{- define "quorate.toolContainer" -}}
+{{ include "quorate.container" . }}
+env:
+  {{- include "quorate.variables" . | nindent 2 }}
+  - name: ETCDCTL_ENDPOINTS
+    value: {{ include "quorate.scheme" . }}://{{ .Release.Name }}-client.$(NAMESPACE).svc:2379
+  # A snapshot is checked in a temporary file.
+  - name: TMPDIR
+    value: /var/lib/scratch
+{{- with .Values.backup.environmentSecret }}
+envFrom:
+  - secretRef:
+      name: {{ quote . }}
+{{- end }}
+resources:
+  {{- toYaml .Values.backup.resources | nindent 2 }}
+volumeMounts:
+  - name: scratch
+    mountPath: /var/lib/scratch
+  {{- if .Values.tls.enabled }}
+  - name: tls
+    mountPath: /run/tls
+    readOnly: true
+  {{- end }}
+  {{- if .Values.backup.encryptionSecret }}
+  - name: encryption
+    mountPath: /run/backup
+    readOnly: true
+  {{- end }}
+  {{- if and .Values.backup.enabled (not .Values.backup.s3) }}
+  - name: backup
+    mountPath: /var/lib/backup
+  {{- end }}
+{{- end }}
+
+{{/* The pod around that container. It ends in the list of volumes. */}}
+{{- define "quorate.toolPod" -}}
+{{ include "quorate.pod" . }}
+{{- with .Values.backup.serviceAccountName }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+volumes:
+  - name: scratch
+    emptyDir: {}
+  {{- if .Values.tls.enabled }}
+  {{- include "quorate.tlsVolume" . | nindent 2 }}
+  {{- end }}
+  {{- with .Values.backup.encryptionSecret }}
+  - name: encryption
+    secret:
+      secretName: {{ quote . }}
+      defaultMode: 0440
+  {{- end }}
+{{- end }}

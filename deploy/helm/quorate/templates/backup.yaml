@@ -1,0 +1,49 @@
+{{- if .Values.backup.enabled -}}
+# A continuous backup. As a StatefulSet it never runs twice, and its volume outlasts it.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}-backup
+spec:
+  replicas: {{ ternary 0 1 .Values.rescue.enabled }}
+  serviceName: {{ .Release.Name }}-backup
+  # Otherwise a pod that fails because of a wrong setting would not get the corrected one.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: {{ .Release.Name }}-backup
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: {{ .Release.Name }}-backup
+    spec:
+      containers:
+        - name: backup
+          command:
+            - etcdutl
+            - backup
+            - run
+            - --to={{ .Values.backup.s3 | default "/var/lib/backup/etcd" }}
+            - --metrics-addr=:9379
+            {{- with .Values.backup.keep }}
+            - --keep={{ . }}
+            {{- end }}
+            {{- if .Values.backup.encryptionSecret }}
+            - --encryption-key-file=/run/backup/key
+            {{- end }}
+            {{- range .Values.backup.extraFlags }}
+            - {{ quote . }}
+            {{- end }}
+          ports:
+            - name: metrics
+              containerPort: 9379
+          {{- include "quorate.toolContainer" . | nindent 10 }}
+      {{- include "quorate.toolPod" . | nindent 6 }}
+  {{- if not .Values.backup.s3 }}
+  volumeClaimTemplates:
+    - metadata:
+        name: backup
+      spec:
+        {{- include "quorate.claim" .Values.backup.storage | nindent 8 }}
+  {{- end }}
+{{- end }}

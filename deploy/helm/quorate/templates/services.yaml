@@ -1,0 +1,27 @@
+# Gives each pod a name of its own, and resolves to all of them. Pods need their names to join, before they are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: {{ .Release.Name }}
+  ports:
+    - name: client
+      port: 2379
+    - name: peer
+      port: 2380
+---
+# For clients: only the members that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-client
+spec:
+  selector:
+    app.kubernetes.io/name: {{ .Release.Name }}
+  ports:
+    - name: client
+      port: 2379

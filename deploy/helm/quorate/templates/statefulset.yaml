@@ -1,0 +1,137 @@
+{{- include "quorate.checkUpgrade" . -}}
+{{- $scheme := include "quorate.scheme" . -}}
+# Every pod has the same command line for its whole life.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ .Release.Name }}
+  # No member is ready without a majority, so no pod may wait for the one before it.
+  podManagementPolicy: Parallel
+  # A rollout gives clients this long to return to a restarted member before it stops the next one.
+  minReadySeconds: {{ .Values.rollout.minReadySeconds }}
+  updateStrategy:
+    type: {{ .Values.rollout.strategy }}
+    {{- if eq .Values.rollout.strategy "OnDelete" }}
+    rollingUpdate: null
+    {{- else }}
+    rollingUpdate:
+      partition: 0
+    {{- end }}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: {{ .Release.Name }}
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: {{ .Release.Name }}
+    spec:
+      {{- include "quorate.pod" . | nindent 6 }}
+      {{- if eq .Values.spread "even" }}
+      # A node gets a second member only when every node has one. Unlike a required anti-affinity, this also fits a single node.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          {{- include "quorate.membersBy" (list . "kubernetes.io/hostname") | nindent 10 }}
+      {{- end }}
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.spread "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {{ include "quorate.membersBy" (list . "kubernetes.io/hostname") | indent 14 | trim }}
+          {{- end }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+            - weight: 100
+              podAffinityTerm:
+                {{- include "quorate.membersBy" (list $ .) | nindent 16 }}
+            {{- end }}
+      containers:
+        - name: etcd
+          {{- include "quorate.container" . | nindent 10 }}
+          command:
+            - etcd
+            - --name=$(POD)
+            - --join={{ $scheme }}://$(SERVICE):2379
+            - --initial-advertise-peer-urls={{ $scheme }}://$(POD).$(SERVICE):2380
+            - --advertise-client-urls={{ $scheme }}://$(POD).$(SERVICE):2379
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            {{- if .Values.tls.enabled }}
+            - --cert-file=/run/tls/tls.crt
+            - --key-file=/run/tls/tls.key
+            - --trusted-ca-file=/run/tls/ca.crt
+            - --client-cert-auth
+            - --peer-cert-file=/run/tls/tls.crt
+            - --peer-key-file=/run/tls/tls.key
+            - --peer-trusted-ca-file=/run/tls/ca.crt
+            - --peer-client-cert-auth
+            # Clients have certificates of the same CA, and must not pass for members.
+            - --peer-cert-allowed-cn={{ .Values.tls.commonName }}
+            {{- end }}
+            - --auto-compaction-retention={{ include "quorate.plain" .Values.compactionRetention }}
+            - --quota-backend-bytes={{ include "quorate.plain" .Values.quotaBytes }}
+            {{- range .Values.extraFlags }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            {{- include "quorate.variables" . | nindent 12 }}
+            - name: SERVICE
+              value: {{ .Release.Name }}.$(NAMESPACE).svc
+            # The volume's own folder belongs to root.
+            - name: ETCD_DATA_DIR
+              value: /var/lib/etcd/{{ .Values.dataFolder }}
+            # For etcdctl in "kubectl exec".
+            - name: ETCDCTL_ENDPOINTS
+              value: {{ $scheme }}://localhost:2379
+          ports:
+            - name: client
+              containerPort: 2379
+            - name: peer
+              containerPort: 2380
+            - name: metrics
+              containerPort: 2381
+          # A start may take half an hour. A member that waits to join is alive, but not ready.
+          startupProbe:
+            httpGet:
+              path: /livez
+              port: metrics
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 900
+          livenessProbe:
+            httpGet:
+              path: /livez
+              port: metrics
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: metrics
+            periodSeconds: 2
+            timeoutSeconds: 5
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - name: data
+              mountPath: /var/lib/etcd
+      {{- if .Values.tls.enabled }}
+            - name: tls
+              mountPath: /run/tls
+              readOnly: true
+      volumes:
+        {{- include "quorate.tlsVolume" . | nindent 8 }}
+      {{- end }}
+  # The volumes outlast the pods, also when "replicas" is lowered by mistake.
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        {{- include "quorate.claim" .Values.storage | nindent 8 }}

@@ -1,0 +1,85 @@
+# All objects are named after the Helm release. deploy/kubernetes.md describes the procedures.
+
+# Required: the image of a release in your registry, such as registry.example/quorate:0.4.0.
+image: ""
+imagePullSecrets: []
+
+# Remove members with etcdctl before you lower this. 0 stops the cluster and keeps its data.
+replicas: 3
+
+# The volume of each member. Kubernetes does not let you change these two later.
+storage:
+  size: 10Gi
+  className: ""
+
+# The folder for the data on each volume. Change it only to restore the cluster.
+dataFolder: data
+
+resources:
+  requests:
+    cpu: 250m
+    memory: 1Gi
+  limits:
+    memory: 1Gi
+
+# Mutual TLS for clients and peers. Choose it before you create the cluster.
+tls:
+  enabled: true
+  # A Secret with ca.crt, tls.crt and tls.key. The default is RELEASE-tls.
+  secretName: ""
+  # The common name of that certificate.
+  commonName: root
+
+# How much history is kept. "0" leaves compaction to a client, such as the API server of Kubernetes.
+compactionRetention: 1h
+quotaBytes: "2147483648"
+# More flags for etcd, such as [--log-level=warn].
+extraFlags: []
+
+# even: a node gets a second member only when every node has one. required: never. preferred: whenever no other node fits.
+spread: even
+nodeSelector: {}
+tolerations: []
+
+rollout:
+  # With OnDelete, a pod gets a change only when you delete or evict it.
+  strategy: RollingUpdate
+  minReadySeconds: 30
+
+# A continuous backup.
+backup:
+  enabled: false
+  # s3://BUCKET/PREFIX. Without it, the backup is in /var/lib/backup/etcd on a volume. To switch, disable the backup first.
+  s3: ""
+  storage:
+    size: 50Gi
+    className: ""
+  keep: 7d
+  # A Secret with environment variables, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL.
+  environmentSecret: ""
+  # A Secret whose entry "key" encrypts the backup. It is mounted as /run/backup/key.
+  encryptionSecret: ""
+  # A service account that grants access to the bucket.
+  serviceAccountName: ""
+  # More flags for "etcdutl backup run".
+  extraFlags: []
+  # Also for the rescue pod.
+  resources:
+    requests:
+      cpu: 100m
+      memory: 256Mi
+    limits:
+      memory: 1Gi
+
+# A pod for running etcdutl on the volume of one member and on the backup. The backup pauses while it is enabled.
+rescue:
+  enabled: false
+  member: 0
+
+# Objects for the Prometheus Operator.
+monitoring:
+  enabled: false
+  # The labels by which your Prometheus selects them.
+  labels: {}
+  # Files with alert rules: --set-file monitoring.rules.members=deploy/prometheus/alerts.yml
+  rules: {}
