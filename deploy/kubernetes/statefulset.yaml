@@ -12,7 +12,6 @@ spec:
   # A rollout gives clients this long to return to a restarted member before it stops the next one.
   minReadySeconds: 30
   updateStrategy:
-    type: RollingUpdate
     rollingUpdate:
       partition: 0
   selector:

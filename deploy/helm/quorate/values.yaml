@@ -42,9 +42,11 @@ nodeSelector: {}
 tolerations: []
 
 rollout:
-  # With OnDelete, a pod gets a change only when you delete or evict it.
-  strategy: RollingUpdate
   minReadySeconds: 30
+  # Only pods with this number or a higher one get a change.
+  partition: 0
+  # Upgrade even if the cluster cannot lose a member.
+  force: false
 
 # A continuous backup.
 backup:

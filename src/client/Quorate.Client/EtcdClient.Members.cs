@@ -120,13 +120,11 @@ public partial class EtcdClient
 
     /// <summary>
     /// Asks every member for its state, and says how many more the cluster can lose and what needs attention. It needs no quorum.
+    /// It also reports each endpoint of this client that leads to another cluster, or to none.
     /// </summary>
     /// <exception cref="EtcdException">No member answers, or the user may not ask.</exception>
-    public virtual async Task<ClusterVerdict> GetVerdictAsync(CancellationToken cancellation = default)
-    {
-        await using var observer = new ClusterObserver(Connection);
-        return (await observer.LookAsync(cancellation).ConfigureAwait(false)).Verdict;
-    }
+    public virtual Task<ClusterVerdict> GetVerdictAsync(CancellationToken cancellation = default) =>
+        EndpointAudit.JudgeAsync(Connection, cancellation);
 
     /// <summary>
     /// Replaces a voter, and returns the new one. A dead voter is removed first. One that runs is removed after the new member

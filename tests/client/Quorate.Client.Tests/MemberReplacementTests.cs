@@ -253,11 +253,15 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
     }
 
     [Fact]
-    public void A_resumed_member_replacement_finds_the_already_joined_new_member_by_its_name()
+    public void An_existing_voter_counts_as_the_new_member_only_if_its_name_and_its_URL_are_given()
     {
         var cluster = new ModelCluster(4);
 
-        Assert.Equal("m4", Replace(cluster, "m3", null, name: "m4")!.Name);
+        Assert.Contains("--name=m4 --peer-urls=http://10.0.0.4:2380",
+            Assert.Throws<ArgumentException>(() => Replace(cluster, "m3", null, name: "m4")).Message);
+        Assert.Empty(cluster.Changes);
+
+        Assert.Equal("m4", Replace(cluster, "m3", 4, name: "m4")!.Name);
         Assert.Equal("remove 3", Changes(cluster));
     }
 

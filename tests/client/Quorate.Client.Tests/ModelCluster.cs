@@ -41,6 +41,11 @@ internal sealed class ModelCluster : ICallTransport
     /// <summary>Whether every membership change takes effect but returns a timeout error.</summary>
     public bool LosesAnswers { get; init; }
 
+    public ulong Id { get; init; } = 7;
+
+    /// <summary>Hosts at which another cluster responds.</summary>
+    public Dictionary<int, ModelCluster> Strangers { get; } = [];
+
     public List<string> Changes { get; } = [];
 
     public ModelMember this[int host] => Members.Single(member => member.Host == host);
@@ -58,7 +63,11 @@ internal sealed class ModelCluster : ICallTransport
         TimeProvider = Time,
     });
 
-    public CallInvoker Connect(EndpointAddress address) => new Invoker(this, int.Parse(address.Uri.Host.Split('.')[^1]));
+    public CallInvoker Connect(EndpointAddress address)
+    {
+        int host = ((System.Net.IPEndPoint)address.Address).Address.GetAddressBytes()[^1];
+        return new Invoker(Strangers.GetValueOrDefault(host, this), host);
+    }
 
     /// <summary>Starts the member that was added with the peer URL of the given host, if there is such a member.</summary>
     public void Start(int host, string name)
@@ -101,7 +110,7 @@ internal sealed class ModelCluster : ICallTransport
     {
         ModelMember own = Members.Find(member => member.Host == host && member is { IsRunning: true, IsHidden: false })
             ?? throw new RpcException(new Status(StatusCode.Unavailable, "connection refused", new SocketException()));
-        var header = new ResponseHeader { ClusterId = 7, MemberId = own.Id };
+        var header = new ResponseHeader { ClusterId = Id, MemberId = own.Id };
         ulong leader = Running > Voters / 2 ? Leader : 0;
         return request switch
         {

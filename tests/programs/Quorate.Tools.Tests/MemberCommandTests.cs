@@ -60,6 +60,14 @@ public sealed class MemberCommandTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("member remove m9")]
+    [InlineData("member update m9 --peer-urls=http://a:1")]
+    [InlineData("member promote m9")]
+    [InlineData("move-leader m9")]
+    public async Task A_mistyped_name_gets_the_names_of_the_members(string line) =>
+        Assert.Equal((128, "", "Error: no member has the name or ID m9; the members are m1\n"), await RunAsync(line));
+
+    [Theory]
     [InlineData("simple", """
         NAME  ID  ROLE    STATE    LAST CONTACT  LAG  DB SIZE  VERSION  QUORATE
         m1    a1  leader  running  now           0    20 kB    3.5.30   -

@@ -157,8 +157,6 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("watch a b --prefix", 128, "`range_end` and `--prefix` are mutually exclusive")]
     [InlineData("lease grant abc", 128, "bad TTL (strconv.ParseInt: parsing \"abc\": invalid syntax)")]
     [InlineData("lease revoke 1", 1, "failed to revoke lease (etcdserver: requested lease not found)")]
-    [InlineData("member remove xyz", 128,
-        "bad member ID arg (strconv.ParseUint: parsing \"xyz\": invalid syntax), expecting ID in Hex")]
     [InlineData("member remove", 128, "member ID is not provided")]
     [InlineData("member add", 128, "member name not provided")]
     [InlineData("member add n", 128, "member peer urls not provided")]
@@ -168,7 +166,6 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("lock", 128, "lock takes a lock name argument and an optional command to execute")]
     [InlineData("elect a", 128, "no proposal argument but -l not set")]
     [InlineData("elect -l a b", 128, "proposal given but -l is set")]
-    [InlineData("move-leader zz", 128, "strconv.ParseUint: parsing \"zz\": invalid syntax")]
     [InlineData("downgrade enable", 128, "TARGET_VERSION not provided")]
     [InlineData("check perf --load zz", 4, "unknown load option zz")]
     [InlineData("completion ksh", 1, "invalid argument \"ksh\" for \"etcdctl completion\"")]

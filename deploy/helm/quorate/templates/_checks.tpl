@@ -5,9 +5,9 @@
   {{- $ready := int64 .status.readyReplicas }}
 
   {{- /* A rollout of parallel pods stops the last one even if another one is down, and ignores the disruption budget. */}}
-  {{- if and (eq $.Values.rollout.strategy "RollingUpdate") (lt $ready $members) (eq $ready (add1 (div $members 2))) }}
-    {{- cat "only" $ready "of" $members "members are ready, so a rollout could cost the quorum. Repair the others first,"
-      "or add --set rollout.strategy=OnDelete, which stops no pod" | fail }}
+  {{- if and (not $.Values.rollout.force) (lt $ready $members) (eq $ready (add1 (div $members 2))) }}
+    {{- cat "only" $ready "of" $members "members are ready, so a rollout could cost the quorum. Repair the others first."
+      "If this upgrade is the repair, add --set rollout.force=true" | fail }}
   {{- end }}
 
   {{- /* After a restore, the previous folder still has the old cluster. */}}

@@ -13,13 +13,8 @@ spec:
   # A rollout gives clients this long to return to a restarted member before it stops the next one.
   minReadySeconds: {{ .Values.rollout.minReadySeconds }}
   updateStrategy:
-    type: {{ .Values.rollout.strategy }}
-    {{- if eq .Values.rollout.strategy "OnDelete" }}
-    rollingUpdate: null
-    {{- else }}
     rollingUpdate:
-      partition: 0
-    {{- end }}
+      partition: {{ .Values.rollout.partition }}
   selector:
     matchLabels:
       app.kubernetes.io/name: {{ .Release.Name }}

@@ -56,7 +56,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             >= Majority.Of(_list.Members.Count(each => !each.IsLearner));
         ulong leader = isConfirmed && _list.Members.Any(each => each.ID == named) ? named : 0;
         var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, leader))], leader != 0, alarms);
-        return new ClusterLook(verdict, answers.ToDictionary(each => each.Id, each => each.Url));
+        return new ClusterLook(_list.Header.ClusterId, verdict, answers.ToDictionary(each => each.Id, each => each.Url));
     }
 
     public ValueTask DisposeAsync() => Calls.DisposeAsync();
@@ -74,6 +74,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         MemberCondition condition = status switch
         {
             { Leader: 0 } when leader != 0 => MemberCondition.Isolated,
+            not null when leader != 0 && status.Leader != leader && isConfirmed && !contacts.Any(each => each.IsConnected) =>
+                MemberCondition.Isolated,
             not null => own!.IsBehind ? MemberCondition.Behind : MemberCondition.Running,
             _ when contacts.Any(contact => contact.IsConnected) => MemberCondition.Connected,
             _ when member.ClientURLs.Count == 0 => MemberCondition.Unstarted,

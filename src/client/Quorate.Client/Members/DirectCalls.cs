@@ -1,3 +1,4 @@
+using System.Net;
 using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
 using Quorate.Client.Connections;
@@ -10,21 +11,22 @@ namespace Quorate.Client.Members;
 /// </summary>
 internal sealed class DirectCalls(ClusterConnection client) : IAsyncDisposable
 {
-    private readonly Dictionary<string, ClusterConnection> _connections = [];
+    private readonly Dictionary<(string Url, IPAddress? Address), ClusterConnection> _connections = [];
 
     /// <summary>The time limit of each call. There always is one, because some of the members are expected to be dead.</summary>
     public TimeSpan Timeout { get; } = client.Options.CallTimeout ?? TimeSpan.FromSeconds(5);
 
     /// <summary>Makes a call once. It is not repeated after it may have arrived.</summary>
     /// <param name="url">Null for any of the client's own endpoints.</param>
+    /// <param name="address">The address of the URL's host name to call; null for any.</param>
     /// <exception cref="EtcdException">The member has refused the call, or gives no answer.</exception>
     public async Task<T> CallAsync<T>(string? url, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
-        CancellationToken cancellation)
+        CancellationToken cancellation, IPAddress? address = null)
     {
         string? token = url is null ? null : client.Token;
         try
         {
-            return await (url is null ? client : ConnectionTo(url)).CallAsync(call,
+            return await (url is null ? client : ConnectionTo(url, address)).CallAsync(call,
                 (calls, options, start) => start(calls, WithToken(options, token)), isRead: false, Timeout, cancellation)
                 .ConfigureAwait(false);
         }
@@ -46,19 +48,20 @@ internal sealed class DirectCalls(ClusterConnection client) : IAsyncDisposable
     private static CallOptions WithToken(CallOptions options, string? token) =>
         string.IsNullOrEmpty(token) ? options : options.WithHeaders([.. options.Headers ?? [], new("token", token)]);
 
-    private ClusterConnection ConnectionTo(string url)
+    private ClusterConnection ConnectionTo(string url, IPAddress? address)
     {
         lock (_connections)
         {
             ClusterConnection.ThrowIfDisposed(client.Endpoints.IsDisposed);
-            if (_connections.TryGetValue(url, out ClusterConnection? known))
+            if (_connections.TryGetValue((url, address), out ClusterConnection? known))
             {
                 return known;
             }
 
-            return _connections[url] = new ClusterConnection(client.Options with
+            return _connections[(url, address)] = new ClusterConnection(client.Options with
             {
                 Endpoints = [EffectiveOptions.WithoutUser(url)],
+                Lookup = address is null ? client.Options.Lookup : (_, _) => Task.FromResult<IPAddress[]>([address]),
                 DiscoveryDomain = null,
                 MemberRefresh = null,
                 WaitsForMember = false,

@@ -73,11 +73,12 @@ internal sealed class MemberGoal(string? oldMember, string? newName, IEnumerable
                 + $"To replace it at the same URL, give its ID: etcdctl member replace {voter.Id:x} --peer-urls={urls}");
         }
 
-        // An earlier run would have added a voter to the usual odd number.
-        if (_oldId is not null && PeerUrls.Count == 0 && cluster.Voters % 2 == 1)
+        // Nothing tells a promoted successor from any other voter, so one mistyped argument must not select it.
+        if (_oldId is not null && (PeerUrls.Count == 0 || Name is null))
         {
-            throw new ArgumentException($"{voter.Name} at {urls} is a voter already. Choose another name for the new member; "
-                + $"or if it is the new member, finish with: etcdctl member remove {_oldId:x}");
+            throw new ArgumentException($"{voter.Name} at {urls} is a voter already, so {oldMember} would get no successor. "
+                + $"If it is the new member, continue with --name={voter.Name} --peer-urls={urls}, "
+                + $"or finish with: etcdctl member remove {_oldId:x}");
         }
     }
 

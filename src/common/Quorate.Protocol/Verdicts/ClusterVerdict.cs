@@ -36,7 +36,7 @@ public sealed class ClusterVerdict
     public int FailureTolerance => HasLeader ? Math.Max(0, VotersUp - Quorum) : -1;
 
     /// <summary>What needs attention. Faults come first.</summary>
-    public IReadOnlyList<Concern> Concerns { get; }
+    public IReadOnlyList<Concern> Concerns { get; private set; }
 
     /// <summary>The verdict in words that continue "The cluster", such as "can lose 1 more member".</summary>
     public string Summary => FailureTolerance switch
@@ -48,4 +48,12 @@ public sealed class ClusterVerdict
     };
 
     public override string ToString() => Summary;
+
+    /// <summary>Returns a copy with further concerns, which only its observer has.</summary>
+    internal ClusterVerdict With(IEnumerable<Concern> concerns)
+    {
+        var copy = (ClusterVerdict)MemberwiseClone();
+        copy.Concerns = [.. Concerns.Concat(concerns).OrderByDescending(concern => concern.IsFault)];
+        return copy;
+    }
 }

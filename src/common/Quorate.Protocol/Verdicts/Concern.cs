@@ -11,7 +11,7 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
     /// <summary>Whether something has failed. The other concerns are advice, and may be intended.</summary>
     public bool IsFault => Kind is not (ConcernKind.LearnerWaits or ConcernKind.EvenVoters or ConcernKind.QuotasDiffer
         or ConcernKind.NotCompacted or ConcernKind.DiskLow or ConcernKind.Other or ConcernKind.SettingsDiffer
-        or ConcernKind.CannotRejoin or ConcernKind.JoinWaits);
+        or ConcernKind.CannotRejoin or ConcernKind.JoinWaits or ConcernKind.SilentEndpoint);
 
     /// <summary>The kind as metrics and JSON name it, such as "member_down".</summary>
     public string KindName => NameOf(Kind);
@@ -43,6 +43,8 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         ConcernKind.CannotRejoin => "cannot_rejoin",
         ConcernKind.JoinWaits => "join_waits",
         ConcernKind.PeerUnreachable => "peer_unreachable",
+        ConcernKind.OtherCluster => "other_cluster",
+        ConcernKind.SilentEndpoint => "silent_endpoint",
         _ => throw new ArgumentOutOfRangeException(nameof(kind)),
     };
 }

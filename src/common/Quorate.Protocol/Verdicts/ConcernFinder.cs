@@ -88,7 +88,7 @@ internal static class ConcernFinder
         string fault = member.Condition switch
         {
             MemberCondition.Unstarted => $"has never started. Start it with the peer URL {peers}",
-            MemberCondition.Isolated => $"runs, but knows no leader. Check the network between {peers} and the other members",
+            MemberCondition.Isolated => $"runs without this leader. Check the network between {peers} and the other members",
             MemberCondition.Behind => "runs, but does not keep up with the others. If that lasts, check its disk and its log",
             MemberCondition.Silent => $"does not answer at {string.Join(',', member.ClientUrls)}. If it is down, start it",
             _ => $"is not connected at {peers}. Start it, or repair its network",

@@ -17,8 +17,16 @@ internal sealed class MemberArgument(string text, Func<string, string> badId)
         : throw CommandException.BadArguments("member ID is not provided");
 
     /// <summary>Returns the id. It is looked up once, so a repeated request cannot hit a later member of the same name.</summary>
-    public async Task<ulong> FindAsync(EtcdClient client) => _id ??= MemberNames.IsId(text) || text.Length == 0 ? Parse()
-        : Choose(MemberNames.Find(await client.ListMembersAsync().ConfigureAwait(false), text));
+    public async Task<ulong> FindAsync(EtcdClient client)
+    {
+        if (_id is not null || MemberNames.IsId(text) || text.Length == 0)
+        {
+            return _id ??= Parse();
+        }
+
+        IReadOnlyList<MemberInfo> members = await client.ListMembersAsync().ConfigureAwait(false);
+        return _id ??= Choose(members, MemberNames.Find(members, text));
+    }
 
     /// <summary>Returns the id of a member to promote. A learner can have the name of the voter that it is to replace.</summary>
     /// <param name="waits">Whether a learner that has not started, and so has no name yet, may turn out to be the one.</param>
@@ -36,7 +44,7 @@ internal sealed class MemberArgument(string text, Func<string, string> badId)
             ThrowIfLearnerIsUnstarted(members, text);
         }
 
-        return _id ??= Choose(learners.Length > 0 ? learners : found);
+        return _id ??= Choose(members, learners.Length > 0 ? learners : found);
     }
 
     /// <summary>Returns the id of the learner with a name, which is never read as an id.</summary>
@@ -65,10 +73,11 @@ internal sealed class MemberArgument(string text, Func<string, string> badId)
         }
     }
 
-    /// <summary>A text that stands for no member is treated as by etcd's tools, so that it gets their errors.</summary>
-    private ulong Choose(MemberInfo[] found) => found switch
+    /// <summary>A hexadecimal text that stands for no member is treated as by etcd's tools, and gets their errors.</summary>
+    private ulong Choose(IReadOnlyList<MemberInfo> members, MemberInfo[] found) => found switch
     {
-        [] => Parse(),
+        [] when text.All(char.IsAsciiHexDigit) => Parse(),
+        [] => throw CommandException.BadArguments(MemberNames.DescribeUnknown(members, text)),
         [MemberInfo only] => only.Id,
         _ => throw CommandException.BadArguments(MemberNames.DescribeDuplicates(found)),
     };

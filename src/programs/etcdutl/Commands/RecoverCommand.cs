@@ -2,8 +2,11 @@ using Quorate.Backup;
 using Quorate.Backup.Offline;
 using Quorate.Backup.Recovery;
 using Quorate.Backup.Restore;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Server.Replication;
+using Quorate.Tools;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdutl.Commands;
 
@@ -14,8 +17,10 @@ namespace Quorate.Etcdutl.Commands;
 internal static class RecoverCommand
 {
     private static readonly string[] s_bump = ["--bump-revision=1000000000", "--mark-compacted"];
+    private static readonly string[] s_tlsFlags = ["cacert", "cert", "key"];
 
     public static void Flags(FlagSet flags) => flags
+        .Add(ConnectionFlags.Define().Where(flag => s_tlsFlags.Contains(flag.Name)))
         .Add("wal-dir", FlagSet.Kind.List, "",
             "WAL directories, if kept outside the data directories. Give one per data directory, in the same order as the data "
             + "directories")
@@ -49,7 +54,7 @@ internal static class RecoverCommand
             : RecoverySteps.Unused($"{survivors.Best.Path.TrimEnd('/')}-recovered");
         bool restarts = survivors.HasQuorum && addresses.IsEmpty;
         IReadOnlyList<string> answering = restarts || context.Flags.Boolean("skip-peer-check") ? []
-            : PeerCheck.FindAnswering(survivors.AllMembers);
+            : new PeerCheck(() => ReadTls(context.Flags)).FindAnswering(survivors.AllMembers);
         Print(RecoveryFindings.Describe(survivors, answering, makesNewCluster: !restarts));
         var steps = new RecoverySteps(survivors, addresses, output);
         if (restarts)
@@ -88,6 +93,15 @@ internal static class RecoverCommand
         QuorumRecovery.Apply(survivors.Best, log ?? $"{survivors.Best.Path}/member/wal", output, peerUrls);
         Print(steps.Grow(hadSeparateLog: log is not null));
         return ExitCodes.Success;
+    }
+
+    private static TlsClient ReadTls(FlagSet flags)
+    {
+        var settings = new ConnectionSettings { CaFile = PathOf("cacert"), CertFile = PathOf("cert"), KeyFile = PathOf("key") };
+        return settings.ReadTls()?.Client ?? TlsClient.Default;
+
+        string PathOf(string flag) =>
+            flags.IsSet(flag) ? flags.Text(flag) : Environment.GetEnvironmentVariable(ConnectionFlags.Variable(flag)) ?? "";
     }
 
     private static void Print(IEnumerable<string> lines) => Console.Out.WriteLine(string.Join('\n', lines));
@@ -148,8 +162,8 @@ internal static class RecoverCommand
     /// <summary>Prints the command that makes the new cluster.</summary>
     private static void Advise(UtlContext context, Survivors survivors, IReadOnlyList<string> answering, string output)
     {
-        IEnumerable<string> flags = ((string[])["wal-dir", "new-peer-urls", "skip-peer-check"]).Where(context.Flags.IsSet)
-            .Select(name => $"--{name}={context.Flags.Text(name)}");
+        IEnumerable<string> flags = ((string[])["wal-dir", "new-peer-urls", "skip-peer-check", .. s_tlsFlags])
+            .Where(context.Flags.IsSet).Select(name => $"--{name}={context.Flags.Text(name)}");
         Console.Out.WriteLine(answering.Count == 0 ? "\nNext:"
             : "\nAsk the running members with `etcdctl endpoint health`. Only if they have no quorum, stop them, "
                 + "and add their directories to:");

@@ -66,6 +66,8 @@ internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses,
             lines.Add($"Start it without --wal-dir: the new log is in {output}/member/wal.");
         }
 
+        lines.Add("Members with --join need none of the commands below: start this one with that directory, and the others with "
+            + "empty ones.");
         lines.AddRange([$"{Hosts} Next:", Start(first, output, []), .. UnsetEndpoints()]);
         lines.AddRange(Add([first], survivors.Best.Cluster.Sorted.Where(member => member.Id != first.Id).Select(addresses.Move)));
         lines.Add("Never start a member on its old directory again: it is of the old cluster.");

@@ -58,7 +58,7 @@ public sealed class KubernetesManifestTests : IDisposable
         await KubectlAsync("patch", "statefulset/etcd", "--subresource=status",
             """--patch={"status":{"replicas":3,"readyReplicas":2}}""");
         Assert.Contains("only 2 of 3 members are ready", await HelmErrorAsync());
-        Assert.Equal("", await HelmErrorAsync("--set=rollout.strategy=OnDelete"));
+        Assert.Equal("", await HelmErrorAsync("--force-conflicts", "--set=rollout.force=true,rollout.partition=2"));
 
         async Task<string> HelmErrorAsync(params string[] flags)
         {

@@ -1,0 +1,139 @@
+using System.Net;
+using System.Net.Sockets;
+using Quorate.Client.Connections;
+using Quorate.Protocol;
+
+namespace Quorate.Client.Members;
+
+/// <summary>
+/// Accounts for every endpoint of a client, at each of its addresses. A look at the members judges only the cluster that has
+/// responded first, while the client's calls go to all endpoints.
+/// </summary>
+internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct, CancellationToken cancellation)
+{
+    private readonly EndpointResolver _resolver = new(client.Options);
+
+    /// <summary>Returns the verdict on the cluster, with a concern for each endpoint that does not lead to it.</summary>
+    public static async Task<ClusterVerdict> JudgeAsync(ClusterConnection client, CancellationToken cancellation)
+    {
+        await using var observer = new ClusterObserver(client);
+        var audit = new EndpointAudit(client, observer.Calls, cancellation);
+        await client.AuthenticateAsync(observer.Calls.Timeout, cancellation).ConfigureAwait(false);
+        string? token = client.Token;
+
+        // Both run at once, so that a dead host costs only one timeout.
+        Task<ClusterLook> looking = observer.LookAsync(cancellation);
+        Task<Response[][]> asking = audit.AskAllAsync();
+        await Task.WhenAll(looking, asking).ConfigureAwait(false);
+        ClusterLook look = await looking.ConfigureAwait(false);
+        Response[][] endpoints = await (client.Token == token ? asking : audit.AskAllAsync()).ConfigureAwait(false);
+        return look.Verdict.With(endpoints.SelectMany(addresses => FindConcerns(look, addresses)));
+    }
+
+    private static IEnumerable<Concern> FindConcerns(ClusterLook look, Response[] addresses)
+    {
+        foreach (Response response in addresses)
+        {
+            if (DescribeStranger(look, response) is { } stranger)
+            {
+                string place = addresses.Length > 1 ? $"{response.Endpoint} ({response.Address})" : response.Endpoint;
+                yield return new Concern(ConcernKind.OtherCluster, 0, $"The endpoint {place} leads to {stranger}, so clients "
+                    + "may write to two clusters. Correct the endpoints, or stop the members whose data you do not need");
+            }
+        }
+
+        // A member may listen on only one address of its name. One that is not up has its own concern.
+        if (addresses is [var first, ..] && addresses.All(each => each.Header is null) && !look.Verdict.Members.Any(member =>
+            !member.IsUp && member.ClientUrls.Any(url => HostAndPort(url) == HostAndPort(first.Endpoint))))
+        {
+            yield return new Concern(ConcernKind.SilentEndpoint, 0, $"The endpoint {first.Endpoint} does not respond as a "
+                + $"member ({first.Failure}). Check its log and its network, or take it out of the endpoints");
+        }
+    }
+
+    private static string HostAndPort(string url) => url.Split("://")[^1].TrimEnd('/');
+
+    /// <summary>Ids alone prove nothing: a recovery keeps them, and the same flags produce the same ones.</summary>
+    private static string? DescribeStranger(ClusterLook look, Response response) => response.Header switch
+    {
+        null => null,
+        { ClusterId: var id } when id != look.ClusterId => $"cluster {id:x} instead of {look.ClusterId:x}",
+        { MemberId: var id } when look.Verdict.Members.All(member => member.Id != id) =>
+            $"member {id:x}, which this cluster does not list",
+        _ when LacksLeader(look, response) => "another cluster with the same ID",
+        _ => null,
+    };
+
+    /// <summary>A gRPC proxy lists proxies instead of members, so a list counts only if it has its sender.</summary>
+    private static bool LacksLeader(ClusterLook look, Response response) =>
+        look.Verdict.Members.FirstOrDefault(member => member is { IsLeader: true, ClientUrls.Count: > 0 }) is { } leader
+        && response.Members.Any(member => member.ID == response.Header!.MemberId)
+        && !response.Members.Any(member => member.ID == leader.Id
+            && (member.ClientURLs.Count == 0 || member.ClientURLs.Intersect(leader.ClientUrls).Any()));
+
+    private async Task<Response[][]> AskAllAsync()
+    {
+        IEnumerable<string> endpoints = client.Options.Endpoints.Select(each => each.Trim()).Where(each => each.Length > 0);
+        if (client.Options.DiscoveryDomain is { } domain)
+        {
+            try
+            {
+                endpoints = (await _resolver.ExpandAsync(_resolver.Parse([])[0], cancellation).ConfigureAwait(false))
+                    .Select(target => $"{target.Uri.Scheme}://{target}");
+            }
+            catch (SocketException error)
+            {
+                return [[new Response(domain, null) { Failure = error.Message }]];
+            }
+        }
+
+        return await Task.WhenAll(endpoints.Distinct().Select(AskAddressesAsync)).ConfigureAwait(false);
+    }
+
+    private async Task<Response[]> AskAddressesAsync(string endpoint)
+    {
+        try
+        {
+            IReadOnlyList<EndpointAddress> addresses = await _resolver.ResolveAsync(endpoint, cancellation)
+                .WaitAsync(direct.Timeout, client.Options.TimeProvider, cancellation).ConfigureAwait(false);
+            return await Task.WhenAll(addresses.Select(each =>
+                AskAsync(endpoint, addresses.Count > 1 ? ((IPEndPoint)each.Address).Address : null))).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is SocketException or TimeoutException)
+        {
+            return [new Response(endpoint, null) { Failure = error.Message }];
+        }
+    }
+
+    private async Task<Response> AskAsync(string endpoint, IPAddress? address)
+    {
+        var response = new Response(endpoint, address);
+        try
+        {
+            StatusResponse status = await direct.CallAsync(endpoint, (calls, options) => new Maintenance.MaintenanceClient(calls)
+                .StatusAsync(new StatusRequest(), options), cancellation, address).ConfigureAwait(false);
+            response = response with { Header = status.Header };
+            if (status is { IsLearner: true } or { Leader: 0 })
+            {
+                return response;
+            }
+
+            MemberListResponse list = await direct.CallAsync(endpoint, (calls, options) => new Cluster.ClusterClient(calls)
+                .MemberListAsync(new() { Linearizable = true }, options), cancellation, address).ConfigureAwait(false);
+            return response with { Members = list.Members };
+        }
+        catch (EtcdException error)
+        {
+            return response with { Failure = error.GetBaseException() is SocketException cause ? cause.Message : error.Message };
+        }
+    }
+
+    private sealed record Response(string Endpoint, IPAddress? Address)
+    {
+        public ResponseHeader? Header { get; init; }
+
+        public IReadOnlyList<Member> Members { get; init; } = [];
+
+        public string? Failure { get; init; }
+    }
+}
