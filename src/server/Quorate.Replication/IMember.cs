@@ -74,6 +74,9 @@ public interface IMember
     /// <summary>How many more members the cluster can lose and what needs attention, as this member sees it.</summary>
     internal ClusterVerdict Verdict => new([], LeaderId != 0);
 
+    /// <summary>What this member contributes to the verdicts of clients and peers. Each call returns a new message.</summary>
+    internal Protocol.Verdicts.ContactListResponse Report => new();
+
     /// <summary>The storage quota in force, in bytes; 0 if there is none.</summary>
     long Quota { get; }
 

@@ -38,6 +38,8 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public Findings Findings { get; } = new(log);
 
+    public PeerReports PeerReports { get; } = new();
+
     public MemberQueues Queues { get; } = new(options.HasThreads);
 
     public MemberLifetime Lifetime { get; } = new(options.HasThreads, log);

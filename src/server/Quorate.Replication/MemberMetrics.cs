@@ -153,10 +153,10 @@ public sealed partial class MemberMetrics
 
     private static IEnumerable<(string[] Labels, double Value)> CountConcerns(ClusterVerdict verdict)
     {
-        // A member does not know the quotas of the others.
+        // Only a client has endpoints.
         foreach (ConcernKind kind in Enum.GetValues<ConcernKind>())
         {
-            if (kind != ConcernKind.QuotasDiffer)
+            if (kind is not (ConcernKind.OtherCluster or ConcernKind.SilentEndpoint))
             {
                 yield return ([Concern.NameOf(kind)], verdict.Concerns.Count(concern => concern.Kind == kind));
             }

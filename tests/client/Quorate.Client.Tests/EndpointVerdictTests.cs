@@ -21,6 +21,14 @@ public sealed class EndpointVerdictTests
     }
 
     [Fact]
+    public void Clusters_with_the_same_ids_and_URLs_are_told_apart_by_their_histories()
+    {
+        _cluster.Strangers[3] = new ModelCluster(3) { TellsContacts = true, History = 2 };
+
+        Assert.Contains(Judge(_cluster.Connect(1, 3)).Concerns, IsOtherCluster);
+    }
+
+    [Fact]
     public async Task Each_address_of_a_name_is_asked_and_one_that_responds_is_enough()
     {
         await using var client = new EtcdClient(new EtcdClientOptions

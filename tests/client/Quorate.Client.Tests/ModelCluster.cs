@@ -43,6 +43,8 @@ internal sealed class ModelCluster : ICallTransport
 
     public ulong Id { get; init; } = 7;
 
+    public ulong History { get; init; } = 1;
+
     /// <summary>Hosts at which another cluster responds.</summary>
     public Dictionary<int, ModelCluster> Strangers { get; } = [];
 
@@ -126,6 +128,7 @@ internal sealed class ModelCluster : ICallTransport
             ContactListRequest when TellsContacts => new ContactListResponse
             {
                 Header = header,
+                History = History,
                 Contacts =
                 {
                     Members.Where(each => each != own).Select(each => new Contact

@@ -56,7 +56,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             >= Majority.Of(_list.Members.Count(each => !each.IsLearner));
         ulong leader = isConfirmed && _list.Members.Any(each => each.ID == named) ? named : 0;
         var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, leader))], leader != 0, alarms);
-        return new ClusterLook(_list.Header.ClusterId, verdict, answers.ToDictionary(each => each.Id, each => each.Url));
+        return new ClusterLook(_list.Header.ClusterId, source.Report?.History ?? 0, verdict,
+            answers.ToDictionary(each => each.Id, each => each.Url));
     }
 
     public ValueTask DisposeAsync() => Calls.DisposeAsync();
@@ -84,7 +85,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         };
         long? silence = status is not null ? 0
             : contacts.Where(contact => contact.SilenceMs >= 0).MinBy(contact => contact.SilenceMs)?.SilenceMs;
-        return new(member.ID, member.Name, [.. member.PeerURLs], [.. member.ClientURLs], member.IsLearner, condition)
+        return new MemberObservation(member.ID, member.Name, [.. member.PeerURLs], [.. member.ClientURLs], member.IsLearner,
+            condition)
         {
             IsLeader = member.ID == leader,
             HasDiverged = own is { HasDiverged: true },
@@ -96,10 +98,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             Version = status?.Version,
             QuorateVersion = own?.QuorateVersion,
             QuorateCommit = own?.QuorateCommit,
-            NeedsCompaction = own is { NeedsCompaction: true },
-            IsDiskLow = own is { IsDiskLow: true },
-            Findings = own?.Findings ?? [],
-        };
+        }.With(own?.Report);
     }
 
     /// <summary>The members' own URLs come first: an endpoint can be a proxy that leads to another member each time.</summary>
@@ -219,9 +218,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
                 // Only one release has this service and does not report its version.
                 QuorateVersion = told.QuorateVersion.Length > 0 ? told.QuorateVersion : "0.3.0",
                 QuorateCommit = told.QuorateCommit.Length > 0 ? told.QuorateCommit : null,
-                NeedsCompaction = told.NeedsCompaction,
-                IsDiskLow = told.IsDiskLow,
-                Findings = [.. told.Findings.Select(Concern.From)],
+                Report = told,
             };
         }
         catch (EtcdException error)
@@ -239,11 +236,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
 
         public bool HasDiverged { get; init; }
 
-        public bool NeedsCompaction { get; init; }
-
-        public bool IsDiskLow { get; init; }
-
-        public IReadOnlyList<Concern> Findings { get; init; } = [];
+        public ContactListResponse? Report { get; init; }
 
         public string? QuorateVersion { get; init; }
 

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Client.Members;
 
@@ -60,7 +61,8 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
         { ClusterId: var id } when id != look.ClusterId => $"cluster {id:x} instead of {look.ClusterId:x}",
         { MemberId: var id } when look.Verdict.Members.All(member => member.Id != id) =>
             $"member {id:x}, which this cluster does not list",
-        _ when LacksLeader(look, response) => "another cluster with the same ID",
+        _ when LacksLeader(look, response) || (look.History != 0 && response.History != 0 && look.History != response.History) =>
+            "another cluster with the same ID",
         _ => null,
     };
 
@@ -120,7 +122,10 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
 
             MemberListResponse list = await direct.CallAsync(endpoint, (calls, options) => new Cluster.ClusterClient(calls)
                 .MemberListAsync(new() { Linearizable = true }, options), cancellation, address).ConfigureAwait(false);
-            return response with { Members = list.Members };
+            response = response with { Members = list.Members };
+            ContactListResponse report = await direct.CallAsync(endpoint, (calls, options) => new Contacts.ContactsClient(calls)
+                .ContactListAsync(new(), options), cancellation, address).ConfigureAwait(false);
+            return response with { History = report.History };
         }
         catch (EtcdException error)
         {
@@ -133,6 +138,9 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
         public ResponseHeader? Header { get; init; }
 
         public IReadOnlyList<Member> Members { get; init; } = [];
+
+        /// <summary>0 if the member does not tell it.</summary>
+        public ulong History { get; init; }
 
         public string? Failure { get; init; }
     }

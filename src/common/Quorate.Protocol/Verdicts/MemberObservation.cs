@@ -1,3 +1,5 @@
+using Quorate.Protocol.Verdicts;
+
 namespace Quorate;
 
 /// <summary>What an observer knows about one member. Values that it could not find out are null.</summary>
@@ -48,4 +50,14 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
 
     /// <summary>Whether it reports <see cref="ConcernKind.DiskLow"/>.</summary>
     internal bool IsDiskLow { get; init; }
+
+    /// <summary>Adds what the member says about itself. Clients and members both use it, so that their verdicts agree.</summary>
+    internal MemberObservation With(ContactListResponse? report) => report is null ? this : this with
+    {
+        HasDiverged = report.HasDiverged,
+        Quota = report.Quota != 0 ? report.Quota : Quota,
+        NeedsCompaction = report.NeedsCompaction,
+        IsDiskLow = report.IsDiskLow,
+        Findings = [.. report.Findings.Select(Concern.From)],
+    };
 }

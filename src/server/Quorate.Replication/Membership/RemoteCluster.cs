@@ -16,6 +16,9 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// <summary>The settings of the reporting member.</summary>
     internal SharedSettings Settings { get; init; }
 
+    /// <summary>What the reporting member says about itself; null if it does not.</summary>
+    internal Protocol.Verdicts.ContactListResponse? Report { get; init; }
+
     /// <summary>Whether the reporting member runs Go etcd.</summary>
     internal bool RunsGo { get; init; }
 

@@ -1,9 +1,10 @@
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Applying;
 using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Running;
 
-/// <summary>Judges the cluster by what one member knows without asking: its connections, its leader and the alarms.</summary>
+/// <summary>Judges the cluster by one member's connections, leader and alarms, and the last reports of its peers.</summary>
 internal static class LocalVerdict
 {
     /// <summary>Automatic compaction runs at least hourly.</summary>
@@ -16,16 +17,34 @@ internal static class LocalVerdict
         return new ClusterVerdict([.. local.Cluster.Sorted.Select(Observe)], leader != 0, kinds);
 
         MemberObservation Observe(ClusterMember member) =>
-            new(member.Id, member.Name, member.PeerUrls, member.ClientUrls, member.IsLearner, ConditionOf(local, member))
+            new MemberObservation(member.Id, member.Name, member.PeerUrls, member.ClientUrls, member.IsLearner,
+                local.PeerReports.ConditionOf(member.Id) ?? ConditionOf(local, member))
             {
                 IsLeader = member.Id == leader,
-                HasDiverged = member.Id == local.Id && local.Divergence.Reason is not null,
-                IsDiskLow = member.Id == local.Id && local.Disk.IsNearlyFull,
-                NeedsCompaction = member.Id == local.Id && NeedsCompaction(local, stores),
-                Findings = member.Id == local.Id ? local.Findings.All : [],
                 LastContact = member.Id == local.Id ? TimeSpan.Zero : local.Transport.SinceLastContact(member.Id),
-            };
+            }.With(member.Id == local.Id ? Report(local, stores) : local.PeerReports.ReportOf(member.Id));
     }
+
+    /// <summary>Returns what this member knows at first hand.</summary>
+    public static ContactListResponse Report(MemberContext local, ReplicatedState stores) => new()
+    {
+        Quota = local.QuotaBytes > 0 ? local.QuotaBytes : -1,
+        KnowsLeader = local.LeaderId != 0,
+        HasDiverged = local.Divergence.Reason is not null,
+        History = local.History?.Run ?? 0,
+        IsDiskLow = local.Disk.IsNearlyFull,
+        NeedsCompaction = NeedsCompaction(local, stores),
+        Findings = { local.Findings.All.Select(each => each.ToFinding()) },
+        Contacts =
+        {
+            local.Cluster.Sorted.Where(peer => peer.Id != local.Id).Select(peer => new Contact
+            {
+                MemberId = peer.Id,
+                IsConnected = local.IsConnected(peer.Id),
+                SilenceMs = (long?)local.Transport.SinceLastContact(peer.Id)?.TotalMilliseconds ?? -1,
+            }),
+        },
+    };
 
     /// <summary>Whether half of the quota is used, most revisions are history, and nobody compacts.</summary>
     private static bool NeedsCompaction(MemberContext local, ReplicatedState stores)

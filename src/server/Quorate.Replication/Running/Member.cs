@@ -137,6 +137,8 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     ClusterVerdict IMember.Verdict => LocalVerdict.Of(_local, _parts.ReplicatedState);
 
+    Protocol.Verdicts.ContactListResponse IMember.Report => LocalVerdict.Report(_local, _parts.ReplicatedState);
+
     History? IPeerHandler.History => History;
 
     Divergence IMember.Divergence => Divergence;

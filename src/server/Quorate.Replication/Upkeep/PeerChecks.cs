@@ -26,7 +26,7 @@ internal sealed class PeerChecks(MemberContext local)
             for (long tick = 0; ; tick++)
             {
                 await local.Options.Time.PauseAsync(s_tick, local.Ending).ConfigureAwait(false);
-                if (local.IsReady && (tick % TicksPerRound == 0 || _silent.Count > 0
+                if (local.IsReady && (tick % TicksPerRound == 0 || _silent.Count > 0 || local.PeerReports.HasFault
                     || !ReferenceEquals(checkedView, local.Cluster) || !local.Cluster.Members.Keys.All(local.IsConnected)))
                 {
                     checkedView = local.Cluster;
@@ -34,6 +34,7 @@ internal sealed class PeerChecks(MemberContext local)
                         local.Ending).ConfigureAwait(false);
                     ReportSilent(answers);
                     ReportSettings(answers);
+                    local.PeerReports.Update(local, answers);
                 }
             }
         }

@@ -31,7 +31,9 @@ internal static class VerdictJson
         {
             writer.WriteStartObject();
             writer.WriteString("id", $"{member.Id}");
-            writer.WriteBoolean("isUp", member.IsUp);
+
+            // The console removes a member that is not up before it has a successor. One that only lags must stay.
+            writer.WriteBoolean("isUp", member.Condition is not (MemberCondition.Down or MemberCondition.Unstarted));
             if (member.LastContact is { } silence)
             {
                 writer.WriteNumber("lastContactSeconds", Math.Round(silence.TotalSeconds, 3));

@@ -32,6 +32,7 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
             }
 
             context.Response.Headers[PeerHeaders.Standing] = standing.ToString();
+            context.Response.Headers[ReportHeader.Name] = ReportHeader.Format(member.Report);
         }
 
         if (member.Divergence.Reason is not null)

@@ -123,6 +123,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
             [.. document.RootElement.EnumerateArray().Select(member => ClusterMember.FromJson(member, out _))],
             PeerHeaders.NumberOf(response, PeerHeaders.AppliedIndex, NumberStyles.None))
         {
+            Report = ReportHeader.Parse(PeerHeaders.TextOf(response, ReportHeader.Name)),
             History = PeerHeaders.HistoryOf(response),
             Settings = new(PeerHeaders.TextOf(response, PeerHeaders.Settings)),
             RunsGo = !response.Headers.Contains(PeerHeaders.AppliedIndex),

@@ -21,7 +21,7 @@ internal static class MemberServices
             case StatusRequest:
                 return StatusOf(member, header);
             case ContactListRequest:
-                return ContactsOf(member, header);
+                return new ContactListResponse(((IMember)member).Report) { Header = header };
             case MemberListRequest list:
                 await (list.Linearizable ? member.ReadBarrierAsync(cancellation) : default);
                 return new MemberListResponse { Header = header, Members = { member.Cluster.Sorted.Select(ToMessage) } };
@@ -55,21 +55,6 @@ internal static class MemberServices
             IsLearner = member.IsLearner,
         };
     }
-
-    private static ContactListResponse ContactsOf(IMember member, ResponseHeader header) => new()
-    {
-        Header = header,
-        Findings = { member.Verdict.Members.SelectMany(each => each.Findings).Select(each => each.ToFinding()) },
-        Contacts =
-        {
-            member.Verdict.Members.Where(peer => peer.Id != member.Id).Select(peer => new Contact
-            {
-                MemberId = peer.Id,
-                IsConnected = peer.IsUp,
-                SilenceMs = (long?)peer.LastContact?.TotalMilliseconds ?? -1,
-            }),
-        },
-    };
 
     private static Protocol.Member ToMessage(ClusterMember member) => new()
     {

@@ -125,11 +125,13 @@ public sealed class PreflightTests
     }
 
     [Fact]
-    public void A_member_reports_a_connected_peer_that_it_cannot_call()
+    public void Each_member_reports_a_connected_peer_that_it_cannot_call()
     {
         _cluster[2].IgnoresQuestions = true;
         _cluster.RunFor(s_long);
-        AssertReports(_cluster[0], ConcernKind.PeerUnreachable, _cluster[2].PeerUrl);
+        Assert.Equal([ConcernKind.PeerUnreachable, ConcernKind.PeerUnreachable],
+            ConcernsOf(_cluster[0]).Select(each => each.Kind));
+        Assert.All(ConcernsOf(_cluster[0]), each => Assert.Contains(_cluster[2].PeerUrl, each.Text));
 
         _cluster[2].Crash();
         _cluster.RunFor(s_long);

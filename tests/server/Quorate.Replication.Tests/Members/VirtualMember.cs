@@ -200,6 +200,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
                 [.. found.Running.Cluster.Sorted.Select(found.ReportedMember ?? (member => member))],
                 found.Running.AppliedIndex)
             {
+                Report = found.ImitatesGo ? null : ((IMember)found.Running).Report,
                 History = found.Running.History,
                 SpareBytes = found.Running.Options.Disk?.Announced,
                 Settings = found.Running.Options.SharedSettings,

@@ -10,26 +10,10 @@ internal sealed class ContactService(ServiceContext services) : Contacts.Contact
     {
         services.CheckCall(context, learnerMay: true);
         await services.CheckCallerAsync(context).ConfigureAwait(false);
-        IReadOnlyList<MemberObservation> members = services.Member.Verdict.Members;
-        var response = new ContactListResponse
-        {
-            Header = services.Header(0),
-            QuorateVersion = QuorateBuild.Current.Version,
-            QuorateCommit = QuorateBuild.Current.Commit ?? "",
-            NeedsCompaction = members.Any(each => each.NeedsCompaction),
-            IsDiskLow = members.Any(each => each.IsDiskLow),
-            Findings = { members.SelectMany(each => each.Findings).Select(each => each.ToFinding()) },
-        };
-        foreach (MemberObservation peer in members.Where(each => each.Id != services.Member.Id))
-        {
-            response.Contacts.Add(new Contact
-            {
-                MemberId = peer.Id,
-                IsConnected = peer.IsUp,
-                SilenceMs = (long?)peer.LastContact?.TotalMilliseconds ?? -1,
-            });
-        }
-
+        ContactListResponse response = services.Member.Report;
+        response.Header = services.Header(0);
+        response.QuorateVersion = QuorateBuild.Current.Version;
+        response.QuorateCommit = QuorateBuild.Current.Commit ?? "";
         return response;
     }
 }

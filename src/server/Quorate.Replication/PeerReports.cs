@@ -1,0 +1,61 @@
+using Quorate.Protocol.Verdicts;
+
+namespace Quorate.Replication;
+
+/// <summary>
+/// What the peers have last said about themselves. With it, a member's verdict rests on the same facts as that of a client, which
+/// asks all members. One task updates it, and any thread may read it.
+/// </summary>
+internal sealed class PeerReports
+{
+    /// <summary>The time that etcdctl gives a member for a linearizable read.</summary>
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
+
+    private volatile Dictionary<ulong, Entry> _entries = [];
+    private Progress? _latest;
+
+    /// <summary>A state of the cluster that every member should have reached by now.</summary>
+    private Progress? _due;
+
+    /// <summary>Whether there is a fault, whose end should be noticed soon.</summary>
+    public bool HasFault => _entries.Values.Any(each => each.Condition is not null
+        || each.Report?.Findings.Any(finding => Concern.From(finding).IsFault) == true);
+
+    /// <summary>Null for a peer that has not responded, or that runs Go etcd or an earlier release.</summary>
+    public ContactListResponse? ReportOf(ulong id) => _entries.GetValueOrDefault(id)?.Report;
+
+    /// <summary>The condition of a member if this member's connections do not show it; otherwise null.</summary>
+    public MemberCondition? ConditionOf(ulong id) => _entries.GetValueOrDefault(id)?.Condition;
+
+    public void Update(MemberContext local, PeerAnswer[] answers)
+    {
+        TimeProvider time = local.Options.Time;
+        ulong leader = local.LeaderId;
+        var told = answers.Where(each => each.IsOurs).ToDictionary(each => each.Member.Id, each => each.Cluster!);
+        if (_latest is null || time.GetElapsedTime(_latest.Timestamp) >= s_patience)
+        {
+            (_due, _latest) = (_latest, new Progress(time.GetTimestamp(), leader, AppliedBy(leader) ?? local.AppliedIndex));
+        }
+
+        // An election delays all members.
+        bool isSteady = leader != 0 && _due?.Leader == leader;
+        _entries = local.Cluster.Sorted.ToDictionary(member => member.Id,
+            member => new Entry(told.GetValueOrDefault(member.Id)?.Report, Judge(member.Id)));
+
+        ulong? AppliedBy(ulong id) => id == local.Id ? local.AppliedIndex : told.GetValueOrDefault(id)?.AppliedIndex;
+
+        MemberCondition? Judge(ulong id) => told.GetValueOrDefault(id)?.Report switch
+        {
+            { KnowsLeader: false } when isSteady => MemberCondition.Isolated,
+            _ when isSteady && AppliedBy(id) < _due!.Applied && local.Cluster.Voters.Any(voter => voter.Id == id) =>
+                MemberCondition.Behind,
+            _ when !local.IsConnected(id) && told.GetValueOrDefault(leader)?.Report is { } ofLeader
+                && ofLeader.Contacts.Any(contact => contact.MemberId == id && contact.IsConnected) => MemberCondition.Connected,
+            _ => null,
+        };
+    }
+
+    private sealed record Entry(ContactListResponse? Report, MemberCondition? Condition);
+
+    private sealed record Progress(long Timestamp, ulong Leader, ulong Applied);
+}

@@ -1,0 +1,38 @@
+using Google.Protobuf;
+using Quorate.Protocol.Verdicts;
+
+namespace Quorate.Server.Peers;
+
+/// <summary>The header in a list of members that carries its sender's report about itself.</summary>
+internal static class ReportHeader
+{
+    public const string Name = "X-Quorate-Report";
+
+    /// <summary>A reverse proxy between members may allow only 4 KiB for all headers of a response.</summary>
+    private const int MaxBytes = 2048;
+
+    /// <summary>Leaves out the findings that do not fit, advice first.</summary>
+    public static string Format(ContactListResponse report)
+    {
+        report = report.Clone();
+        while (report.CalculateSize() > MaxBytes && report.Findings.MinBy(each => Concern.From(each).IsFault) is { } least)
+        {
+            report.Findings.Remove(least);
+        }
+
+        return report.ToByteString().ToBase64();
+    }
+
+    /// <summary>Returns null if the header is missing or malformed: the list of members is still valid.</summary>
+    public static ContactListResponse? Parse(string? text)
+    {
+        try
+        {
+            return text is null ? null : ContactListResponse.Parser.ParseFrom(Convert.FromBase64String(text));
+        }
+        catch (Exception error) when (error is FormatException or InvalidProtocolBufferException)
+        {
+            return null;
+        }
+    }
+}
