@@ -36,6 +36,15 @@ public sealed class TestClusterTests
     }
 
     [Fact]
+    public async Task Advancing_the_clock_does_not_wait_in_real_time_for_the_renewals_of_a_short_lease()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await using EtcdLock held = await etcd.Client.LockAsync("l", TimeSpan.FromSeconds(25));
+        await etcd.AdvanceAsync(TimeSpan.FromMinutes(15)).WaitAsync(s_limit);
+        Assert.False(held.IsLost);
+    }
+
+    [Fact]
     public async Task The_members_of_a_test_cluster_can_be_started_one_by_one_after_all_were_stopped()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync(members: 3);

@@ -36,7 +36,10 @@ internal sealed class KeptLease : IDisposable
     public required double TrustedPart { get; init; }
 
     /// <summary>The time until the next renewal. The rest of the trusted part is the outage that the lease outlasts.</summary>
-    public TimeSpan UntilDue => (Ttl / 6) - _time.GetElapsedTime(RenewedAt);
+    public TimeSpan UntilDue => Interval - _time.GetElapsedTime(RenewedAt);
+
+    /// <summary>The time between two renewals.</summary>
+    public TimeSpan Interval => Ttl / 6;
 
     /// <summary>How often <see cref="Interrupted"/> was raised.</summary>
     public int Interruptions => Volatile.Read(ref _interruptions);

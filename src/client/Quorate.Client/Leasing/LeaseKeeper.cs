@@ -305,10 +305,14 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     /// </summary>
     private TimeSpan UntilNext(KeptLease[] leases)
     {
-        TimeSpan next = leases.Min(lease => lease.AskedAt is { } asked ? Patience(lease) - _time.GetElapsedTime(asked)
+        TimeSpan next = leases.Min(lease => lease.AskedAt is { } asked ? UntilCheck(lease, _time.GetElapsedTime(asked))
             : lease.UntilDue);
         return next > s_pause ? next : s_pause;
     }
+
+    /// <summary>A response does not wake the keeper, and can make the next renewal due before the patience ends.</summary>
+    private static TimeSpan UntilCheck(KeptLease lease, TimeSpan waited) =>
+        (waited < lease.Interval && lease.Interval < Patience(lease) ? lease.Interval : Patience(lease)) - waited;
 
     private KeptLease[] All()
     {
