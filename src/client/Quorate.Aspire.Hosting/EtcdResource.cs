@@ -1,0 +1,21 @@
+using Aspire.Hosting.ApplicationModel;
+
+namespace Quorate.Aspire.Hosting;
+
+/// <summary>A cluster of one member, which an AppHost runs as a process.</summary>
+public sealed class EtcdResource : ExecutableResource, IResourceWithConnectionString
+{
+    internal const string EndpointName = "http";
+
+    internal EtcdResource(string name, string workingDirectory)
+        : base(name, "dotnet", workingDirectory) => ClientEndpoint = new EndpointReference(this, EndpointName);
+
+    /// <summary>The endpoint for gRPC, the JSON gateway and the console.</summary>
+    public EndpointReference ClientEndpoint { get; }
+
+    /// <summary>The client URL, such as <c>http://localhost:2379</c>.</summary>
+    public ReferenceExpression ConnectionStringExpression => ReferenceExpression.Create($"{ClientEndpoint}");
+
+    /// <summary>Null for a temporary directory.</summary>
+    internal string? DataDirectory { get; set; }
+}
