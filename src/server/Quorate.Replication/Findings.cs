@@ -34,7 +34,9 @@ internal sealed class Findings(MemberLog log)
             (_byCheck[check], _conditions[check]) = (current, holds);
         }
 
-        foreach (Concern concern in current.Except(before))
+        // The error in a finding about one member can change with each attempt.
+        foreach (Concern concern in current.Except(before)
+            .Where(each => each.MemberId == 0 || !before.Any(known => known.MemberId == each.MemberId)))
         {
             log.Warn("found a problem that needs attention", ("kind", concern.KindName), ("finding", concern.Text));
         }

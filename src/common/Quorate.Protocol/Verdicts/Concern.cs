@@ -45,6 +45,7 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         ConcernKind.PeerUnreachable => "peer_unreachable",
         ConcernKind.OtherCluster => "other_cluster",
         ConcernKind.SilentEndpoint => "silent_endpoint",
+        ConcernKind.DirectoryReplaced => "directory_replaced",
         _ => throw new ArgumentOutOfRangeException(nameof(kind)),
     };
 }

@@ -56,4 +56,7 @@ public enum ConcernKind
 
     /// <summary>An endpoint of the client does not respond, and is not the URL of a member that is down.</summary>
     SilentEndpoint,
+
+    /// <summary>The data directory of a running member was deleted, or a disk was mounted over it.</summary>
+    DirectoryReplaced,
 }

@@ -21,6 +21,7 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
 
     private readonly MemberOptions _options = member.Options;
     private readonly ClusterFinder _finder = new(network, transport);
+    private readonly string? _mark = new VersionFile(member.Options).ReadMark();
     private (ulong Revision, long Timestamp)? _login;
     private bool _wasAlone;
 
@@ -53,6 +54,7 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
 
     private async Task CheckAsync(ClusterView view)
     {
+        member.Findings.Report("disk", FindReplacedDirectory());
         member.Findings.Report("version", FindRisingVersion(view), _ => member.Cluster.Version == view.Version);
         (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
             await _finder.AskAllAsync(settings.Urls.Except(_options.ClientUrls), member.Ending).ConfigureAwait(false);
@@ -67,6 +69,22 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
         member.Findings.Report("waiting", others.Select(each => each.Answer).Where(each => each?.Problem is not null)
             .Select(each => new Concern(ConcernKind.JoinWaits, 0, $"{each!.Name} is waiting to join: {each.Problem}")),
             _ => member.Cluster.Voters.Length <= view.Voters.Length);
+    }
+
+    private Concern[] FindReplacedDirectory()
+    {
+        try
+        {
+            return new VersionFile(_options).ReadMark() == _mark ? []
+                : [new Concern(ConcernKind.DirectoryReplaced, member.Id, $"{_options.DataDirectory} of {_options.Name} was "
+                    + "deleted, or a disk was mounted over it, so the member cannot restart from it. Save a snapshot. Then, if "
+                    + "the others have a quorum, stop the member, move that directory away, and start it again")];
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // A failed read, as at the limit of open files, says nothing about the directory.
+            return [];
+        }
     }
 
     private Concern[] FindRisingVersion(ClusterView view) =>

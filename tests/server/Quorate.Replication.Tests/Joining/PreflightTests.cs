@@ -64,6 +64,20 @@ public sealed class PreflightTests
     }
 
     [Fact]
+    public void A_member_reports_that_the_directory_of_another_join_has_replaced_its_own()
+    {
+        VirtualMember added = _cluster.AddMachine("d");
+        _joining.Join(added);
+        _cluster.RunFor(s_long);
+        Assert.Empty(ConcernsOf(added));
+
+        new VersionFile(added.Running.Options).Write(added.CompatVersion);
+        _cluster.RunFor(2 * s_long);
+
+        AssertReports(added, ConcernKind.DirectoryReplaced, "/data of d");
+    }
+
+    [Fact]
     public void A_member_does_not_announce_a_loopback_url_to_other_hosts()
     {
         VirtualMember added = Announcing("http://localhost:2380");

@@ -211,7 +211,8 @@ internal sealed class JoinNetwork : IJoinNetwork
         bool lacksGrpc = cause is HttpProtocolException or HttpIOException
             || cause.Message.Contains("HTTP/2", StringComparison.Ordinal)
             || cause.Message.Contains("no application protocol", StringComparison.Ordinal);
-        if (!lacksGrpc && (cause is AuthenticationException || cause.Message.Contains("certificate", StringComparison.Ordinal)))
+        if (!lacksGrpc && (cause is AuthenticationException || cause.Message.Contains("certificate", StringComparison.Ordinal)
+            || cause.Message.Contains("TLS handshake failed", StringComparison.Ordinal)))
         {
             return new JoinFlagException(cause.Message, CheckTls);
         }
