@@ -84,7 +84,10 @@ public class EtcdWork
         lock (_lock)
         {
             ThrowIfEnded();
-            _required.Add(condition);
+            if (!_required.Contains(condition))
+            {
+                _required.Add(condition);
+            }
         }
     }
 

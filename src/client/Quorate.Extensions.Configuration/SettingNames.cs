@@ -56,7 +56,7 @@ internal sealed partial class SettingNames(ILogger logger)
     private Parsed Parse(EtcdPair pair, string name, Parsed? before)
     {
         string text = pair.ValueText, trimmed = text.TrimStart('\uFEFF').Trim();
-        if (trimmed is ['{' or '[', ..] or [.., '}' or ']'])
+        if (trimmed is ['{' or '[', ..] or [.., '}' or ']'] || (before is { IsJson: true } && JsonRemains().IsMatch(trimmed)))
         {
             try
             {
@@ -116,6 +116,10 @@ internal sealed partial class SettingNames(ILogger logger)
 
     [GeneratedRegex("""^[\[{\s]*["']""")]
     private static partial Regex JsonStart();
+
+    /// <summary>What a damaged object still shows: a quoted name with a colon, or nothing at all.</summary>
+    [GeneratedRegex("""^$|[^\\]["']\s*:""")]
+    private static partial Regex JsonRemains();
 
     [LoggerMessage(1, LogLevel.Error, "The value of {Key} is malformed JSON, so {Outcome}; see its line {Line}")]
     private partial void LogMalformed(string key, string outcome, long line);

@@ -4,26 +4,33 @@ using Quorate.Client;
 namespace Quorate.Extensions.Hosting;
 
 /// <summary>
-/// The time that a stopping host waits for the revocation of its leases: one call timeout for each client. A host stops its
-/// services one after another, so in an outage their timeouts would otherwise add up.
+/// The time that a stopping host waits for the revocation of a lease: one call timeout, but only a moment after a revocation that
+/// timed out. A host stops its services one after another, so in an outage their timeouts would otherwise add up.
 /// </summary>
 internal sealed class ShutdownBudget
 {
     private static readonly TimeSpan s_withoutCallTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly ConcurrentDictionary<EtcdClient, TimeSpan> _spent = [];
+    /// <summary>Enough for a cluster that has recovered meanwhile.</summary>
+    private static readonly TimeSpan s_duringOutage = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Waits while time is left. After that the revocation continues until the client is disposed.</summary>
+    private readonly ConcurrentDictionary<EtcdClient, bool> _hasTimedOut = [];
+
+    /// <summary>After the wait, the revocation continues until the client is disposed.</summary>
     public async Task WaitAsync(EtcdClient client, Task revocation, CancellationToken cancellation)
     {
-        TimeProvider time = client.Options.TimeProvider;
-        TimeSpan left = (client.Options.CallTimeout ?? s_withoutCallTimeout) - _spent.GetValueOrDefault(client);
-        if (left > TimeSpan.Zero)
+        if (revocation.IsCompleted)
         {
-            long start = time.GetTimestamp();
-            await revocation.WaitAsync(left, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            TimeSpan waited = time.GetElapsedTime(start);
-            _spent.AddOrUpdate(client, waited, (_, spent) => spent + waited);
+            return;
         }
+
+        TimeProvider time = client.Options.TimeProvider;
+        TimeSpan timeout = client.Options.CallTimeout ?? s_withoutCallTimeout;
+        TimeSpan limit = _hasTimedOut.GetValueOrDefault(client) && s_duringOutage < timeout ? s_duringOutage : timeout;
+        long start = time.GetTimestamp();
+        await revocation.WaitAsync(limit, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        // A revocation reports no failure, and its own timeout starts slightly earlier.
+        _hasTimedOut[client] = time.GetElapsedTime(start) >= limit * 0.9;
     }
 }

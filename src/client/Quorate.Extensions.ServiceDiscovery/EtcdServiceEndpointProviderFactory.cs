@@ -42,11 +42,21 @@ internal sealed class EtcdServiceEndpointProviderFactory(ServiceDirectory direct
 
         public ValueTask DisposeAsync() => default;
 
-        /// <summary>"https+http" means the hosts with https, and those with http only if there are none.</summary>
-        private IEnumerable<ServiceAddress> WithPreferredScheme(IReadOnlyList<ServiceAddress> hosts) =>
-            query.IncludedSchemes.Count == 0 && options.AllowAllSchemes ? hosts
-            : options.ApplyAllowedSchemes(query.IncludedSchemes)
-                .Select(scheme => hosts.Where(host => host.Serves(scheme)))
-                .FirstOrDefault(serving => serving.Any()) ?? [];
+        /// <summary>
+        /// "https+http" means the hosts with https, and those with http only if there are none. Addresses without a scheme follow
+        /// that choice.
+        /// </summary>
+        private IEnumerable<ServiceAddress> WithPreferredScheme(IReadOnlyList<ServiceAddress> hosts)
+        {
+            if (query.IncludedSchemes.Count == 0 && options.AllowAllSchemes)
+            {
+                return hosts;
+            }
+
+            IReadOnlyList<string> allowed = options.ApplyAllowedSchemes(query.IncludedSchemes);
+            return allowed.FirstOrDefault(scheme => hosts.Any(host => host.HasScheme(scheme))) is { } chosen
+                ? hosts.Where(host => host.Serves(chosen)).Select(host => host.WithDefaultScheme(chosen)).Distinct()
+                : hosts.Where(host => allowed.Any(host.Serves));
+        }
     }
 }

@@ -35,8 +35,12 @@ internal sealed record ServiceAddress
     }
 
     /// <summary>An address without a scheme leaves the choice to its caller.</summary>
-    public bool Serves(string scheme) =>
-        _url.Scheme == AnyScheme || _url.Scheme.Equals(scheme, StringComparison.OrdinalIgnoreCase);
+    public bool Serves(string scheme) => _url.Scheme == AnyScheme || HasScheme(scheme);
+
+    public bool HasScheme(string scheme) => _url.Scheme.Equals(scheme, StringComparison.OrdinalIgnoreCase);
+
+    public ServiceAddress WithDefaultScheme(string scheme) =>
+        _url.Scheme == AnyScheme ? new ServiceAddress(new Uri($"{scheme}://{_url.Authority}")) : this;
 
     public DnsEndPoint ToHostAndPort(int defaultPort) => new(_url.Host, _url.Port < 0 ? defaultPort : _url.Port);
 

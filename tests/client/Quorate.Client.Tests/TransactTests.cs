@@ -108,7 +108,11 @@ public sealed class TransactTests : MemberTests
         Task WriteAsync(string value) => client.TransactAsync(async work =>
         {
             work.Require(Condition.IsMissing("other"));
-            work.Require(held.IsHeld);
+            for (int repeated = 0; repeated < 200; repeated++)
+            {
+                work.Require(held.IsHeld);
+            }
+
             await work.GetAsync("k");
             Assert.InRange(++runs, 1, needed + 1);
             if (runs == 1)

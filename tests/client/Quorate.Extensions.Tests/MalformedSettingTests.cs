@@ -17,6 +17,10 @@ public sealed class MalformedSettingTests
     [InlineData(""" "RequireLogin": false }""", "True", 1)]
     [InlineData("{ 'RequireLogin': false }", "True", 1)]
     [InlineData("\uFEFF{ \"RequireLogin\": false }\r\n", "False", 0)]
+    [InlineData("// note\n{ \"RequireLogin\": false", "True", 1)]
+    [InlineData("""'{ "RequireLogin": false }'""", "True", 1)]
+    [InlineData(""" "RequireLogin": false""", "True", 1)]
+    [InlineData("", "True", 1)]
     [InlineData("closed", null, 0)]
     public async Task A_malformed_value_is_logged_once_and_leaves_the_last_good_one(string value, string? expected, int errors)
     {

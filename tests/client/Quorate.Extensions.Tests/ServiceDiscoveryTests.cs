@@ -32,9 +32,13 @@ public sealed class ServiceDiscoveryTests
         await etcd.Client.DeleteAsync("services/catalog/2");
         await Eventually.HoldsAsync(async () => await FindAsync(resolver, "https+http://catalog") is ["http://10.0.0.1/"]);
 
+        // An address without a scheme must not pass for the only host with https.
+        await etcd.Client.PutAsync("services/catalog/4", """{"Addr":"10.0.0.4:81"}""");
+        await Eventually.HoldsAsync(async () => await FindAsync(resolver, "https+http://catalog") is not ["http://10.0.0.1/"]);
+
         // While the etcd cluster is down, the service name still resolves to its last known hosts.
         await etcd.StopAsync(0);
-        Assert.Single((await FindAsync(resolver, "https+http://catalog")));
+        Assert.Equal(["http://10.0.0.1/", "http://10.0.0.4:81/"], await FindAsync(resolver, "https+http://catalog"));
     }
 
     [Theory]
