@@ -38,6 +38,8 @@ spec:
       topologySpreadConstraints:
         - maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
+          # Otherwise a pod would wait for an empty node that it may not use, such as a control plane.
+          nodeTaintsPolicy: Honor
           topologyKey: kubernetes.io/hostname
           labelSelector:
             matchLabels:

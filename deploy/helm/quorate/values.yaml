@@ -45,7 +45,7 @@ rollout:
   minReadySeconds: 30
   # Only pods with this number or a higher one get a change.
   partition: 0
-  # Upgrade even if the cluster cannot lose a member.
+  # Upgrade even if that could cost the quorum.
   force: false
 
 # A continuous backup.

@@ -10,6 +10,18 @@
       "If this upgrade is the repair, add --set rollout.force=true" | fail }}
   {{- end }}
 
+  {{- /* The pod of a removed member is not ready. */}}
+  {{- if and (not $.Values.rollout.force) (gt $members 0) (lt (int64 $.Values.replicas) $ready) }}
+    {{- cat $ready "members are ready, and would all still count for the quorum. Before you lower replicas, run"
+      "`etcdctl member remove` for those with the highest numbers, and wait until their pods are not ready" | fail }}
+  {{- end }}
+
+  {{- $command := join " " (first .spec.template.spec.containers).command }}
+  {{- $otherScheme := ternary "--join=http:" "--join=https:" $.Values.tls.enabled }}
+  {{- if and (not $.Values.rollout.force) $ready (contains $otherScheme $command) }}
+    {{- fail "tls.enabled cannot change in a running cluster: restarted members could not reach the others" }}
+  {{- end }}
+
   {{- /* After a restore, the previous folder still has the old cluster. */}}
   {{- $hasPods := or .spec.replicas .status.replicas }}
   {{- range (first .spec.template.spec.containers).env }}

@@ -29,6 +29,8 @@ spec:
       topologySpreadConstraints:
         - maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
+          # Otherwise a pod would wait for an empty node that it may not use, such as a control plane.
+          nodeTaintsPolicy: Honor
           {{- include "quorate.membersBy" (list . "kubernetes.io/hostname") | nindent 10 }}
       {{- end }}
       affinity:

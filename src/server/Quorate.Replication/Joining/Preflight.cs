@@ -12,6 +12,8 @@ internal sealed class Preflight(JoinSettings settings, MemberOptions options, IJ
 {
     public const string Loopback = "other hosts cannot reach a loopback address";
 
+    private const string DefaultClientUrl = "http://localhost:2379";
+
     public static bool IsOnLoopback(IEnumerable<string> urls) =>
         urls.All(url => Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed) && parsed.IsLoopback);
 
@@ -36,6 +38,16 @@ internal sealed class Preflight(JoinSettings settings, MemberOptions options, IJ
                 $"{Loopback}, and {options.Name} announces {string.Join(',', options.PeerUrls)}",
                 "remove listen-peer-urls, initial-advertise-peer-urls, listen-client-urls and advertise-client-urls from its "
                 + "flags or configuration file, so that it chooses them itself");
+        }
+
+        // The configuration file of 0.3.0 sets this URL. A cluster that already lists it is left as it is.
+        if (options.ClientUrls is [DefaultClientUrl] && endpoints.Any(network.IsOnOtherHost) && voters is [var first, ..]
+            && !first.Members.Any(member => member.ClientUrls.Contains(DefaultClientUrl)))
+        {
+            return new("waiting for an operator, because the client URL of this member is local to its host",
+                $"{Loopback}, and {options.Name} announces {DefaultClientUrl}",
+                "remove listen-client-urls and advertise-client-urls from its flags or configuration file, or advertise "
+                + "http://127.0.0.1:2379 if it is only for local clients");
         }
 
         if (settings.GetCertificateError?.Invoke() is { } error)

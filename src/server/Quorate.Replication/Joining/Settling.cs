@@ -159,9 +159,11 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
         if (await GetUrlErrorAsync(listing, listed).ConfigureAwait(false) is { } fault)
         {
             string urls = string.Join(',', _options.PeerUrls);
+            string update = settings.GetCertificateError?.Invoke() is not null ? ""
+                : $". If the others can use that URL, run `etcdctl member update {listed.HexId} --peer-urls={urls}`";
             throw new WaitException("waiting for an operator, because the new peer URL of this member may not work",
-                $"the cluster knows it as {listed.Label}; {urls}: {fault}", "correct --initial-advertise-peer-urls or the peer "
-                + $"certificate. If the others can use that URL, run `etcdctl member update {listed.HexId} --peer-urls={urls}`");
+                $"the cluster knows it as {listed.Label}; {urls}: {fault}",
+                $"correct --initial-advertise-peer-urls or the peer certificate{update}");
         }
 
         await ClusterFinder.ChangeAsync(network.UpdateAsync(listing.Endpoint, member.Id, _options.PeerUrls, member.Ending),

@@ -1,4 +1,3 @@
-using System.Net;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
@@ -23,6 +22,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     /// <inheritdoc cref="Joiner.SpentId"/>
     private ulong _spentId;
     private bool _isRepeated;
+    private ChosenHosts? _chosen;
 
     /// <inheritdoc cref="MemberOptions.LeaseTime"/>
     public TimeProvider? LeaseTime { get; init; }
@@ -30,7 +30,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     /// <summary>Gets the client URLs once, as soon as their ports are bound. The start waits for its task.</summary>
     public Func<IReadOnlyList<string>, Task>? PortsBound { get; init; }
 
-    /// <summary>Called when a member with --join and no data has opened its ports, and begins to wait.</summary>
+    /// <summary>Called when a member with --join and no data begins to wait, for its address or for its cluster.</summary>
     public Action? Waiting { get; init; }
 
     /// <summary>Whether a start with --join returns only when the member is no learner any more.</summary>
@@ -65,7 +65,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     private async Task<Prepared> PrepareAsync(EtcdOptions given, BoundSockets sockets, CancellationToken cancellation)
     {
         given.Validate(log);
-        (EtcdOptions unbound, IPAddress? joinAddress) = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
+        EtcdOptions unbound = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
         DataDirectory.Inspect(unbound.DataDirectory, log);
 
         var tls = new TlsSettings(unbound, log);
@@ -89,15 +89,14 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         }
 
         EtcdOptions complete = await DiscoverAsync(bound, isInitialized, cancellation).ConfigureAwait(false);
-        return new Prepared(complete, operations, peerTls, clientTls, isInitialized, joinAddress);
+        return new Prepared(complete, operations, peerTls, clientTls, isInitialized);
     }
 
     /// <summary>Starts the member, and then its listeners.</summary>
     /// <returns>Null if the member has joined under an id whose data it has lost, and needs another start.</returns>
     private async Task<EtcdServer?> TryStartAsync(Prepared prepared, BoundSockets sockets, CancellationToken cancellation)
     {
-        (EtcdOptions options, OperationsOptions operations, TlsFiles peerTls, TlsFiles clientTls, bool isInitialized,
-            IPAddress? joinAddress) = prepared;
+        (EtcdOptions options, OperationsOptions operations, TlsFiles peerTls, TlsFiles clientTls, bool isInitialized) = prepared;
         PeerTransport transport = PeerTransportFactory.Create(peerTls, options, log);
         var listeners = new HttpListeners(sockets);
         PeerCalls? calls = options.Join.IsUsed ? new PeerCalls(TimeProvider.System) : null;
@@ -118,11 +117,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         var server = new EtcdServer(member, options, log);
         try
         {
-            if (joinAddress is not null)
-            {
-                JoinUrls.Remember(options, joinAddress, log);
-            }
-
+            _chosen?.Write(options.DataDirectory, log);
             await server.ServeAsync(listeners, peers, waiting, clientTls, operations, transport, cancellation)
                 .ConfigureAwait(false);
             if (joiner is not null && WaitsForVote)
@@ -145,12 +140,17 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         }
     }
 
-    /// <summary>Fills in the URLs that the flags leave open. Also returns the address that --join has chosen, if any.</summary>
-    private async Task<(EtcdOptions, IPAddress?)> ChooseAddressesAsync(EtcdOptions given, CancellationToken cancellation)
+    /// <summary>Fills in the URLs that the flags leave open.</summary>
+    private async Task<EtcdOptions> ChooseAddressesAsync(EtcdOptions options, CancellationToken cancellation)
     {
-        (EtcdOptions options, IPAddress? chosen) =
-            given.Join.IsUsed ? await JoinUrls.ApplyAsync(given, log, cancellation).ConfigureAwait(false) : (given, null);
-        return (DefaultHost.Apply(options, log), chosen);
+        if (options.Join.IsUsed && !_isRepeated)
+        {
+            bool hasData = WriteAheadLog.Exists(LocalFileSystem.Instance, options.WalDirectory);
+            var urls = new JoinUrls(options, log) { Waiting = hasData ? null : Waiting };
+            (options, _chosen) = await urls.ApplyAsync(cancellation).ConfigureAwait(false);
+        }
+
+        return DefaultHost.Apply(options, log);
     }
 
     /// <summary>
@@ -221,7 +221,6 @@ internal sealed class EtcdServerStarter(EtcdLog log)
 
     /// <param name="Options">The flags, completed with the bound ports and the initial members.</param>
     /// <param name="IsInitialized">Whether the data directory has a log.</param>
-    /// <param name="JoinAddress">The address that --join has chosen for this member; null if it has chosen none.</param>
     private sealed record Prepared(EtcdOptions Options, OperationsOptions Operations, TlsFiles PeerTls, TlsFiles ClientTls,
-        bool IsInitialized, IPAddress? JoinAddress);
+        bool IsInitialized);
 }

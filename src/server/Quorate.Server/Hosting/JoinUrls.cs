@@ -11,19 +11,25 @@ namespace Quorate.Server.Hosting;
 /// <summary>
 /// Chooses the URLs that the flags of a member with --join leave out. etcd's default, localhost, is of no use to other hosts.
 /// </summary>
-internal static class JoinUrls
+internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
 {
     private const int ClientPort = 2379;
     private const int PeerPort = 2380;
+    private const int TriesPerLine = 15;
 
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>
-    /// Returns the options with URLs to listen on and to announce, for peers and for clients, and the address that it has chosen
-    /// for them; null if none was needed.
-    /// </summary>
-    public static async Task<(EtcdOptions Options, IPAddress? Address)> ApplyAsync(EtcdOptions options, EtcdLog log,
-        CancellationToken cancellation)
+    private readonly string[] _hostsToJoin = [.. options.UrlsToJoin.Where(url => !url.IsUnix).Select(url => url.Host)];
+    private readonly List<(IPEndPoint Listener, string Name)> _names = [];
+
+    /// <summary>Called when the choice begins to wait for DNS or a route.</summary>
+    public Action? Waiting { get; init; }
+
+    /// <summary>Returns the addresses of a host; none if it is unknown.</summary>
+    public Func<string, CancellationToken, Task<IPAddress[]>> Resolve { get; init; } = FindAddressesAsync;
+
+    /// <summary>Returns the options with URLs to listen on and to announce, for peers and for clients.</summary>
+    public async Task<(EtcdOptions Options, ChosenHosts Chosen)> ApplyAsync(CancellationToken cancellation)
     {
         SecurityFlags security = options.Security;
 
@@ -37,7 +43,7 @@ internal static class JoinUrls
             security.PeerCertFile.Value).ConfigureAwait(false);
         await ChooseAsync(options.Member.ListenClientUrls, options.Clustering.AdvertiseClientUrls, clientsUseTls, ClientPort,
             security.CertFile.Value).ConfigureAwait(false);
-        return (options.With(changes), address);
+        return (options.With(changes), new ChosenHosts(address, _names));
 
         async Task ChooseAsync(Flag<IReadOnlyList<EtcdUrl>> listen, Flag<IReadOnlyList<EtcdUrl>> advertise, bool usesTls,
             int port, string certFile)
@@ -54,7 +60,7 @@ internal static class JoinUrls
 
             if (!listen.IsSet || listen.Value.Any(IsEverywhere))
             {
-                address ??= await FindHostAsync(options, log, cancellation).ConfigureAwait(false);
+                address ??= await FindHostAsync(cancellation).ConfigureAwait(false);
             }
 
             string scheme = usesTls ? "https" : "http";
@@ -62,14 +68,14 @@ internal static class JoinUrls
             List<string> announced = [];
             foreach (EtcdUrl url in given)
             {
-                announced.Add(await AnnounceAsync(options, url, address, certFile, cancellation).ConfigureAwait(false));
+                announced.Add(await AnnounceAsync(url, address, certFile, port == PeerPort, cancellation).ConfigureAwait(false));
             }
 
             changes.Add((advertise, string.Join(',', announced.Distinct())));
             if (!listen.IsSet)
             {
                 IEnumerable<IPAddress> local =
-                    port == ClientPort ? await FindLoopbacksAsync(options, address!, cancellation).ConfigureAwait(false) : [];
+                    port == ClientPort ? await FindLoopbacksAsync(address!, cancellation).ConfigureAwait(false) : [];
                 IEnumerable<string> urls = local.Prepend(address!).Select(each => $"{scheme}://{new IPEndPoint(each, port)}");
                 changes.Add((listen, string.Join(',', urls)));
             }
@@ -77,7 +83,7 @@ internal static class JoinUrls
     }
 
     /// <summary>Returns the URL under which others can use a listener.</summary>
-    private static async Task<string> AnnounceAsync(EtcdOptions options, EtcdUrl listener, IPAddress? chosen, string certFile,
+    private async Task<string> AnnounceAsync(EtcdUrl listener, IPAddress? chosen, string certFile, bool isForPeers,
         CancellationToken cancellation)
     {
         if (listener.IsUnix || !IPAddress.TryParse(listener.Host, out IPAddress? address))
@@ -85,57 +91,58 @@ internal static class JoinUrls
             return listener.Text;
         }
 
-        address = IsEverywhere(listener) ? chosen! : address;
+        var place = new IPEndPoint(IsEverywhere(listener) ? chosen! : address, listener.Port);
 
         // With port 0, the URL is completed later by its text. A missing file is reported when the port is bound.
-        if (listener is { IsTls: true, Port: not 0 } && File.Exists(certFile) && await CertifiedHost.ChooseAsync(
-            CertificateNames.Of(PemFile.Certificates(certFile, PemFile.Read(certFile))[0]), address, HostsToJoin(options),
-            host => FindAddressesAsync(host, cancellation), LocalAddresses.Contains).ConfigureAwait(false) is { } name)
+        if (listener is { IsTls: true, Port: not 0 } && File.Exists(certFile)
+            && await FindNameAsync(place, certFile, isForPeers, cancellation).ConfigureAwait(false) is { } name)
         {
+            _names.Add((place, name));
             return $"{listener.Scheme}://{name}:{listener.Port}";
         }
 
-        return IsEverywhere(listener) ? $"{listener.Scheme}://{new IPEndPoint(address, listener.Port)}" : listener.Text;
+        return IsEverywhere(listener) ? $"{listener.Scheme}://{place}" : listener.Text;
+    }
+
+    /// <summary>Returns the name to announce for a listener; null if its certificate covers the address, or none fits.</summary>
+    private async Task<string?> FindNameAsync(IPEndPoint place, string certFile, bool isForPeers, CancellationToken cancellation)
+    {
+        for (int tries = 0; ; tries++)
+        {
+            var certificate = CertificateNames.Of(PemFile.Certificates(certFile, PemFile.Read(certFile))[0]);
+            if (certificate.Match(place.Address.ToString()))
+            {
+                return null;
+            }
+
+            (IPEndPoint? before, string? last) = ChosenHosts.Read(options.DataDirectory).Names
+                .Where(each => each.Listener.Port == place.Port && certificate.Match(each.Name))
+                .OrderByDescending(each => each.Listener.Equals(place)).FirstOrDefault();
+            string? name = await CertifiedHost.ChooseAsync(certificate, place.Address, _hostsToJoin, last,
+                host => Resolve(host, cancellation), LocalAddresses.Contains).ConfigureAwait(false);
+            if (name is not null || last is null || !isForPeers || place.Equals(before))
+            {
+                return name ?? last;
+            }
+
+            // At a new address, this may be a copy of a running member. With the same peer URL, it would not be noticed.
+            await PauseAsync(tries, "waiting for the name of this member to resolve to its new address", cancellation,
+                ("cause", $"{last} does not resolve to {place.Address} alone, and {certFile} does not cover that address"),
+                ("remedy", "update DNS or the certificate, or set --initial-advertise-peer-urls")).ConfigureAwait(false);
+        }
     }
 
     /// <summary>
     /// Returns the loopback addresses at which programs on this host look for the member: the default of etcdctl, and that of
-    /// the host's own name in --join. Those that another server uses are left out.
+    /// the host's own name, if it is announced or in --join. Those that another server uses are left out.
     /// </summary>
-    private static async Task<IEnumerable<IPAddress>> FindLoopbacksAsync(EtcdOptions options, IPAddress chosen,
-        CancellationToken cancellation)
+    private async Task<IEnumerable<IPAddress>> FindLoopbacksAsync(IPAddress chosen, CancellationToken cancellation)
     {
-        IPAddress[][] named = await Task.WhenAll(HostsToJoin(options).Where(host => !IPAddress.TryParse(host, out _))
-            .Select(host => FindAddressesAsync(host, cancellation))).ConfigureAwait(false);
+        IPAddress[][] named = await Task.WhenAll(_hostsToJoin.Union(_names.Select(each => each.Name))
+            .Where(host => !IPAddress.TryParse(host, out _)).Select(host => Resolve(host, cancellation))).ConfigureAwait(false);
         return named.SelectMany(each => each).Where(LocalAddresses.OfOwnName.Equals).Append(IPAddress.Loopback).Except([chosen])
             .Where(each => LocalAddresses.IsFree(new IPEndPoint(each, ClientPort)));
     }
-
-    private static string[] HostsToJoin(EtcdOptions options) =>
-        [.. options.UrlsToJoin.Where(url => !url.IsUnix).Select(url => url.Host)];
-
-    /// <summary>Stores the chosen address for a restart at which the names of --join have no addresses.</summary>
-    public static void Remember(EtcdOptions options, IPAddress address, EtcdLog log)
-    {
-        try
-        {
-            if (!address.Equals(Recall(options)))
-            {
-                File.WriteAllText(PathOfAddress(options), $"{address}\n");
-            }
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            log.Warn("failed to store the address of this member", ("error", error.Message));
-        }
-    }
-
-    /// <summary>Returns the address of the last start; null if there is none, or if this host no longer has it.</summary>
-    private static IPAddress? Recall(EtcdOptions options) =>
-        File.Exists(PathOfAddress(options)) && IPAddress.TryParse(File.ReadAllText(PathOfAddress(options)).Trim(), out var last)
-        && last.Equals(LocalAddresses.SourceFor(last)) ? last : null;
-
-    private static string PathOfAddress(EtcdOptions options) => Path.Combine(options.DataDirectory, "member", "joined-address");
 
     private static bool IsEverywhere(EtcdUrl url) => url.Host is "0.0.0.0" or "::";
 
@@ -148,9 +155,8 @@ internal static class JoinUrls
     /// Returns the address of this host on its route to one of the URLs of --join, or else that of the last start. Waits if there
     /// is neither.
     /// </summary>
-    private static async Task<IPAddress> FindHostAsync(EtcdOptions options, EtcdLog log, CancellationToken cancellation)
+    private async Task<IPAddress> FindHostAsync(CancellationToken cancellation)
     {
-        const int TriesPerLine = 15;
         IReadOnlyList<EtcdUrl> urls = options.UrlsToJoin;
         for (int tries = 0; ; tries++)
         {
@@ -159,7 +165,7 @@ internal static class JoinUrls
             foreach (EtcdUrl url in urls)
             {
                 IPAddress[] addresses =
-                    url.IsUnix ? [IPAddress.Loopback] : await FindAddressesAsync(url.Host, cancellation).ConfigureAwait(false);
+                    url.IsUnix ? [IPAddress.Loopback] : await Resolve(url.Host, cancellation).ConfigureAwait(false);
                 int before = sources.Count;
                 sources.AddRange(addresses.Select(LocalAddresses.SourceFor).OfType<IPAddress>());
                 reachesAll &= sources.Count > before;
@@ -174,21 +180,31 @@ internal static class JoinUrls
                 return source;
             }
 
-            if (Recall(options) is { } last)
+            if (ChosenHosts.Read(options.DataDirectory).Address is { } last && last.Equals(LocalAddresses.SourceFor(last)))
             {
                 log.Info("chose the address of the last start, because this host has no route to --join",
                     ("host", last.ToString()));
                 return last;
             }
 
-            if (tries % TriesPerLine == 0)
-            {
-                log.Warn("waiting for an address of --join and a route to it, to choose the address of this member",
-                    ("join", urls.Select(url => url.Text)));
-            }
-
-            await Task.Delay(s_retryInterval, cancellation).ConfigureAwait(false);
+            await PauseAsync(tries, "waiting for an address of --join and a route to it, to choose the address of this member",
+                cancellation, ("join", urls.Select(url => url.Text))).ConfigureAwait(false);
         }
+    }
+
+    private Task PauseAsync(int tries, string message, CancellationToken cancellation, params (string, object?)[] fields)
+    {
+        if (tries % TriesPerLine == 0)
+        {
+            log.Warn(message, fields);
+        }
+
+        if (tries == 0)
+        {
+            Waiting?.Invoke();
+        }
+
+        return Task.Delay(s_retryInterval, cancellation);
     }
 
     private static async Task<IPAddress[]> FindAddressesAsync(string host, CancellationToken cancellation)

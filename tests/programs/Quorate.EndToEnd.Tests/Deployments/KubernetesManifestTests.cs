@@ -58,6 +58,8 @@ public sealed class KubernetesManifestTests : IDisposable
         await KubectlAsync("patch", "statefulset/etcd", "--subresource=status",
             """--patch={"status":{"replicas":3,"readyReplicas":2}}""");
         Assert.Contains("only 2 of 3 members are ready", await HelmErrorAsync());
+        Assert.Contains("etcdctl member remove", await HelmErrorAsync("--set=replicas=1"));
+        Assert.Contains("tls.enabled cannot change", await HelmErrorAsync("--set=replicas=2"));
         Assert.Equal("", await HelmErrorAsync("--force-conflicts", "--set=rollout.force=true,rollout.partition=2"));
 
         async Task<string> HelmErrorAsync(params string[] flags)

@@ -86,6 +86,17 @@ public sealed class PreflightTests
     }
 
     [Fact]
+    public void A_member_announces_a_client_url_on_loopback_only_on_purpose()
+    {
+        VirtualMember refused = _cluster.AddMachine("d"), added = _cluster.AddMachine("e");
+        refused.Adjust = options => options with { ClientUrls = ["http://localhost:2379"] };
+        added.Adjust = options => options with { ClientUrls = ["http://127.0.0.1:2379"] };
+
+        AssertWaits(refused, "d announces http://localhost:2379");
+        _joining.Join(added);
+    }
+
+    [Fact]
     public void A_member_that_nobody_reaches_withdraws_its_learner_so_that_another_can_rejoin()
     {
         _ = _joining.Start(Announcing("http://closed:2380"));

@@ -1,4 +1,6 @@
 using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Replication.Joining;
@@ -75,6 +77,9 @@ public sealed class JoinTests : IDisposable
     [InlineData("own.example", "localhost all.example other.example own.example", "a b")]
     [InlineData("debian.example", "*.example", "other.example debian.example")]
     [InlineData("own.example", "early.example own.example", "early.example")]
+    [InlineData("own.example", "own own.example", "a b")]
+    [InlineData("late.example", "late.example", "late.example other.example")]
+    [InlineData(null, "*.example", "late.example other.example")]
     [InlineData(null, "other.example", "own.example other.example")]
     public async Task A_member_announces_a_name_of_its_certificate_that_leads_to_it_alone(
         string? expected, string names, string join)
@@ -85,15 +90,49 @@ public sealed class JoinTests : IDisposable
             ["localhost"] = [IPAddress.Loopback],
             ["all.example"] = [own, other],
             ["other.example"] = [other],
+            ["own"] = [own],
             ["own.example"] = [own],
             ["early.example"] = [own],
             ["debian.example"] = [IPAddress.Parse("127.0.1.1")],
         };
-        Task<string?> ChooseAsync(params IPAddress[] covered) => CertifiedHost.ChooseAsync(new(covered, names.Split(' ')), own,
-            join.Split(' '), name => Task.FromResult(dns.GetValueOrDefault(name, [])), IPAddress.IsLoopback);
 
-        Assert.Equal(expected, await ChooseAsync());
-        Assert.Null(await ChooseAsync(own));
+        Assert.Equal(expected, await CertifiedHost.ChooseAsync(new([], names.Split(' ')), own, join.Split(' '), last: null,
+            name => Task.FromResult(dns.GetValueOrDefault(name, [])), IPAddress.IsLoopback));
+    }
+
+    [Fact]
+    public async Task A_member_keeps_its_name_while_DNS_fails_and_waits_for_DNS_at_a_new_address()
+    {
+        string cert = Path.Combine(_directory.CreateSubdirectory("member").FullName, "own.crt");
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var names = new SubjectAlternativeNameBuilder();
+        names.AddDnsName("own.example");
+        names.AddIpAddress(IPAddress.Parse("127.0.0.4"));
+        var request = new CertificateRequest("CN=own", key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(names.Build());
+        using X509Certificate2 signed = request.CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        await File.WriteAllTextAsync(cert, signed.ExportCertificatePem(), _limit.Token);
+
+        const string Named = "https://own.example:1 https://own.example:2";
+        Assert.Equal((Named, false), await StartAsync("127.0.0.2", "127.0.0.2"));
+        Assert.Equal((Named, false), await StartAsync("127.0.0.2"));
+        Assert.Equal((Named, true), await StartAsync("127.0.0.3", "127.0.0.2"));
+        Assert.Equal(("https://127.0.0.4:1 https://127.0.0.4:2", false), await StartAsync("127.0.0.4", "127.0.0.4"));
+
+        async Task<(string, bool)> StartAsync(string address, params string[] dns)
+        {
+            bool hasWaited = false;
+            var log = new RecordedLog().Log;
+            EtcdOptions given = Parse($"--data-dir={_directory.FullName}", "--join=a,b", $"--peer-cert-file={cert}",
+                $"--cert-file={cert}", $"--listen-peer-urls=https://{address}:1", $"--listen-client-urls=https://{address}:2");
+            (EtcdOptions options, ChosenHosts chosen) = await new JoinUrls(given, log)
+            {
+                Resolve = (_, _) => Task.FromResult(Array.ConvertAll(dns, IPAddress.Parse)),
+                Waiting = () => (hasWaited, dns) = (true, [address]),
+            }.ApplyAsync(_limit.Token);
+            chosen.Write(_directory.FullName, log);
+            return ($"{options.Clustering.AdvertisePeerUrls.Text} {options.Clustering.AdvertiseClientUrls.Text}", hasWaited);
+        }
     }
 
     /// <param name="results">The IP version of each address, and whether it has responded.</param>
@@ -161,7 +200,7 @@ public sealed class JoinTests : IDisposable
         string expected, params string[] flags)
     {
         (EtcdOptions options, _) =
-            await JoinUrls.ApplyAsync(Parse(["--join=http://127.0.0.1:1", .. flags]), new RecordedLog().Log, _limit.Token);
+            await new JoinUrls(Parse(["--join=http://127.0.0.1:1", .. flags]), new RecordedLog().Log).ApplyAsync(_limit.Token);
 
         Assert.Equal(expected, $"{options.Member.ListenPeerUrls.Text} {options.Clustering.AdvertisePeerUrls.Text} "
             + $"{options.Member.ListenClientUrls.Text} {options.Clustering.AdvertiseClientUrls.Text}");
@@ -177,14 +216,14 @@ public sealed class JoinTests : IDisposable
         _directory.CreateSubdirectory("member");
         var log = new RecordedLog().Log;
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_limit.Token);
-        Task waiting = JoinUrls.ApplyAsync(options, log, stop.Token);
-        await stop.CancelAsync();
+        Task waiting = new EtcdServerStarter(log) { Waiting = stop.Cancel }.RunAsync(options, stop.Token);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
+        Assert.False(_limit.IsCancellationRequested, "the member did not report that it waits");
 
-        JoinUrls.Remember(options, IPAddress.Loopback, log);
+        new ChosenHosts(IPAddress.Loopback, []).Write(options.DataDirectory, log);
 
         options = Parse($"--data-dir={_directory.FullName}", $"--join=http://{gone}:1");
-        Assert.Equal(IPAddress.Loopback, (await JoinUrls.ApplyAsync(options, log, _limit.Token)).Address);
+        Assert.Equal(IPAddress.Loopback, (await new JoinUrls(options, log).ApplyAsync(_limit.Token)).Chosen.Address);
     }
 
     [Theory]
