@@ -4,6 +4,9 @@ namespace Quorate.Replication.Joining;
 /// <param name="Urls">Client URLs of the cluster, in ordinal order.</param>
 internal sealed record JoinSettings(IReadOnlyList<string> Urls)
 {
+    /// <summary>Whether the member cannot call its own peer URL, because only other hosts resolve it to its address.</summary>
+    public bool NeedsPeerToCheckName { get; init; }
+
     /// <summary>Whether the member does not have itself promoted.</summary>
     public bool StaysLearner { get; init; }
 

@@ -190,6 +190,17 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
             return settings.GetCertificateError?.Invoke();
         }
 
+        // A peer that requires certificates responds only if it resolves a name of the certificate to the caller's address.
+        if (settings.NeedsPeerToCheckName)
+        {
+            RemoteCluster?[] others = await Task.WhenAll(listing.Members.Where(each => each.Id != member.Id)
+                .Select(each => _finder.AskPeerAsync(each, member.Ending))).ConfigureAwait(false);
+            if (others.Any(each => each?.ClusterId == member.ClusterId && each.Settings["peer-client-cert-auth"] != "false"))
+            {
+                return null;
+            }
+        }
+
         RemoteCluster? answer = await _finder.AskPeerAsync(moved, member.Ending).ConfigureAwait(false);
         return answer?.ClusterId == member.ClusterId ? null
             : transport.LastFailureOf(moved.PeerUrls) ?? "this member does not reach itself there";

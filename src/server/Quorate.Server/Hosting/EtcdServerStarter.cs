@@ -198,6 +198,9 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         EtcdOptions options = prepared.Options;
         JoinSettings settings = ComponentOptions.ForJoin(options) with
         {
+            NeedsPeerToCheckName = _chosen is { PeerNameIsLoopbackHere: true }
+                && member.SharedSettings["peer-client-cert-auth"] == "true"
+                && !options.Security.PeerSkipClientSanVerification.Value,
             GetCertificateError = () => CertifiedHost.GetError(prepared.PeerTls, options.Clustering.AdvertisePeerUrls.Value),
         };
         var network = new JoinNetwork(options.Join, options.UrlsToJoin, prepared.ClientTls, calls);

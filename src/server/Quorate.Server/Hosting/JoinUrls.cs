@@ -41,9 +41,10 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
         IPAddress? address = null;
         await ChooseAsync(options.Member.ListenPeerUrls, options.Clustering.AdvertisePeerUrls, peersUseTls, PeerPort,
             security.PeerCertFile.Value).ConfigureAwait(false);
+        bool isLoopback = await HasLoopbackAsync(_names.Select(each => each.Name), cancellation).ConfigureAwait(false);
         await ChooseAsync(options.Member.ListenClientUrls, options.Clustering.AdvertiseClientUrls, clientsUseTls, ClientPort,
             security.CertFile.Value).ConfigureAwait(false);
-        return (options.With(changes), new ChosenHosts(address, _names));
+        return (options.With(changes), new ChosenHosts(address, _names) { PeerNameIsLoopbackHere = isLoopback });
 
         async Task ChooseAsync(Flag<IReadOnlyList<EtcdUrl>> listen, Flag<IReadOnlyList<EtcdUrl>> advertise, bool usesTls,
             int port, string certFile)
@@ -120,6 +121,13 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
                 .OrderByDescending(each => each.Listener.Equals(place)).FirstOrDefault();
             string? name = await CertifiedHost.ChooseAsync(certificate, place.Address, _hostsToJoin, last,
                 host => Resolve(host, cancellation), LocalAddresses.Contains).ConfigureAwait(false);
+            if ((name ?? last) is null)
+            {
+                // It is no error: clients may expect another name, such as that of a load balancer.
+                log.Warn("the certificate covers neither the announced address nor a name that resolves to this host",
+                    ("cert-file", certFile), ("address", place.ToString()), ("names", certificate.Names));
+            }
+
             if (name is not null || last is null || !isForPeers || place.Equals(before))
             {
                 return name ?? last;
@@ -138,11 +146,15 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
     /// </summary>
     private async Task<IEnumerable<IPAddress>> FindLoopbacksAsync(IPAddress chosen, CancellationToken cancellation)
     {
-        IPAddress[][] named = await Task.WhenAll(_hostsToJoin.Union(_names.Select(each => each.Name))
-            .Where(host => !IPAddress.TryParse(host, out _)).Select(host => Resolve(host, cancellation))).ConfigureAwait(false);
-        return named.SelectMany(each => each).Where(LocalAddresses.OfOwnName.Equals).Append(IPAddress.Loopback).Except([chosen])
+        IEnumerable<string> hosts = _hostsToJoin.Union(_names.Select(each => each.Name));
+        IPAddress[] named = await HasLoopbackAsync(hosts, cancellation).ConfigureAwait(false) ? [LocalAddresses.OfOwnName] : [];
+        return named.Append(IPAddress.Loopback).Except([chosen])
             .Where(each => LocalAddresses.IsFree(new IPEndPoint(each, ClientPort)));
     }
+
+    private async Task<bool> HasLoopbackAsync(IEnumerable<string> hosts, CancellationToken cancellation) =>
+        (await Task.WhenAll(hosts.Where(host => !IPAddress.TryParse(host, out _)).Select(host => Resolve(host, cancellation)))
+            .ConfigureAwait(false)).Any(found => found.Contains(LocalAddresses.OfOwnName));
 
     private static bool IsEverywhere(EtcdUrl url) => url.Host is "0.0.0.0" or "::";
 

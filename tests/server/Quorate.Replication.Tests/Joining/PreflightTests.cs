@@ -97,6 +97,18 @@ public sealed class PreflightTests
     }
 
     [Fact]
+    public void A_member_that_cannot_call_its_own_name_stores_it_if_a_peer_accepts_its_certificate()
+    {
+        _cluster[2].Crash();
+        _cluster[2].Adjust = options => options with { PeerUrls = ["http://renamed:2380"] };
+
+        _cluster.Wait(_joining.Start(_cluster[2], new JoinSettings([_cluster[0].ClientUrl]) { NeedsPeerToCheckName = true }));
+        _cluster.RunFor(s_long);
+
+        Assert.Equal(["http://renamed:2380"], View.Members[_cluster[2].Running.Id].PeerUrls);
+    }
+
+    [Fact]
     public void A_member_that_nobody_reaches_withdraws_its_learner_so_that_another_can_rejoin()
     {
         _ = _joining.Start(Announcing("http://closed:2380"));

@@ -11,6 +11,9 @@ internal sealed record ChosenHosts(IPAddress? Address, IReadOnlyList<(IPEndPoint
     private const string AddressFile = "joined-address";
     private const string NamesFile = "joined-names";
 
+    /// <summary>Whether this host resolves the name in the peer URL to a loopback address. This is not stored.</summary>
+    public bool PeerNameIsLoopbackHere { get; init; }
+
     /// <summary>Returns the choices of the last start. Malformed lines are ignored.</summary>
     public static ChosenHosts Read(string dataDirectory)
     {
