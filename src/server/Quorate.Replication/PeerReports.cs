@@ -47,6 +47,7 @@ internal sealed class PeerReports
         MemberCondition? Judge(ulong id) => told.GetValueOrDefault(id)?.Report switch
         {
             { KnowsLeader: false } when isSteady => MemberCondition.Isolated,
+            { IsStarting: true } when isSteady => MemberCondition.Behind,
             _ when isSteady && AppliedBy(id) < _due!.Applied && local.Cluster.Voters.Any(voter => voter.Id == id) =>
                 MemberCondition.Behind,
             _ when !local.IsConnected(id) && told.GetValueOrDefault(leader)?.Report is { } ofLeader

@@ -66,6 +66,17 @@ public sealed class EndpointVerdictTests
         Assert.Equal((0, MemberCondition.Isolated), (verdict.FailureTolerance, verdict.Members[2].Condition));
     }
 
+    [Fact]
+    public void The_faults_of_a_member_that_the_client_cannot_reach_are_taken_from_its_peers()
+    {
+        _cluster[2].IsHidden = _cluster[2].IsStalled = true;
+        _cluster[3].IsHidden = _cluster[3].HasDiverged = true;
+
+        ClusterVerdict verdict = Judge(_cluster.Connect(1));
+
+        Assert.Equal((MemberCondition.Behind, true), (verdict.Members[1].Condition, verdict.Members[2].HasDiverged));
+    }
+
     private static bool IsOtherCluster(Concern concern) => concern is { KindName: "other_cluster", IsFault: true };
 
     private void AddStranger(int host, ulong clusterId, ulong memberId) => _cluster.Strangers[host] = new ModelCluster(0)

@@ -136,6 +136,8 @@ internal sealed class ModelCluster : ICallTransport
                         MemberId = each.Id,
                         IsConnected = each.IsRunning,
                         SilenceMs = each.IsRunning ? 20 : 60_000,
+                        IsBehind = each.IsStalled,
+                        Report = new ContactListResponse { HasDiverged = each.HasDiverged },
                     }),
                 },
             },

@@ -28,6 +28,13 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         _list ??= await client.CallAsync(new MemberListRequest(), static (calls, options, request) =>
             new Cluster.ClusterClient(calls).MemberListAsync(request, options), isRead: true, Calls.Timeout, cancellation)
             .ConfigureAwait(false);
+        if (_list.Header is null)
+        {
+            _list = null;
+            throw new EtcdException(StatusCode.FailedPrecondition,
+                "this endpoint is a gRPC proxy, which does not list the members; give the client URLs of members");
+        }
+
         string?[] urls = UrlsToAsk();
         List<Answer> answers = await AskAllAsync(urls, cancellation).ConfigureAwait(false);
 
@@ -78,6 +85,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             not null when leader != 0 && status.Leader != leader && isConfirmed && !contacts.Any(each => each.IsConnected) =>
                 MemberCondition.Isolated,
             not null => own!.IsBehind ? MemberCondition.Behind : MemberCondition.Running,
+            _ when contacts.Any(contact => contact is { IsConnected: true, IsBehind: true }) => MemberCondition.Behind,
             _ when contacts.Any(contact => contact.IsConnected) => MemberCondition.Connected,
             _ when member.ClientURLs.Count == 0 => MemberCondition.Unstarted,
             _ when isConfirmed => MemberCondition.Down,
@@ -98,7 +106,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             Version = status?.Version,
             QuorateVersion = own?.QuorateVersion,
             QuorateCommit = own?.QuorateCommit,
-        }.With(own?.Report);
+        }.With(own is null ? Array.Find(contacts, each => each is { IsConnected: true, Report: not null })?.Report : own.Report);
     }
 
     /// <summary>The members' own URLs come first: an endpoint can be a proxy that leads to another member each time.</summary>
@@ -166,7 +174,10 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             (answers, errors) = await AskAsync(urls, cancellation).ConfigureAwait(false);
         }
 
-        return answers.Count == 0 && errors.Find(error => !error.IsTransient) is { } refusal ? throw refusal : answers;
+        // Older members tell their status without a login. The others must not look dead beside them.
+        EtcdException? refusal =
+            errors.Find(error => error.Kind == EtcdErrorKind.UserNameEmpty || (answers.Count == 0 && !error.IsTransient));
+        return refusal is null ? answers : throw refusal;
     }
 
     private async Task<(List<Answer> Answers, List<EtcdException> Errors)> AskAsync(string?[] urls,

@@ -51,6 +51,20 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>Whether it reports <see cref="ConcernKind.DiskLow"/>.</summary>
     internal bool IsDiskLow { get; init; }
 
+    /// <summary>Passes what is known about the member on to a client.</summary>
+    internal void AddTo(Contact contact)
+    {
+        contact.IsBehind = Condition == MemberCondition.Behind;
+        contact.Report = new ContactListResponse
+        {
+            HasDiverged = HasDiverged,
+            Quota = Quota ?? 0,
+            NeedsCompaction = NeedsCompaction,
+            IsDiskLow = IsDiskLow,
+            Findings = { Findings.Select(each => each.ToFinding()) },
+        };
+    }
+
     /// <summary>Adds what the member says about itself. Clients and members both use it, so that their verdicts agree.</summary>
     internal MemberObservation With(ContactListResponse? report) => report is null ? this : this with
     {

@@ -15,9 +15,10 @@ internal static class MemberAddresses
 
     /// <summary>
     /// Members with an address of each IP version may listen on only one. So if all addresses of one version have responded, this
-    /// drops the failures of the other.
+    /// drops the failures of the other, unless it has more addresses: then some host has only that version.
     /// </summary>
     /// <param name="results">The result for each address of one name.</param>
     public static IEnumerable<T> WithoutUnused<T>(IEnumerable<T> results, Func<T, bool> isVersion6, Func<T, bool> hasResponded) =>
-        results.GroupBy(isVersion6).Any(version => version.All(hasResponded)) ? results.Where(hasResponded) : results;
+        results.GroupBy(isVersion6).Any(version => version.All(hasResponded) && 2 * version.Count() >= results.Count())
+            ? results.Where(hasResponded) : results;
 }

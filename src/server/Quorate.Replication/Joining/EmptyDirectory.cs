@@ -5,12 +5,13 @@ using Quorate.Storage.Wal;
 namespace Quorate.Replication.Joining;
 
 /// <summary>Watches the directory of a member without data, into which a disk may be mounted or a snapshot restored.</summary>
-internal sealed class EmptyDirectory(MemberOptions options)
+internal sealed class EmptyDirectory(JoinSettings settings, MemberOptions options)
 {
-    /// <summary>A member must not start from files that are still being copied.</summary>
+    /// <summary>The clock of a file server can be behind, so the sizes of the files are watched too.</summary>
     private static readonly TimeSpan s_quietTime = TimeSpan.FromSeconds(3);
 
     private readonly IFileSystem _files = options.Files;
+    private readonly DateTimeOffset _since = options.Time.GetUtcNow();
 
     /// <summary>An interrupted first start leaves an empty database.</summary>
     private readonly bool _hadDatabase = options.Files.FileExists(options.DatabasePath);
@@ -28,32 +29,37 @@ internal sealed class EmptyDirectory(MemberOptions options)
         }
     }
 
-    /// <summary>Completes when the files have stopped changing.</summary>
-    public async Task WaitUntilQuietAsync(CancellationToken cancellation)
+    /// <summary>
+    /// Whether the start may be repeated. A member that votes with half of its log loses acknowledged writes, and a copy can
+    /// pause for any time. So only files that are older than this start count as complete, as after a mount or a rename.
+    /// </summary>
+    public async Task<bool> IsCompleteOrGoneAsync(CancellationToken cancellation)
     {
-        string? before;
-        do
-        {
-            before = ListFiles();
-            await options.Time.PauseAsync(s_quietTime, cancellation).ConfigureAwait(false);
-        }
-        while (before is null || before != ListFiles());
+        string? before = ListOldFiles();
+        await options.Time.PauseAsync(s_quietTime, cancellation).ConfigureAwait(false);
+        return !HasData || (before is not null && before == ListOldFiles());
     }
 
-    /// <summary>Returns the names and sizes; null if a file was renamed or deleted meanwhile.</summary>
-    private string? ListFiles()
+    /// <summary>Returns the names and sizes; null if the log or the database is missing, or anything is new.</summary>
+    private string? ListOldFiles()
     {
         try
         {
-            return string.Join('\n', ((string[])[options.LogDirectory, options.SnapshotDirectory]).Where(_files.DirectoryExists)
-                .SelectMany(directory => _files.List(directory).Select(name => $"{directory}/{name}")).Where(_files.FileExists)
-                .Select(path =>
+            if (!WriteAheadLog.Exists(_files, options.LogDirectory) || !_files.FileExists(options.DatabasePath))
+            {
+                return null;
+            }
+
+            string[] directories = [options.LogDirectory, options.SnapshotDirectory];
+            string[] paths = [.. directories.SelectMany(each => _files.List(each).Select(name => $"{each}/{name}"))];
+            return directories.Concat(paths).Any(path => settings.GetWriteTime?.Invoke(path) >= _since) ? null
+                : string.Join('\n', paths.Where(_files.FileExists).Select(path =>
                 {
                     using IFile file = _files.Open(path, OpenMode.Read);
                     return $"{path} {file.Length}";
                 }));
         }
-        catch (IOException error) when (error is FileNotFoundException or DirectoryNotFoundException)
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             return null;
         }

@@ -18,4 +18,7 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
 
     /// <summary>Reads the peer certificate, and returns why it is valid for none of the peer URLs, or null.</summary>
     public Func<string?>? GetCertificateError { get; init; }
+
+    /// <summary>Returns when a file or directory was last written. Null for a simulated disk, which keeps no times.</summary>
+    public Func<string, DateTimeOffset>? GetWriteTime { get; init; }
 }

@@ -16,13 +16,13 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
 
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(1);
 
-    /// <summary>A login costs a password hash and a log entry.</summary>
+    /// <summary>A login costs a password hash and a log entry, and every member logs a refusal.</summary>
     private static readonly TimeSpan s_loginInterval = TimeSpan.FromMinutes(10);
 
     private readonly MemberOptions _options = member.Options;
     private readonly ClusterFinder _finder = new(network, transport);
     private readonly string? _mark = new VersionFile(member.Options).ReadMark();
-    private (ulong Revision, long Timestamp)? _login;
+    private (ulong Revision, long Timestamp, string? Refusal)? _login;
     private bool _wasAlone;
 
     public async Task RunAsync()
@@ -56,8 +56,12 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
     {
         member.Findings.Report("disk", FindReplacedDirectory());
         member.Findings.Report("version", FindRisingVersion(view), _ => member.Cluster.Version == view.Version);
+        member.Findings.Report("learners", FindFullLearners(view), _ => ReferenceEquals(member.Cluster, view));
         (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
             await _finder.AskAllAsync(settings.Urls.Except(_options.ClientUrls), member.Ending).ConfigureAwait(false);
+
+        // A load balancer on another host may lead to another member next time.
+        answers.RemoveAll(each => each.MemberId == member.Id && !network.IsOnOtherHost(each.Endpoint));
 
         // A smaller cluster has no quorum after the loss of a disk, whatever its flags are.
         string? obstacle = view.Voters.Length < 3 ? null : await FindObstacleAsync(view, answers, failures).ConfigureAwait(false);
@@ -86,6 +90,12 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
             return [];
         }
     }
+
+    private Concern[] FindFullLearners(ClusterView view) =>
+        settings.StaysLearner && view.Members.Count - view.Voters.Length >= Math.Max(_options.MaxLearners, 1)
+            ? [new Concern(ConcernKind.CannotRejoin, 0, "Learners with --join-as-learner leave no room for another one, so no "
+                + "member can join, or rejoin after a lost disk. Raise --max-learners on all members")]
+            : [];
 
     private Concern[] FindRisingVersion(ClusterView view) =>
         !settings.FollowsClusterVersion && view.Version is { Minor: >= 4 } version && version.Minor < _options.CompatVersion.Minor
@@ -124,21 +134,31 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
     private async Task<string?> FindRefusalAsync(JoinEndpoint endpoint)
     {
         ulong revision = member.Auth.Revision;
-        if (!member.Auth.IsEnabled || (_login is { } last && last.Revision == revision
-            && _options.Time.GetElapsedTime(last.Timestamp) < s_loginInterval))
+        if (!member.Auth.IsEnabled)
         {
             return null;
         }
 
+        if (_login is { } last && last.Revision == revision && _options.Time.GetElapsedTime(last.Timestamp) < s_loginInterval)
+        {
+            return last.Refusal;
+        }
+
+        string? refusal = null;
         try
         {
             await network.CheckCredentialsAsync(endpoint, member.Ending).ConfigureAwait(false);
-            _login = (revision, _options.Time.GetTimestamp());
+        }
+        catch (JoinFlagException error)
+        {
+            refusal = Preflight.FindWrongFlag([new Outcome<MemberListing>(endpoint, null, error)])?.Explanation;
+        }
+        catch (EtcdException)
+        {
             return null;
         }
-        catch (EtcdException error)
-        {
-            return Preflight.FindWrongFlag([new Outcome<MemberListing>(endpoint, null, error)])?.Explanation;
-        }
+
+        _login = (revision, _options.Time.GetTimestamp(), refusal);
+        return refusal;
     }
 }

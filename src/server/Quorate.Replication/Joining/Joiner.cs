@@ -52,7 +52,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
         else
         {
-            _directory = new EmptyDirectory(_options);
+            _directory = new EmptyDirectory(settings, _options);
             new Bootstrap(_options, transport, _log).CheckEmpty();
             start = await WaitForIdAsync(finder, transport, cancellation).ConfigureAwait(false);
             new VersionFile(_options).Write(start.CompatVersion);
@@ -93,7 +93,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
     /// <summary>Says whether a cluster may be founded with this member. Any thread may call it.</summary>
     public WaitingMember Describe() => new(_options.Name, _run, settings.Urls, settings.StaysLearner,
-        _directory is { HasData: true } ? IsStarting : _obstacle ?? FindCallers())
+        _directory is { HasData: true } ? "has data now; restart it unless it starts by itself" : _obstacle ?? FindCallers())
     {
         PeerUrls = _options.PeerUrls,
         Problem = _stuck?.Explanation,
@@ -131,9 +131,10 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         MemberOptions? start = null;
         _log.Info("this member has no data; looking for its cluster", ("join", settings.Urls));
         SetState(obstacle: null, takesRequests: true);
+        var loop = new StepLoop(_options, _log) { Stuck = wait => _stuck = wait };
         try
         {
-            await new StepLoop(_options, _log) { Stuck = wait => _stuck = wait }.RunAsync(async () =>
+            await loop.RunAsync(async () =>
                 (start = await StepAsync(finder, transport, enrolment, cancellation).ConfigureAwait(false)) is not null,
                 cancellation).ConfigureAwait(false);
             return start!;
@@ -141,8 +142,10 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         catch (DataAppearedException appeared)
         {
             SetState(IsStarting, takesRequests: false);
-            _log.Warn($"{appeared.Message}; starting from it when it stops changing", ("data-dir", _options.DataDirectory));
-            await _directory!.WaitUntilQuietAsync(cancellation).ConfigureAwait(false);
+            await loop.RunAsync(async () => await _directory!.IsCompleteOrGoneAsync(cancellation).ConfigureAwait(false) ? true
+                : throw new WaitException($"waiting for an operator, because {appeared.Message}",
+                    $"the files in {_options.DataDirectory} are new or incomplete",
+                    "restart this member when the copy or the restore has finished"), cancellation).ConfigureAwait(false);
             throw;
         }
         finally

@@ -29,6 +29,7 @@ internal static class LocalVerdict
     public static ContactListResponse Report(MemberContext local, ReplicatedState stores) => new()
     {
         Quota = local.QuotaBytes > 0 ? local.QuotaBytes : -1,
+        IsStarting = !local.IsReady,
         KnowsLeader = local.LeaderId != 0,
         HasDiverged = local.Divergence.Reason is not null,
         History = local.History?.Run ?? 0,

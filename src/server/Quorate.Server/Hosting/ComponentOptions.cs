@@ -78,6 +78,7 @@ internal static class ComponentOptions
     {
         StaysLearner = options.Join.AsLearner.Value,
         FollowsClusterVersion = !options.Features.CompatVersion.IsSet,
+        GetWriteTime = path => File.GetLastWriteTimeUtc(path),
         WaivedProtections = [.. ((Flag<bool>[])[options.Security.ClientCertAuth, options.Security.PeerClientCertAuth])
             .Where(flag => flag is { IsSet: true, Value: false }).Select(flag => flag.Name)],
     };

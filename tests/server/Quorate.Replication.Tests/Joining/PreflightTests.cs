@@ -20,20 +20,28 @@ public sealed class PreflightTests
     private ClusterView View => _cluster[0].Running.Cluster;
 
     [Fact]
-    public void A_waiting_member_keeps_its_id_if_its_data_appears()
+    public void A_waiting_member_keeps_its_id_if_its_data_appears_and_never_starts_from_a_paused_copy()
     {
         VirtualMember late = _cluster[2];
         _cluster[1].Crash();
         late.Wipe();
         IFileSystem files = late.Disk.Mount();
         late.Adjust = options => options with { Files = files };
-        Task<Member> start = _joining.Start(late);
+        DateTimeOffset written = _cluster.Time.GetUtcNow() + s_long;
+        Task<Member> start = _joining.Start(late, new JoinSettings([_cluster[0].ClientUrl]) { GetWriteTime = _ => written });
         _cluster.RunFor(s_long);
 
         files.CreateDurableDirectory("/data/member/wal");
         using IFile copy = files.Open("/data/member/wal/0.wal", OpenMode.Create);
         Assert.Contains("has data", _joining[late].Describe().Obstacle);
         _cluster[1].Start();
+        files.CreateDurableDirectory("/data/member/snap");
+        files.Open("/data/member/snap/db", OpenMode.Create).Dispose();
+        _cluster.RunFor(s_long);
+        Assert.False(start.IsCompleted);
+        Assert.Contains("Restart this member", _joining[late].Describe().Problem);
+
+        written = DateTimeOffset.UnixEpoch;
         for (int second = 0; second < 20; second++)
         {
             copy.Write(second, [1]);
@@ -159,6 +167,16 @@ public sealed class PreflightTests
         _cluster.RunFor(3 * s_long);
 
         AssertReports(_cluster[2], ConcernKind.CannotRejoin, "http://gone:2379");
+    }
+
+    [Fact]
+    public void A_permanent_learner_reports_that_it_blocks_all_joins()
+    {
+        VirtualMember added = _cluster.AddMachine("d");
+        _cluster.Wait(_joining.Start(added, new JoinSettings([_cluster[0].ClientUrl]) { StaysLearner = true }));
+        _cluster.RunFor(s_long);
+
+        Assert.Contains("--max-learners", ConcernsOf(added).Single(each => each.Kind == ConcernKind.CannotRejoin).Text);
     }
 
     [Fact]

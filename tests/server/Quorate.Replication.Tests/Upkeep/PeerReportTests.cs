@@ -48,6 +48,17 @@ public sealed class PeerReportTests
         AssertAllSay(_cluster.Machines.Except([isolated]), "0 member_down");
     }
 
+    [Fact]
+    public void A_connected_voter_does_not_count_while_its_start_is_stuck()
+    {
+        VirtualMember starting = Follower;
+        starting.Stop();
+        _cluster.Loses = message => message.Type == Raft.MessageType.Prop;
+        starting.Start();
+
+        AssertAllSay(_cluster.Machines.Except([starting]), "0 member_down");
+    }
+
     /// <param name="expected">The failure tolerance, and the kinds of the concerns.</param>
     private void AssertAllSay(IEnumerable<VirtualMember> machines, string expected)
     {

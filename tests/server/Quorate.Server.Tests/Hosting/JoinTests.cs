@@ -138,7 +138,8 @@ public sealed class JoinTests : IDisposable
     /// <param name="results">The IP version of each address, and whether it has responded.</param>
     [Theory]
     [InlineData("4- 4- 6+ 6+", "6+ 6+")]
-    [InlineData("4+ 6- 6+", "4+ 6+")]
+    [InlineData("4+ 4+ 6- 6+", "4+ 4+ 6+")]
+    [InlineData("4+ 4- 6+", "4+ 4- 6+")]
     [InlineData("4+ 4- 6-", "4+ 4- 6-")]
     public void Members_behind_a_name_need_to_respond_in_only_one_IP_version(string results, string counted) => Assert.Equal(
         counted.Split(' '), MemberAddresses.WithoutUnused(results.Split(' '), each => each[0] == '6', each => each[1] == '+'));

@@ -14,6 +14,12 @@ internal sealed class ContactService(ServiceContext services) : Contacts.Contact
         response.Header = services.Header(0);
         response.QuorateVersion = QuorateBuild.Current.Version;
         response.QuorateCommit = QuorateBuild.Current.Commit ?? "";
+        IReadOnlyList<MemberObservation> members = services.Member.Verdict.Members;
+        foreach (Contact contact in response.Contacts)
+        {
+            members.FirstOrDefault(member => member.Id == contact.MemberId)?.AddTo(contact);
+        }
+
         return response;
     }
 }
