@@ -60,7 +60,8 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
         var run = new SimulatedRun(new RunOptions(seed));
         try
         {
-            using var guard = new Timer(_ => EndWith(seed), null, s_longestRun, Timeout.InfiniteTimeSpan);
+            TimeSpan limit = Environment.CpuUsage.TotalTime + s_longestRun;
+            using var guard = new Timer(_ => EndAfter(limit, seed), null, s_reportInterval, s_reportInterval);
             run.Run();
         }
         catch (Exception failure)
@@ -89,11 +90,14 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
 
     /// <summary>
     /// Reports that a seed's run hangs, and exits the process. An endless loop that does not advance virtual time cannot be
-    /// stopped in any other way.
+    /// stopped in any other way. The limit is in processor time, because CI runs the simulator at the lowest priority.
     /// </summary>
-    private static void EndWith(int seed)
+    private static void EndAfter(TimeSpan limit, int seed)
     {
-        Console.WriteLine($"seed {seed} FAILED: it does not end");
-        Environment.Exit(1);
+        if (Environment.CpuUsage.TotalTime > limit)
+        {
+            Console.WriteLine($"seed {seed} FAILED: it does not end");
+            Environment.Exit(1);
+        }
     }
 }
