@@ -135,6 +135,10 @@ public sealed class StallTests
         CallMetadata.HttpOf(call).Request.Headers.UserAgent = agent;
         var refusal = new EtcdException(StatusCode.Unavailable, "etcdserver: no leader") { Advice = EtcdErrors.SpaceWaitText };
         Assert.Equal((14, text), Calls.Failure(() => throw ErrorTranslation.Translate(refusal, call)));
+
+        Marshaller<string> messages = Marshallers.StringMarshaller;
+        var locking = new Method<string, string>(MethodType.Unary, "v3lockpb.Lock", "Lock", messages, messages);
+        Assert.Equal((14, text), Calls.Failure(() => throw ErrorTranslation.Translate(locking, refusal, call)));
     }
 
     [Fact]

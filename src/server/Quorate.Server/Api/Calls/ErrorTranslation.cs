@@ -66,9 +66,9 @@ internal sealed class ErrorTranslation(ServiceBinderBase binder) : ServiceBinder
     /// <summary>
     /// Translates an exception. The Lock and Election services report all of etcd's errors with the code Unknown (spec 03 §1).
     /// </summary>
-    private static Exception Translate(IMethod method, Exception error, ServerCallContext call) =>
+    public static Exception Translate(IMethod method, Exception error, ServerCallContext call) =>
         error is EtcdException { Kind: not (EtcdErrorKind.LimitExceeded or EtcdErrorKind.MemberDiverged) } etcd
-            && method.ServiceName.StartsWith("v3", StringComparison.Ordinal)
+            && !EtcdErrors.IsOutOfSpace(etcd) && method.ServiceName.StartsWith("v3", StringComparison.Ordinal)
             ? new RpcException(new Status(StatusCode.Unknown, etcd.Message))
             : Translate(error, call);
 }
