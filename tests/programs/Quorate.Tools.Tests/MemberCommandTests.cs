@@ -141,7 +141,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
         Assert.Equal(5, result.Code);
         Assert.Equal($"""
 
-            Start the new member with an empty data directory, and with its own flags for TLS and listening:
+            Start the new member with an empty data directory. Add the flags of the others, such as TLS and compaction:
 
             etcd --name 'it'\''s' --initial-advertise-peer-urls http://b2:2380 --join {_server.Endpoint}.a1
 

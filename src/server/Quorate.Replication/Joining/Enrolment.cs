@@ -165,7 +165,7 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
             if (!_mayShareName && listing.Members.FirstOrDefault(member => member.Name == options.Name) is { } namesake)
             {
                 throw new WaitException(Waits, $"{namesake.Label} has the name of this member, which is at {urls}",
-                    $"to replace it, run `etcdctl member replace {options.Name} --peer-urls={urls}`; otherwise change --name");
+                    $"change --name; or to replace that member, run `etcdctl member replace {options.Name} --peer-urls={urls}`");
             }
         }
         else if ((own.IsStarted && own.Name != options.Name) || !own.PeerUrls.ToHashSet().SetEquals(options.PeerUrls))
