@@ -86,6 +86,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
                 MemberCondition.Isolated,
             not null => own!.IsBehind ? MemberCondition.Behind : MemberCondition.Running,
             _ when contacts.Any(contact => contact is { IsConnected: true, IsBehind: true }) => MemberCondition.Behind,
+            _ when contacts.Any(contact => contact is { IsConnected: true, IsIsolated: true }) => MemberCondition.Isolated,
             _ when contacts.Any(contact => contact.IsConnected) => MemberCondition.Connected,
             _ when member.ClientURLs.Count == 0 => MemberCondition.Unstarted,
             _ when isConfirmed => MemberCondition.Down,

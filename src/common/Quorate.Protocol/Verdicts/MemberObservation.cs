@@ -55,6 +55,7 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     internal void AddTo(Contact contact)
     {
         contact.IsBehind = Condition == MemberCondition.Behind;
+        contact.IsIsolated = Condition == MemberCondition.Isolated;
         contact.Report = new ContactListResponse
         {
             HasDiverged = HasDiverged,

@@ -11,10 +11,10 @@ internal sealed class EmptyDirectory(JoinSettings settings, MemberOptions option
     private static readonly TimeSpan s_quietTime = TimeSpan.FromSeconds(3);
 
     private readonly IFileSystem _files = options.Files;
-    private readonly DateTimeOffset _since = options.Time.GetUtcNow();
+    private readonly DateTimeOffset _since = settings.FoundEmpty?.Time ?? options.Time.GetUtcNow();
 
     /// <summary>An interrupted first start leaves an empty database.</summary>
-    private readonly bool _hadDatabase = options.Files.FileExists(options.DatabasePath);
+    private readonly bool _hadDatabase = settings.FoundEmpty?.HadDatabase ?? options.Files.FileExists(options.DatabasePath);
 
     /// <summary>Any thread may read it.</summary>
     public bool HasData =>
@@ -31,7 +31,7 @@ internal sealed class EmptyDirectory(JoinSettings settings, MemberOptions option
 
     /// <summary>
     /// Whether the start may be repeated. A member that votes with half of its log loses acknowledged writes, and a copy can
-    /// pause for any time. So only files that are older than this start count as complete, as after a mount or a rename.
+    /// pause or fail. So only files that have not changed since this start count as complete, as after a mount or a rename.
     /// </summary>
     public async Task<bool> IsCompleteOrGoneAsync(CancellationToken cancellation)
     {
@@ -52,7 +52,7 @@ internal sealed class EmptyDirectory(JoinSettings settings, MemberOptions option
 
             string[] directories = [options.LogDirectory, options.SnapshotDirectory];
             string[] paths = [.. directories.SelectMany(each => _files.List(each).Select(name => $"{each}/{name}"))];
-            return directories.Concat(paths).Any(path => settings.GetWriteTime?.Invoke(path) >= _since) ? null
+            return directories.Concat(paths).Any(path => settings.GetChangeTime?.Invoke(path) >= _since) ? null
                 : string.Join('\n', paths.Where(_files.FileExists).Select(path =>
                 {
                     using IFile file = _files.Open(path, OpenMode.Read);

@@ -45,7 +45,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     {
         var finder = new ClusterFinder(network, transport);
         MemberOptions start;
-        if (WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
+        if (settings.FoundEmpty is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
         {
             _obstacle = IsStarting;
             start = _options with { Opened = (id, cluster) => PrepareRestartAsync(finder, id, cluster, cancellation) };
@@ -53,8 +53,13 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         else
         {
             _directory = new EmptyDirectory(settings, _options);
-            new Bootstrap(_options, transport, _log).CheckEmpty();
+            if (!_directory.HasData)
+            {
+                new Bootstrap(_options, transport, _log).CheckEmpty();
+            }
+
             start = await WaitForIdAsync(finder, transport, cancellation).ConfigureAwait(false);
+            _directory = null;
             new VersionFile(_options).Write(start.CompatVersion);
         }
 

@@ -24,6 +24,9 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     private bool _isRepeated;
     private ChosenHosts? _chosen;
 
+    /// <inheritdoc cref="JoinSettings.FoundEmpty"/>
+    private (DateTimeOffset Time, bool HadDatabase)? _foundEmpty;
+
     /// <inheritdoc cref="MemberOptions.LeaseTime"/>
     public TimeProvider? LeaseTime { get; init; }
 
@@ -65,6 +68,8 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     private async Task<Prepared> PrepareAsync(EtcdOptions given, BoundSockets sockets, CancellationToken cancellation)
     {
         given.Validate(log);
+        _foundEmpty = !given.Join.IsUsed || WriteAheadLog.Exists(LocalFileSystem.Instance, given.WalDirectory) ? null
+            : (DateTimeOffset.UtcNow, File.Exists(Path.Combine(given.DataDirectory, "member", "snap", "db")));
         EtcdOptions unbound = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
         DataDirectory.Inspect(unbound.DataDirectory, log);
 
@@ -78,7 +83,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
             await PortsBound(bound.Clustering.AdvertiseClientUrls.Texts).ConfigureAwait(false);
         }
 
-        bool isInitialized = WriteAheadLog.Exists(LocalFileSystem.Instance, bound.WalDirectory);
+        bool isInitialized = _foundEmpty is null && WriteAheadLog.Exists(LocalFileSystem.Instance, bound.WalDirectory);
         StartLine.Write(bound, isInitialized, log);
         OperationsOptions operations = ComponentOptions.ForBackgroundTasks(bound);
         DataDirectory.Prepare(bound.DataDirectory, log);
@@ -145,8 +150,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     {
         if (options.Join.IsUsed && !_isRepeated)
         {
-            bool hasData = WriteAheadLog.Exists(LocalFileSystem.Instance, options.WalDirectory);
-            var urls = new JoinUrls(options, log) { Waiting = hasData ? null : Waiting };
+            var urls = new JoinUrls(options, log) { Waiting = _foundEmpty is null ? null : Waiting };
             (options, _chosen) = await urls.ApplyAsync(cancellation).ConfigureAwait(false);
         }
 
@@ -198,6 +202,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         EtcdOptions options = prepared.Options;
         JoinSettings settings = ComponentOptions.ForJoin(options) with
         {
+            FoundEmpty = _foundEmpty,
             NeedsPeerToCheckName = _chosen is { PeerNameIsLoopbackHere: true }
                 && member.SharedSettings["peer-client-cert-auth"] == "true"
                 && !options.Security.PeerSkipClientSanVerification.Value,

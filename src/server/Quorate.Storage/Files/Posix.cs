@@ -109,6 +109,21 @@ internal static unsafe partial class Posix
             : null;
     }
 
+    /// <summary>
+    /// Returns when a file or its attributes last changed. Unlike the time of the last write, no tool can set it. Null if the
+    /// system does not say.
+    /// </summary>
+    public static DateTimeOffset? GetChangeTime(string path)
+    {
+        const int WorkingDirectory = -100;
+        const uint Changed = 0x80;
+        using var start = new SafeFileHandle(WorkingDirectory, ownsHandle: false);
+        return OperatingSystem.IsLinux() && statx(start, path, 0, Changed, out FileStatus status) == 0
+            && (status.Known & Changed) != 0
+            ? DateTimeOffset.FromUnixTimeSeconds(status.ChangeSeconds).AddTicks(status.ChangeNanoseconds / 100)
+            : null;
+    }
+
     /// <summary>Whether a file is open or mapped other than through this handle; null if Linux does not say.</summary>
     public static bool? IsOpenElsewhere(SafeFileHandle handle)
     {
@@ -207,6 +222,12 @@ internal static unsafe partial class Posix
 
         [FieldOffset(16)]
         public uint Links;
+
+        [FieldOffset(96)]
+        public long ChangeSeconds;
+
+        [FieldOffset(104)]
+        public uint ChangeNanoseconds;
     }
 
     [LibraryImport("libc", StringMarshalling = StringMarshalling.Utf8)]

@@ -28,7 +28,7 @@ public sealed class PreflightTests
         IFileSystem files = late.Disk.Mount();
         late.Adjust = options => options with { Files = files };
         DateTimeOffset written = _cluster.Time.GetUtcNow() + s_long;
-        Task<Member> start = _joining.Start(late, new JoinSettings([_cluster[0].ClientUrl]) { GetWriteTime = _ => written });
+        Task<Member> start = _joining.Start(late, new JoinSettings([_cluster[0].ClientUrl]) { GetChangeTime = _ => written });
         _cluster.RunFor(s_long);
 
         files.CreateDurableDirectory("/data/member/wal");
@@ -51,6 +51,17 @@ public sealed class PreflightTests
         Assert.False(start.IsCompleted);
         Assert.Throws<DataAppearedException>(() => _cluster.Wait(start));
         Assert.Empty(_joining.Requests);
+    }
+
+    [Fact]
+    public void A_member_does_not_start_from_files_that_were_copied_while_it_waited_for_DNS()
+    {
+        DateTimeOffset start = _cluster.Time.GetUtcNow();
+        _cluster[2].Stop();
+        _cluster.RunFor(s_long);
+
+        AssertWaits(_cluster[2], "new or incomplete",
+            new JoinSettings([_cluster[0].ClientUrl]) { FoundEmpty = (start, false), GetChangeTime = _ => start.AddSeconds(1) });
     }
 
     [Fact]

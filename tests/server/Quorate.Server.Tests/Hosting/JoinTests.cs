@@ -30,6 +30,19 @@ public sealed class JoinTests : IDisposable
         _directory.Delete(recursive: true);
     }
 
+    [Fact]
+    public void A_copied_file_counts_as_new_although_it_has_the_time_of_its_original()
+    {
+        string path = Path.Combine(_directory.FullName, "copy");
+        File.WriteAllText(path, "");
+        DateTimeOffset copied = File.GetLastWriteTimeUtc(path);
+        File.SetLastWriteTimeUtc(path, DateTime.UnixEpoch);
+
+        DateTimeOffset changed = ComponentOptions.ForJoin(Parse(["--join=http://127.0.0.1:1"])).GetChangeTime!(path);
+
+        Assert.InRange(changed, copied, OperatingSystem.IsLinux() ? copied.AddYears(1) : DateTimeOffset.MaxValue);
+    }
+
     [Theory]
     [InlineData("--join is empty", "--join=")]
     [InlineData("needs --join", "--join-as-learner")]
