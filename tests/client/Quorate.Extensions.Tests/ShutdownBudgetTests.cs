@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Quorate.Client;
 using Quorate.Extensions.Hosting;
 
 namespace Quorate.Extensions.Tests;
