@@ -17,7 +17,9 @@ public sealed class TimeTests
     public async Task The_metric_for_the_latest_restorable_time_does_not_advance_while_the_backup_storage_hangs()
     {
         await using var member = await BackedUpMember.StartAsync();
-        await member.StartBackupAsync();
+
+        // With a full queue, the backup receives the put only after the storage has resumed.
+        await member.StartBackupAsync(queueBytes: 1);
         using var resumed = new ManualResetEventSlim();
         var stalled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         member.Store.Before = (operation, _) =>
