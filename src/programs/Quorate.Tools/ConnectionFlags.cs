@@ -2,7 +2,9 @@ using System.Net.Sockets;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Transport.Issuing;
 using Quorate.Transport.Proxies;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Tools;
 
@@ -14,9 +16,24 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     private IReadOnlyList<string>? _discovered;
     private string? _password;
 
+    /// <summary>The endpoints of --endpoints, or else those of the profile.</summary>
+    public IReadOnlyList<string> Endpoints =>
+        !flags.IsSet("endpoints") && Profile is { } profile ? profile.Endpoints : flags.List("endpoints");
+
+    /// <summary>Null without --cluster-secret. A second cluster never gets the secret of the first one.</summary>
+    public ReloadingFile<ClusterSecret>? Secret => field ??=
+        prefix.Length == 0 && flags.Text("cluster-secret") is { Length: > 0 } path
+            ? ReadFiles(() => ClusterSecret.Open(path)) : null;
+
+    private Profile? Profile =>
+        field ??= flags.Text(prefix + "profile") is { Length: > 0 } path ? ReadFiles(() => new Profile(path)) : null;
+
     /// <param name="commandTimeout">The default of --command-timeout.</param>
     public static IEnumerable<FlagSet.Flag> Define(string commandTimeout = "5s") => new FlagSet()
         .Add("endpoints", FlagSet.Kind.Endpoints, "127.0.0.1:2379", "Comma-separated client addresses of the members")
+        .Add("profile", FlagSet.Kind.Text, "",
+            "File with endpoints, CAs and credentials, from \"etcdctl cluster init\" or \"etcdctl cluster issue\"")
+        .Add("cluster-secret", FlagSet.Kind.Text, "", "File with the cluster secret, which authenticates the command as root")
         .Add("dial-timeout", FlagSet.Kind.Duration, "2s",
             "Timeout for connecting to a member, where less than 2s counts as 2s. In etcdctl, it also limits authentication")
         .Add("command-timeout", FlagSet.Kind.Duration, commandTimeout, "Timeout for each short request, such as a get or a put")
@@ -51,7 +68,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         _discovered ??= flags.Text("discovery-srv") is { Length: > 0 } domain
             ? await DiscoverAsync(domain).ConfigureAwait(false)
             : [];
-        return _discovered.Count > 0 ? _discovered : flags.List("endpoints");
+        return _discovered.Count > 0 ? _discovered : Endpoints;
     }
 
     /// <exception cref="CommandException">There is no endpoint, or the TLS files cannot be used.</exception>
@@ -62,6 +79,17 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     /// <summary>Returns the TLS options for some endpoints; null to connect without TLS.</summary>
     /// <exception cref="CommandException">The TLS files cannot be used.</exception>
     public FileTlsOptions? ReadTls(IReadOnlyList<string> endpoints) => ReadFiles(ToSettings(endpoints).ReadTls);
+
+    /// <summary>Returns the TLS options of a secret, or else of a profile; null if there is neither.</summary>
+    public static FileTlsOptions? TlsOf(ReloadingFile<ClusterSecret>? secret, Func<Profile?> readProfile)
+    {
+        if (secret is not null)
+        {
+            return FileTlsOptions.Of(RenewingCertificate.OfRoot(secret, "command line", RenewingCertificate.DefaultLifetime));
+        }
+
+        return readProfile() is { } profile ? FileTlsOptions.Of(profile) : null;
+    }
 
     private static T ReadFiles<T>(Func<T> read)
     {
@@ -80,6 +108,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         var settings = new ConnectionSettings
         {
             Endpoints = endpoints,
+            Tls = TlsOf(Secret, () => Profile),
             CaFile = flags.Text(prefix + "cacert"),
             CertFile = flags.Text(prefix + "cert"),
             KeyFile = flags.Text(prefix + "key"),
@@ -97,12 +126,15 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         };
 
         // A second cluster gets neither the token of the first one nor its exceptions from verification.
-        return prefix.Length > 0 ? settings : settings with
+        settings = prefix.Length > 0 ? settings : settings with
         {
             Token = flags.Text("auth-jwt-token"),
             SkipsVerification = flags.Boolean("insecure-skip-tls-verify"),
             AlternativeName = flags.Boolean("insecure-discovery") ? "" : flags.Text("discovery-srv"),
         };
+        return settings is { Tls: null } or { CaFile: "", CertFile: "", KeyFile: "", SkipsVerification: false } ? settings
+            : throw CommandException.BadArguments($"--{(Secret is null ? prefix + "profile" : "cluster-secret")} provides the "
+                + "certificates: remove the other TLS flags, and variables such as ETCDCTL_CACERT");
     }
 
     private async Task<IReadOnlyList<string>> DiscoverAsync(string domain)

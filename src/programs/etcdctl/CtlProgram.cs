@@ -26,7 +26,7 @@ internal static class CtlProgram
             ("watch", "Prints the changes of a key or a range of keys as they happen")),
         new("Cluster maintenance commands",
             ("alarm", "Lists and clears alarms"),
-            ("cluster", "Creates a cluster from members that were started with \"etcd --join\""),
+            ("cluster", "Initializes a cluster, manages its secret, and issues credentials"),
             ("defrag", "Defragments the database of the member at each endpoint"),
             ("downgrade", "Prepares or cancels a downgrade of the cluster to an older version"),
             ("endpoint", "Checks the health, status or data hash of each endpoint"),
@@ -56,6 +56,7 @@ internal static class CtlProgram
         .. KeyCommands.All, .. TxnCommand.All, .. WatchCommand.All, .. LeaseCommands.All, .. MemberCommands.All,
         .. EndpointCommands.All, .. MaintenanceCommands.All, .. SnapshotCommand.All, .. AuthCommands.All, .. LockCommands.All,
         .. ClusterCommands.All, .. LimitCommands.All, .. MirrorCommand.All, .. CheckCommands.All, .. OfflineCommands.All,
+        .. SecretCommands.All, IssueCommand.Command,
         new("completion", "bash|zsh|fish|powershell", "Generates a completion script for a shell",
             "source <(etcdctl completion bash)", _ => { }, context => Print(CompletionScript.For(Table!, context.Arguments))),
         new("help", "[command]", "Prints the help for a command", "etcdctl help member add", HelpText.Flags,
@@ -138,8 +139,9 @@ internal static class CtlProgram
 
         using var context = new CtlContext(command, flags, positional, dashes, environment);
 
-        // Beside --cacert, only the destination of a mirror and a web proxy can need the system's authorities.
-        if (flags.Text("cacert").Length > 0 && flags.All.All(flag => flag.Name != "dest-cacert") && !context.Proxies.UsesTls)
+        // Beside CAs of its own, only the destination of a mirror and a web proxy can need the system's authorities.
+        if (((string[])["cacert", "profile", "cluster-secret"]).Any(name => flags.Text(name).Length > 0)
+            && flags.All.All(flag => flag.Name != "dest-cacert") && !context.Proxies.UsesTls)
         {
             SystemAuthorities.Skip();
         }
@@ -197,10 +199,10 @@ internal static class CtlProgram
         return true;
     }
 
-    /// <summary>Prints all flags in the form of environment variables (spec 07 §3.3).</summary>
+    /// <summary>Prints the flags of etcd in the form of environment variables (spec 07 §3.3).</summary>
     private static void PrintFlags(FlagSet flags, CtlCommand command, IReadOnlyDictionary<string, string> environment)
     {
-        IEnumerable<string> lines = GlobalFlags().All.Where(flag => flag.Name != "help")
+        IEnumerable<string> lines = GlobalFlags().All.Where(flag => flag.Name is not ("help" or "profile" or "cluster-secret"))
             .Select(flag => (flag.Name, Value: flag.Kind == FlagSet.Kind.Endpoints ? $"[{flags.Text(flag.Name)}]"
                 : flags.Text(flag.Name)))
             .Concat(command.Path == "watch"

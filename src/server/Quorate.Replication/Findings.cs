@@ -1,3 +1,5 @@
+using Quorate.Protocol.Verdicts;
+
 namespace Quorate.Replication;
 
 /// <summary>
@@ -9,6 +11,9 @@ internal sealed class Findings(MemberLog log)
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Concern[]> _byCheck = [];
     private readonly Dictionary<string, Func<Concern, bool>?> _conditions = [];
+
+    /// <summary>The state of the cluster secret, from which the verdict finds the progress of a rotation.</summary>
+    public SecretReport? Secret { get; set; }
 
     public IReadOnlyList<Concern> All
     {
@@ -24,7 +29,8 @@ internal sealed class Findings(MemberLog log)
     /// <summary>Replaces the findings of one check, and logs those that are new.</summary>
     /// <param name="found">Each text gives the cause and then the remedy, without a final period.</param>
     /// <param name="holds">Hides a finding that has become outdated before the next run of the check.</param>
-    public void Report(string check, IEnumerable<Concern> found, Func<Concern, bool>? holds = null)
+    /// <param name="logsEachText">Whether another text about the same member is a new finding.</param>
+    public void Report(string check, IEnumerable<Concern> found, Func<Concern, bool>? holds = null, bool logsEachText = false)
     {
         Concern[] current = [.. found];
         Concern[] before;
@@ -36,7 +42,7 @@ internal sealed class Findings(MemberLog log)
 
         // The error in a finding about one member can change with each attempt.
         foreach (Concern concern in current.Except(before)
-            .Where(each => each.MemberId == 0 || !before.Any(known => known.MemberId == each.MemberId)))
+            .Where(each => logsEachText || each.MemberId == 0 || !before.Any(known => known.MemberId == each.MemberId)))
         {
             log.Warn("found a problem that needs attention", ("kind", concern.KindName), ("finding", concern.Text));
         }

@@ -75,7 +75,7 @@ public sealed class CertificateTrustTests : IDisposable
         using X509Certificate2 ca = CreateCa(), issued = Issue(), other = Issue();
         string path = Path.GetTempFileName();
         File.WriteAllText(path, ca.ExportCertificatePem());
-        var trust = CertificateTrust.FromChangingFile(path);
+        var trust = CertificateTrust.FromFile(path);
         Assert.Null(trust.GetClientError([issued], chain: null));
 
         File.WriteAllText(path, other.ExportCertificatePem());

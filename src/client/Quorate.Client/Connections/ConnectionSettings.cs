@@ -20,6 +20,9 @@ internal sealed record ConnectionSettings
 
     public IReadOnlyList<string> Endpoints { get; init; } = [];
 
+    /// <summary>Complete TLS options, such as those of a profile, which replace the other TLS settings.</summary>
+    public FileTlsOptions? Tls { get; init; }
+
     public string CaFile { get; init; } = "";
 
     public string CertFile { get; init; } = "";
@@ -94,6 +97,11 @@ internal sealed record ConnectionSettings
     /// <exception cref="IOException">A file is unreadable or invalid, or a certificate or its key is missing.</exception>
     public FileTlsOptions? ReadTls()
     {
+        if (Tls is not null)
+        {
+            return Tls;
+        }
+
         if ((CertFile.Length > 0) != (KeyFile.Length > 0))
         {
             throw new IOException($"KeyFile and CertFile must both be present[key: {KeyFile}, cert: {CertFile}]");

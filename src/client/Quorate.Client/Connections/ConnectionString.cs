@@ -15,6 +15,7 @@ internal static class ConnectionString
             ["user"] = (settings, value) => settings.User = value,
             ["password"] = (settings, value) => settings.Password = value,
             ["token"] = (settings, value) => settings.Token = value,
+            ["profile"] = (settings, value) => settings.Profile = value,
             ["authorityFile"] = (settings, value) => settings.AuthorityFile = value,
             ["certificateFile"] = (settings, value) => settings.CertificateFile = value,
             ["keyFile"] = (settings, value) => settings.KeyFile = value,
@@ -34,7 +35,8 @@ internal static class ConnectionString
         };
 
     /// <summary>Returns true if the text has several endpoints or has settings, so that it is not just one endpoint.</summary>
-    public static bool IsMore(string text) => text.AsSpan().ContainsAny(',', ';');
+    public static bool IsMore(string text) =>
+        text.AsSpan().ContainsAny(',', ';') || (text.Split('=', 2) is [var name, _] && s_settings.ContainsKey(name.Trim()));
 
     /// <exception cref="ArgumentException">
     /// A setting is unknown or malformed. The message has its name, but not its value, which may be secret.

@@ -1,3 +1,5 @@
+using Quorate.Transport.Issuing;
+
 namespace Quorate.Client.Connections;
 
 /// <summary>
@@ -17,6 +19,7 @@ internal static class EffectiveOptions
     /// </exception>
     public static EtcdClientOptions Of(EtcdClientOptions options)
     {
+        options = WithProfile(options);
         if (!options.HasEndpoints && options.DiscoveryDomain is null)
         {
             options = options with { Endpoints = [DefaultEndpoint] };
@@ -60,6 +63,27 @@ internal static class EffectiveOptions
         }
 
         return options.Endpoints.Any(HasUser) ? WithUser(options) : options;
+    }
+
+    private static EtcdClientOptions WithProfile(EtcdClientOptions options)
+    {
+        bool hasEndpoints = options.HasEndpoints || options.DiscoveryDomain is not null;
+        if (string.IsNullOrEmpty(options.Profile) || (hasEndpoints && options.Tls is not null))
+        {
+            return options;
+        }
+
+        if ((options.AuthorityFile ?? options.CertificateFile ?? options.KeyFile ?? options.ServerName) is not null)
+        {
+            throw new ArgumentException("a profile replaces AuthorityFile, CertificateFile, KeyFile and ServerName; remove them");
+        }
+
+        var profile = new Profile(options.Profile);
+        return options with
+        {
+            Endpoints = hasEndpoints ? options.Endpoints : profile.Endpoints,
+            Tls = options.Tls ?? FileTlsOptions.Of(profile),
+        };
     }
 
     private static bool IsUnlimited(TimeSpan? time) => time == Timeout.InfiniteTimeSpan || time > s_longest;

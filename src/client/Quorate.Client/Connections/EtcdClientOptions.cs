@@ -102,6 +102,13 @@ public sealed record EtcdClientOptions
     public SslClientAuthenticationOptions? Tls { get; init; }
 
     /// <summary>
+    /// The path of a profile from <c>etcdctl cluster init</c> or <c>cluster issue</c>, which has endpoints, CAs and credentials.
+    /// <see cref="Endpoints"/> and <see cref="Tls"/> override their parts of it. The client reads the CAs and the credentials
+    /// again for each connection. Its constructor throws an <see cref="IOException"/> if the file is unreadable or invalid.
+    /// </summary>
+    public string? Profile { get; init; }
+
+    /// <summary>
     /// A PEM file with the certificates of the trusted authorities. It is ignored if <see cref="Tls"/> is set.
     /// </summary>
     public string? AuthorityFile { get; init; }

@@ -34,6 +34,9 @@ public sealed class EtcdClientSettings
     /// <inheritdoc cref="EtcdClientOptions.Token"/>
     public string? Token { get; set; }
 
+    /// <inheritdoc cref="EtcdClientOptions.Profile"/>
+    public string? Profile { get; set; }
+
     /// <inheritdoc cref="EtcdClientOptions.AuthorityFile"/>
     public string? AuthorityFile { get; set; }
 
@@ -100,6 +103,7 @@ public sealed class EtcdClientSettings
             User = User ?? options.User,
             Password = Password ?? options.Password,
             Token = Token ?? options.Token,
+            Profile = Profile ?? options.Profile,
             AuthorityFile = AuthorityFile ?? options.AuthorityFile,
             CertificateFile = CertificateFile ?? options.CertificateFile,
             KeyFile = KeyFile ?? options.KeyFile,

@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Security.Authentication;
+using Quorate.Transport.Issuing;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Client.Connections;
@@ -10,7 +11,7 @@ namespace Quorate.Client.Connections;
 /// </summary>
 internal sealed class FileTlsOptions : SslClientAuthenticationOptions
 {
-    private FileTlsOptions(TlsClient client, CertificatePair? own)
+    private FileTlsOptions(TlsClient client)
     {
         Client = client;
         SslClientAuthenticationOptions options = client.CreateOptions();
@@ -24,13 +25,21 @@ internal sealed class FileTlsOptions : SslClientAuthenticationOptions
         {
             ClientCertificateContext = context;
         }
-        else if (own is not null)
+        else if (client.Own is { } own)
         {
             LocalCertificateSelectionCallback = (_, _, _, _, _) => own.Read().TargetCertificate;
         }
     }
 
     public TlsClient Client { get; }
+
+    /// <summary>Creates the options for a client with a profile.</summary>
+    public static FileTlsOptions Of(Profile profile) =>
+        new(new TlsClient(profile.Trust, profile) { AlternativeName = Identity.AnyMember });
+
+    /// <summary>Creates the options for a holder of the cluster secret.</summary>
+    public static FileTlsOptions Of(RenewingCertificate own, SslProtocols versions = SslProtocols.Tls12 | SslProtocols.Tls13) =>
+        new(new TlsClient(own.Trust, own) { AlternativeName = Identity.AnyMember, Protocols = versions });
 
     /// <summary>Creates the options. It reads all files once to report errors immediately.</summary>
     /// <param name="alternativeName">A second name that the certificates of members may contain; null for none.</param>
@@ -39,12 +48,12 @@ internal sealed class FileTlsOptions : SslClientAuthenticationOptions
         bool skipsVerification, string? alternativeName = null, SslProtocols versions = SslProtocols.Tls12 | SslProtocols.Tls13)
     {
         CertificatePair? own = certificateFile is null ? null : new CertificatePair(certificateFile, keyFile ?? certificateFile);
-        CertificateTrust trust = CertificateTrust.FromChangingFile(authorityFile);
+        CertificateTrust trust = CertificateTrust.FromFile(authorityFile);
         return new FileTlsOptions(new TlsClient(skipsVerification ? null : trust, own)
         {
             ServerName = serverName ?? "",
             AlternativeName = alternativeName ?? "",
             Protocols = versions,
-        }, own);
+        });
     }
 }

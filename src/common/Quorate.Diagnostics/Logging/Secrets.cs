@@ -11,6 +11,9 @@ public static class Secrets
 {
     private const string Hidden = "***";
 
+    /// <summary>A longer value of --cluster-secret is the content of the file, given by mistake.</summary>
+    private const int MaxPathLength = 1024;
+
     /// <summary>Returns the command line's arguments without passwords.</summary>
     public static string[] Hide(IReadOnlyList<string> arguments)
     {
@@ -25,7 +28,7 @@ public static class Secrets
             }
 
             shown[index] = argument;
-            bool takesSecret = argument.StartsWith('-') && (IsPassword(argument) || IsUser(argument));
+            bool takesSecret = argument.StartsWith('-') && (IsPassword(argument) || IsUser(argument) || IsSecretFile(argument));
             if (takesSecret && ++index < shown.Length)
             {
                 shown[index] = Hide(argument, arguments[index]);
@@ -38,7 +41,7 @@ public static class Secrets
     /// <summary>Returns the value of a flag or an environment variable without a password.</summary>
     public static string Hide(string name, string value)
     {
-        if (value.Length > 0 && IsPassword(name))
+        if ((value.Length > 0 && IsPassword(name)) || (value.Length > MaxPathLength && IsSecretFile(name)))
         {
             return Hidden;
         }
@@ -47,6 +50,8 @@ public static class Secrets
     }
 
     private static bool IsPassword(string name) => Normalize(name).EndsWith("password", StringComparison.Ordinal);
+
+    private static bool IsSecretFile(string name) => Normalize(name).EndsWith("secret", StringComparison.Ordinal);
 
     /// <summary>Whether the value may have the form user:password.</summary>
     private static bool IsUser(string name) => Normalize(name).EndsWith("-user", StringComparison.Ordinal);

@@ -11,7 +11,8 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
     /// <summary>Whether something has failed. The other concerns are advice, and may be intended.</summary>
     public bool IsFault => Kind is not (ConcernKind.LearnerWaits or ConcernKind.EvenVoters or ConcernKind.QuotasDiffer
         or ConcernKind.NotCompacted or ConcernKind.DiskLow or ConcernKind.Other or ConcernKind.SettingsDiffer
-        or ConcernKind.CannotRejoin or ConcernKind.JoinWaits or ConcernKind.SilentEndpoint);
+        or ConcernKind.CannotRejoin or ConcernKind.JoinWaits or ConcernKind.SilentEndpoint or ConcernKind.CertificateExpiring
+        or ConcernKind.TlsFileInvalid or ConcernKind.SecretRotation or ConcernKind.Unprotected);
 
     /// <summary>The kind as metrics and JSON name it, such as "member_down".</summary>
     public string KindName => NameOf(Kind);
@@ -46,6 +47,12 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         ConcernKind.OtherCluster => "other_cluster",
         ConcernKind.SilentEndpoint => "silent_endpoint",
         ConcernKind.DirectoryReplaced => "directory_replaced",
+        ConcernKind.CertificateExpiring => "certificate_expiring",
+        ConcernKind.CertificateExpired => "certificate_expired",
+        ConcernKind.TlsFileInvalid => "tls_file_invalid",
+        ConcernKind.SecretRotation => "secret_rotation",
+        ConcernKind.SecretMismatch => "secret_mismatch",
+        ConcernKind.Unprotected => "unprotected",
         _ => throw new ArgumentOutOfRangeException(nameof(kind)),
     };
 }

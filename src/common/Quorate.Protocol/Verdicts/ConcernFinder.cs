@@ -33,6 +33,11 @@ internal static class ConcernFinder
                 "etcdctl compact REVISION"));
         }
 
+        if (RotationProgress.Find(cluster.Members) is { } rotation)
+        {
+            found.Add(rotation);
+        }
+
         // The remaining advice changes the membership, which needs a leader.
         if (!cluster.HasLeader)
         {
@@ -122,6 +127,7 @@ internal static class ConcernFinder
     {
         string urls = string.Join(',', cluster.Members.Where(member => member is { IsLearner: false, IsUp: true })
             .SelectMany(member => member.ClientUrls).Where(IsPlain));
-        return $"etcd --name NAME --join {(urls.Length > 0 ? urls : "URL")}";
+        string secret = cluster.Members.Any(member => member.Secret is not null) ? " --cluster-secret FILE" : "";
+        return $"etcd --name NAME --join {(urls.Length > 0 ? urls : "URL")}{secret}";
     }
 }

@@ -59,4 +59,22 @@ public enum ConcernKind
 
     /// <summary>The data directory of a running member was deleted, or a disk was mounted over it.</summary>
     DirectoryReplaced,
+
+    /// <summary>A certificate or a CA in use is near the end of its lifetime.</summary>
+    CertificateExpiring,
+
+    /// <summary>A certificate or a CA has expired. Open connections continue, but new ones fail.</summary>
+    CertificateExpired,
+
+    /// <summary>A TLS file or the cluster secret has become invalid, so a member keeps using its earlier content.</summary>
+    TlsFileInvalid,
+
+    /// <summary>The rotation of the cluster secret waits for its next step.</summary>
+    SecretRotation,
+
+    /// <summary>Members have cluster secrets that do not trust each other, so new connections between them fail.</summary>
+    SecretMismatch,
+
+    /// <summary>A cluster with a secret still accepts plain HTTP, or has authentication disabled.</summary>
+    Unprotected,
 }

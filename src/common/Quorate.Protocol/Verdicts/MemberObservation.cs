@@ -51,6 +51,9 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>Whether it reports <see cref="ConcernKind.DiskLow"/>.</summary>
     internal bool IsDiskLow { get; init; }
 
+    /// <summary>Null unless it is known to have a cluster secret.</summary>
+    internal SecretReport? Secret { get; init; }
+
     /// <summary>Passes what is known about the member on to a client.</summary>
     internal void AddTo(Contact contact)
     {
@@ -62,6 +65,7 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
             Quota = Quota ?? 0,
             NeedsCompaction = NeedsCompaction,
             IsDiskLow = IsDiskLow,
+            Secret = Secret,
             Findings = { Findings.Select(each => each.ToFinding()) },
         };
     }
@@ -73,6 +77,7 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
         Quota = report.Quota != 0 ? report.Quota : Quota,
         NeedsCompaction = report.NeedsCompaction,
         IsDiskLow = report.IsDiskLow,
+        Secret = report.Secret,
         Findings = [.. report.Findings.Select(Concern.From)],
     };
 }

@@ -8,26 +8,20 @@ namespace Quorate.Transport.Tls;
 /// <summary>
 /// A certificate and its private key in PEM files. Both files are read at every use, so that a renewed pair takes effect with the
 /// next connection (spec 06 §10.1). Comparing modification times would not be enough: Kubernetes, for example, replaces the whole
-/// directory through a link. The content is parsed only if it has changed.
+/// directory through a link. The content is parsed only if it has changed. While the files are invalid, as between writing the
+/// one and the other, the last good pair stays in use.
 /// </summary>
 /// <param name="clientTrust">For a server, the CAs that it names to its clients; null for none.</param>
-internal sealed class CertificatePair(string certFile, string keyFile, CertificateTrust? clientTrust = null)
+internal sealed class CertificatePair(string certFile, string keyFile, CertificateTrust? clientTrust = null) : ICertificateSource
 {
     private readonly Lock _lock = new();
     private byte[] _certBytes = [];
     private byte[] _keyBytes = [];
+    private SslCertificateTrust? _announced;
     private SslStreamCertificateContext? _context;
 
-    public string CertFile => certFile;
+    public IOException? Error { get; private set; }
 
-    public string KeyFile => keyFile;
-
-    /// <summary>
-    /// Reads the certificate and the intermediate certificates that follow it in the file. The other side needs those to verify
-    /// the certificate.
-    /// </summary>
-    /// <exception cref="IOException">A file is unreadable.</exception>
-    /// <exception cref="PemException">A file has the wrong content, or the key does not belong to the certificate.</exception>
     public SslStreamCertificateContext Read()
     {
         if (certFile.Length == 0 || keyFile.Length == 0)
@@ -35,27 +29,46 @@ internal sealed class CertificatePair(string certFile, string keyFile, Certifica
             throw new IOException($"KeyFile and CertFile must both be present[key: {keyFile}, cert: {certFile}]");
         }
 
-        byte[] certBytes = PemFile.Read(certFile), keyBytes = PemFile.Read(keyFile);
         lock (_lock)
         {
-            if (_context is null || !certBytes.AsSpan().SequenceEqual(_certBytes) || !keyBytes.AsSpan().SequenceEqual(_keyBytes))
+            try
             {
-                _context = Parse(certBytes, keyBytes);
-                (_certBytes, _keyBytes) = (certBytes, keyBytes);
+                Reload();
+                Error = null;
+            }
+            catch (IOException error) when (_context is not null)
+            {
+                Error = error;
             }
 
-            return _context;
+            return _context!;
         }
     }
 
-    private SslStreamCertificateContext Parse(byte[] certBytes, byte[] keyBytes)
+    private void Reload()
+    {
+        byte[] certBytes = PemFile.Read(certFile), keyBytes = PemFile.Read(keyFile);
+        SslCertificateTrust? announced = clientTrust?.ReadConfigured()?.Announcement;
+        bool isSameCert = certBytes.AsSpan().SequenceEqual(_certBytes);
+        if (_context is not null && !isSameCert)
+        {
+            PemFile.CheckComplete(certFile, certBytes);
+        }
+
+        if (_context is null || !isSameCert || !keyBytes.AsSpan().SequenceEqual(_keyBytes) || announced != _announced)
+        {
+            _context = Parse(certBytes, keyBytes, announced);
+            (_certBytes, _keyBytes, _announced) = (certBytes, keyBytes, announced);
+        }
+    }
+
+    private SslStreamCertificateContext Parse(byte[] certBytes, byte[] keyBytes, SslCertificateTrust? announced)
     {
         X509Certificate2Collection chain = PemFile.Certificates(certFile, certBytes);
         string key = PemFile.Key(keyFile, keyBytes);
         string files = $"(cert: {certFile}, key: {keyFile})";
         try
         {
-            SslCertificateTrust? announced = clientTrust?.CreateAnnouncement();
             SslStreamCertificateContext context = CertificateContexts.Create(chain, key, announced);
             if (WeakKeys.GetValidationError(context) is not { } weak)
             {

@@ -1,4 +1,3 @@
-using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 
 namespace Quorate.Transport.Tls;
@@ -17,16 +16,19 @@ internal sealed class CertificateTrust
     /// <summary>How every error message begins.</summary>
     public const string ErrorPrefix = "tls: failed to verify certificate: x509: ";
 
-    /// <summary>Java refuses handshake messages above 32 KiB.</summary>
-    private const int MaxAnnouncedBytes = 32_000;
-
     // Null if the operating system decides.
     private readonly Func<TrustAnchors>? _anchors;
+    private readonly ReloadingFile<TrustAnchors>? _file;
 
     private CertificateTrust(Func<TrustAnchors>? anchors) => _anchors = anchors;
 
+    private CertificateTrust(ReloadingFile<TrustAnchors> file) => (_anchors, _file) = (file.Read, file);
+
     /// <summary>Trusts the CAs of the operating system.</summary>
     public static CertificateTrust System { get; } = new(OperatingSystem.IsLinux() ? SystemTrust.Read : null);
+
+    /// <summary>Why the CA file could not be reloaded the last time; otherwise null.</summary>
+    public IOException? Error => _file?.Error;
 
     /// <summary>Trusts the given certificates.</summary>
     public static CertificateTrust Of(X509Certificate2Collection certificates)
@@ -35,14 +37,21 @@ internal sealed class CertificateTrust
         return new CertificateTrust(() => anchors);
     }
 
-    /// <summary>Reads the CAs from a file, once. Without a path, uses those of the operating system.</summary>
-    /// <exception cref="IOException">The file is unreadable or contains no certificate.</exception>
-    public static CertificateTrust FromFile(string? path) =>
-        string.IsNullOrEmpty(path) ? System : Of(PemFile.Certificates(path, PemFile.Read(path)));
+    /// <summary>Asks for the trusted certificates in each handshake.</summary>
+    public static CertificateTrust Of(Func<TrustAnchors> read) => new(read);
 
-    /// <summary>Like <see cref="FromFile"/>, but reads the file again for each handshake.</summary>
-    public static CertificateTrust FromChangingFile(string? path) =>
-        string.IsNullOrEmpty(path) ? System : new CertificateTrust(new CaFile(path).Read);
+    /// <summary>Reads the CAs from a file for each handshake. Without a path, uses those of the operating system.</summary>
+    /// <exception cref="IOException">The file is unreadable or contains no certificate.</exception>
+    public static CertificateTrust FromFile(string? path) => string.IsNullOrEmpty(path) ? System
+        : new CertificateTrust(new ReloadingFile<TrustAnchors>(path, (content, last) =>
+        {
+            if (last is not null)
+            {
+                PemFile.CheckComplete(path, content);
+            }
+
+            return new TrustAnchors(PemFile.Certificates(path, content));
+        }));
 
     /// <summary>Whether <see cref="GetServerError"/> has found no trusted CA, and nothing else that is wrong.</summary>
     public static bool IsUnknownAuthority(string error) => error == ErrorPrefix + PathBuilder.UnknownAuthority;
@@ -69,14 +78,12 @@ internal sealed class CertificateTrust
         };
     }
 
-    /// <summary>
-    /// Returns the CAs that a server names in the handshake, so that a client with several keys can choose; null for none.
-    /// Windows can name only those of a system store.
-    /// </summary>
-    public SslCertificateTrust? CreateAnnouncement() =>
-        this != System && (OperatingSystem.IsLinux() || OperatingSystem.IsMacOS()) && _anchors?.Invoke().Certificates is { } all
-            && all.Sum(each => sizeof(ushort) + each.SubjectName.RawData.Length) <= MaxAnnouncedBytes
-            ? SslCertificateTrust.CreateForX509Collection(all, sendTrustInHandshake: true) : null;
+    /// <summary>Returns the CAs as they are now; null for those of the operating system.</summary>
+    public TrustAnchors? ReadConfigured() => this == System ? null : _anchors!();
+
+    /// <summary>Whether a chain is known to be valid for a server or for a client.</summary>
+    public bool HasValidPath(IReadOnlyList<X509Certificate2> sent) => _anchors is not null
+        && (GetChainError(sent, chain: null, ServerUsage) is null || GetChainError(sent, chain: null, ClientUsage) is null);
 
     /// <summary>Returns Go's error message if a client's certificate is refused; otherwise null.</summary>
     /// <param name="sent">The client's certificate, followed by the others that it has sent.</param>

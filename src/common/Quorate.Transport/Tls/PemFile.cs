@@ -15,18 +15,32 @@ internal static class PemFile
     private const string Dashes = "-----";
     private const string CertificateLabel = "CERTIFICATE";
     private const string KeyEnding = "PRIVATE KEY";
+    private const int MaxPathLength = 1024;
+    private const int MaxBytes = 64 << 20;
 
     public static byte[] Read(string path) => Read(path, out _);
 
     /// <param name="isPipe">Whether the file can be read only once.</param>
     public static byte[] Read(string path, out bool isPipe)
     {
+        // Other errors would repeat the text, which may be a key.
+        if (path.Length > MaxPathLength || path.Contains(Begin, StringComparison.Ordinal))
+        {
+            throw new IOException("expected the path of a file, but got its content");
+        }
+
         try
         {
             using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, 0);
             using var content = new MemoryStream();
             isPipe = !file.CanSeek;
-            file.CopyTo(content);
+            Span<byte> buffer = stackalloc byte[8192];
+            while (file.Read(buffer) is > 0 and int count)
+            {
+                content.Write(content.Length + count <= MaxBytes ? buffer[..count]
+                    : throw new IOException($"{path} is larger than {MaxBytes >> 20} MiB"));
+            }
+
             return content.ToArray();
         }
         catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException)
@@ -54,6 +68,21 @@ internal static class PemFile
         }
 
         return found.Count > 0 ? found : throw new PemException($"{WithoutCertificate(Labels(text))} ({path})");
+    }
+
+    /// <summary>Throws if a file ends within a block. Parsing would silently drop that certificate.</summary>
+    public static void CheckComplete(string path, byte[] content)
+    {
+        ReadOnlySpan<char> rest = Decode(content);
+        while (PemEncoding.TryFind(rest, out PemFields found))
+        {
+            rest = rest[found.Location.End..];
+        }
+
+        if (rest.Contains(Begin, StringComparison.Ordinal) || (rest.Trim() is [_, ..] tail && Begin.AsSpan().StartsWith(tail)))
+        {
+            throw new PemException($"{path} ends within a PEM block");
+        }
     }
 
     /// <summary>Returns the private keys of a file as PEM text.</summary>
@@ -130,7 +159,7 @@ internal static class PemFile
     }
 
     /// <summary>Decodes a text. Windows editors and shells may write UTF-16 with a byte order mark.</summary>
-    private static string Decode(byte[] content)
+    public static string Decode(byte[] content)
     {
         using var reader = new StreamReader(new MemoryStream(content), Encoding.Latin1, detectEncodingFromByteOrderMarks: true);
         return reader.ReadToEnd();

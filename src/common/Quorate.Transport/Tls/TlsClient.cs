@@ -10,10 +10,14 @@ namespace Quorate.Transport.Tls;
 /// </summary>
 /// <param name="trust">Verifies servers; null to accept any server.</param>
 /// <param name="own">The client's certificate; null for none.</param>
-internal sealed class TlsClient(CertificateTrust? trust, CertificatePair? own)
+internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own)
 {
     /// <summary>A client without a certificate that trusts the authorities of the operating system.</summary>
     public static TlsClient Default { get; } = new(CertificateTrust.System, own: null);
+
+    public CertificateTrust? Trust => trust;
+
+    public ICertificateSource? Own => own;
 
     /// <summary>
     /// The name for which server certificates must be valid, instead of the host that is connected to; empty for none.

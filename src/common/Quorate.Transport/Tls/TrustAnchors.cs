@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 
@@ -9,6 +10,9 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
 {
     private const int MaxCachedChains = 1024;
 
+    /// <summary>Java refuses handshake messages above 32 KiB.</summary>
+    private const int MaxAnnouncedBytes = 32_000;
+
     // A system's bundle has over a hundred certificates, of which a process needs one or two.
     private readonly ILookup<string, Lazy<ParsedCertificate?>> _bySubject = certificates.ToLookup(
         each => ParsedCertificate.KeyOf(each.SubjectName),
@@ -16,8 +20,20 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
 
     // Only the time can change the verdict on a chain, so an accepted one is cached with the validity period of its path.
     private readonly ConcurrentDictionary<string, (DateTime From, DateTime To)> _accepted = new();
+    private readonly ConcurrentDictionary<string, bool> _usedSubjects = new();
 
     public X509Certificate2Collection Certificates => certificates;
+
+    /// <summary>
+    /// The CAs that a server names in the handshake, so that a client with several keys can choose; null for none. Windows can
+    /// name only those of a system store.
+    /// </summary>
+    public SslCertificateTrust? Announcement => field ??= (OperatingSystem.IsLinux() || OperatingSystem.IsMacOS())
+        && certificates.Sum(each => sizeof(ushort) + each.SubjectName.RawData.Length) <= MaxAnnouncedBytes
+            ? SslCertificateTrust.CreateForX509Collection(certificates, sendTrustInHandshake: true) : null;
+
+    /// <summary>Whether an accepted chain has ended at a CA of this name.</summary>
+    public bool HasVerifiedWith(X509Certificate2 ca) => _usedSubjects.ContainsKey(ParsedCertificate.KeyOf(ca.SubjectName));
 
     /// <summary>Returns why a certificate is refused; null if it is accepted.</summary>
     /// <param name="sent">The certificate, followed by the others that came with it, in any order.</param>
@@ -58,6 +74,7 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
             _accepted.Clear();
         }
 
+        _usedSubjects[builder.Path[^1].Subject] = true;
         _accepted[key] = (builder.Path.Max(each => each.NotBefore), builder.Path.Min(each => each.NotAfter));
         return null;
     }

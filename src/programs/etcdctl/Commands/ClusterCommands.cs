@@ -5,6 +5,8 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
+using Quorate.Transport.Issuing;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -23,6 +25,8 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
                 .Add("size", FlagSet.Kind.Integer, "0",
                     "Number of members in the new cluster; 0 means the number of URLs given to \"etcd --join\". Required if "
                     + "\"etcd --join\" was given a single DNS name that resolves to the addresses of all members")
+                .Add("profile-out", FlagSet.Kind.Text, "admin.profile",
+                    "With --cluster-secret, where to write a profile for root, unless that file exists; empty for nowhere")
                 .Add("wait", FlagSet.Kind.Duration, "2m", "How long to wait for all members to start and become voters"),
             InitAsync),
     ];
@@ -49,6 +53,11 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         if (context.Flags.Integer("size") is < 0 or > int.MaxValue)
         {
             throw CommandException.BadArguments("--size must be a number of members");
+        }
+
+        if (context.Flags.IsSet("profile-out") && context.Secret is null)
+        {
+            throw CommandException.BadArguments("--profile-out needs --cluster-secret");
         }
 
         _ = context.Printer;
@@ -134,7 +143,37 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
             () => printer.Line($"Cluster {listed.Header.ClusterId:x} {(_voters > 0 ? "founded" : "exists already")}; "
                 + $"its voters are {string.Join(", ", voters)}"),
             json => json.Object(() => json.Header("header", listed.Header, context.IsHex)));
+        if (context.Secret is { } secret && context.Flags.Text("profile-out") is { Length: > 0 } path)
+        {
+            await Console.Error.WriteLineAsync(WriteProfile(secret.Clients, path, listed)).ConfigureAwait(false);
+        }
+
         return null;
+    }
+
+    /// <summary>Returns what to tell the operator. A read-only working directory does not make the command fail.</summary>
+    private string WriteProfile(CertificateAuthority issuer, string path, MemberListResponse listed)
+    {
+        const string Advice = "`etcdctl cluster issue root` writes a new profile.";
+        if (Path.Exists(path))
+        {
+            return $"Kept the existing {path}. {Advice}";
+        }
+
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        Credential root = issuer.Issue(new Identity("root", "root"), now, IssueCommand.DefaultLifetime);
+        string[] urls = [.. listed.Members.Where(member => !member.IsLearner).SelectMany(member => member.ClientURLs)
+            .Where(Transport.ClientEndpoint.IsHttps).Distinct().Order(StringComparer.Ordinal)];
+        try
+        {
+            PrivateFile.Create(path, Profile.Export(urls.Length > 0 ? urls : context.Endpoints, issuer, root));
+            return $"Wrote {path} for the user root; it {Expiry.Of(root.Certificate).Describe(now)}. "
+                + "Use it with --profile or ETCDCTL_PROFILE.";
+        }
+        catch (CommandException error) when (!context.Flags.IsSet("profile-out"))
+        {
+            return $"Warning: {error.Message}. {Advice}";
+        }
     }
 
     private async Task<string> FoundAsync(WaitingEndpoints.Answer[] answers)

@@ -7,6 +7,7 @@ using Quorate.Etcdctl.Output;
 using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 using Quorate.Tools;
+using Quorate.Transport.Issuing;
 using Quorate.Transport.Proxies;
 
 namespace Quorate.Etcdctl.Commands;
@@ -39,8 +40,11 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
 
     public Printer Printer => _printer ??= Printer.For(Format, IsHex);
 
-    /// <summary>The endpoints from the flag --endpoints.</summary>
-    public IReadOnlyList<string> Endpoints => flags.List("endpoints");
+    /// <inheritdoc cref="ConnectionFlags.Endpoints"/>
+    public IReadOnlyList<string> Endpoints => Connection.Endpoints;
+
+    /// <summary>Null without --cluster-secret.</summary>
+    public ClusterSecret? Secret => Connection.Secret?.Read();
 
     /// <summary>The web proxies from the environment. With --debug, prints a message when one is used.</summary>
     public WebProxies Proxies => _proxies ??= WebProxies.FromEnvironment((proxy, target) =>
@@ -54,6 +58,15 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     private ConnectionFlags Connection => field ??= ReadConnectionFlags("", "Password: ");
 
     public string Variable(string name) => environment.GetValueOrDefault(name, "");
+
+    /// <summary>Refuses other output formats before a command writes a file.</summary>
+    public void RequireSimpleOrJson()
+    {
+        if (Format is not ("simple" or "json"))
+        {
+            throw CommandException.BadArguments($"{command.Path} supports only the output formats simple and json");
+        }
+    }
 
     /// <summary>Returns the endpoints from the DNS records of --discovery-srv; without these, those of --endpoints.</summary>
     public Task<IReadOnlyList<string>> TargetsAsync() => Connection.FindEndpointsAsync();
@@ -222,7 +235,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
 
     private ConnectionFlags ReadConnectionFlags(string prefix, string prompt)
     {
-        string[] files = [prefix + "cert", prefix + "key", prefix + "cacert"];
+        string[] files = [prefix + "cert", prefix + "key", prefix + "cacert", prefix + "profile", "cluster-secret"];
         return Array.Find(files, name => flags.IsSet(name) && flags.Text(name).Length == 0) is { } empty
             ? throw CommandException.BadArguments($"empty string is passed to --{empty} option")
             : new ConnectionFlags(flags, Proxies, () => Passwords.Ask(prompt), prefix);

@@ -24,6 +24,7 @@ internal static class MirrorCommand
         .Add("dest-prefix", FlagSet.Kind.Text, "", "Prefix that replaces --prefix in the keys at the destination")
         .Add("no-dest-prefix", FlagSet.Kind.Boolean, "false",
             "Strip the prefix given in --prefix from each key that is written to the destination")
+        .Add("dest-profile", FlagSet.Kind.Text, "", "Profile with the CAs and the credentials for the destination")
         .Add("dest-cert", FlagSet.Kind.Text, "", "File with the TLS client certificate for the destination")
         .Add("dest-key", FlagSet.Kind.Text, "", "File with the private key of --dest-cert")
         .Add("dest-cacert", FlagSet.Kind.Text, "", "File with the CA certificates that verify the destination's certificates")

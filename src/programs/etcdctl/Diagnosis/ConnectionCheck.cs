@@ -5,6 +5,7 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Client.Connections;
 using Quorate.Transport;
+using Quorate.Transport.Issuing;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdctl.Diagnosis;
@@ -133,8 +134,13 @@ internal static class ConnectionCheck
             refused ??= text.Contains("no application protocol", StringComparison.Ordinal) ? NoGrpc : null;
         }
 
+        if (options.ClientCertificateContext?.TargetCertificate is { } own && own.NotAfter < DateTime.Now)
+        {
+            refused ??= $"the client certificate ({own.Subject}) {Expiry.Of(own).Describe(DateTimeOffset.UtcNow)}";
+        }
+
         string guess = options.ClientCertificateContext is not null
-            ? "the certificate of --cert"
+            ? "the certificate of --cert or --profile"
             : "want of a certificate (--cert, --key)";
         return (refused ?? $"the server refused the TLS connection, perhaps for {guess}: {text}", hasCertificate);
     }
@@ -155,6 +161,12 @@ internal static class ConnectionCheck
         if (certificate.NotBefore > now)
         {
             return $"the server's certificate is not valid before {certificate.NotBefore.ToUniversalTime():yyyy-MM-ddTHH:mm:ssZ}";
+        }
+
+        if (CertificateTrust.IsUnknownAuthority(error) && Identity.IsOfHolder(certificate))
+        {
+            return $"the server's certificate is signed by an unknown authority ({certificate.Issuer}); "
+                + "give a current --profile or --cluster-secret of this cluster";
         }
 
         if (!CertificateNames.Of(certificate).Match(host))

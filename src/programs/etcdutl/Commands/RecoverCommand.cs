@@ -6,6 +6,7 @@ using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Server.Replication;
 using Quorate.Tools;
+using Quorate.Transport.Issuing;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdutl.Commands;
@@ -17,7 +18,7 @@ namespace Quorate.Etcdutl.Commands;
 internal static class RecoverCommand
 {
     private static readonly string[] s_bump = ["--bump-revision=1000000000", "--mark-compacted"];
-    private static readonly string[] s_tlsFlags = ["cacert", "cert", "key"];
+    private static readonly string[] s_tlsFlags = ["cacert", "cert", "key", "profile", "cluster-secret"];
 
     public static void Flags(FlagSet flags) => flags
         .Add(ConnectionFlags.Define().Where(flag => s_tlsFlags.Contains(flag.Name)))
@@ -98,7 +99,10 @@ internal static class RecoverCommand
     private static TlsClient ReadTls(FlagSet flags)
     {
         var settings = new ConnectionSettings { CaFile = PathOf("cacert"), CertFile = PathOf("cert"), KeyFile = PathOf("key") };
-        return settings.ReadTls()?.Client ?? TlsClient.Default;
+        FileTlsOptions? issued = ConnectionFlags.TlsOf(
+            PathOf("cluster-secret") is { Length: > 0 } secret ? ClusterSecret.Open(secret) : null,
+            () => PathOf("profile") is { Length: > 0 } profile ? new Profile(profile) : null);
+        return (issued ?? settings.ReadTls())?.Client ?? TlsClient.Default;
 
         string PathOf(string flag) =>
             flags.IsSet(flag) ? flags.Text(flag) : Environment.GetEnvironmentVariable(ConnectionFlags.Variable(flag)) ?? "";

@@ -2,13 +2,13 @@ using System.ComponentModel;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Http.Tls;
+using Quorate.Transport.Issuing;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Security;
 
 /// <summary>
-/// The TLS configuration for either clients or peers (spec 06 §10). Certificates and the revocation list are read again at every
-/// handshake. The trusted authorities are read only once.
+/// The TLS configuration for either clients or peers (spec 06 §10). All files are read again at every handshake.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class TlsFiles
@@ -57,14 +57,23 @@ public sealed class TlsFiles
     /// <summary>Whether clients must present a certificate.</summary>
     public bool DemandsCertificate => ClientCertAuth || TrustedCaFile.Length > 0;
 
-    internal CertificatePair Own => field ??= new CertificatePair(CertFile, KeyFile, Trust);
+    /// <summary>With a cluster secret, the member's certificate and CAs. The paths then only name the secret.</summary>
+    internal RenewingCertificate? Issued { get; init; }
 
-    internal CertificatePair OwnAsClient =>
+    /// <summary>Set together with <see cref="Issued"/>.</summary>
+    internal CallerRegistry? Callers { get; init; }
+
+    /// <summary>Whether the files come from --auto-tls or --peer-auto-tls.</summary>
+    internal bool IsGenerated { get; init; }
+
+    internal ICertificateSource Own => field ??= Issued ?? (ICertificateSource)new CertificatePair(CertFile, KeyFile, Trust);
+
+    internal ICertificateSource OwnAsClient =>
         field ??= ClientCertFile.Length > 0 || ClientKeyFile.Length > 0
             ? new CertificatePair(ClientCertFile, ClientKeyFile) : Own;
 
     /// <summary>The trusted authorities, for both incoming and outgoing connections.</summary>
-    internal CertificateTrust Trust => field ??= CertificateTrust.FromFile(TrustedCaFile);
+    internal CertificateTrust Trust => field ??= Issued?.Trust ?? CertificateTrust.FromFile(TrustedCaFile);
 
     /// <summary>
     /// Reads every file once, so that a wrong file prevents the start. Throws an <see cref="IOException"/> that names the file
@@ -102,6 +111,7 @@ public sealed class TlsFiles
         new(TrustsAnyServer ? null : Trust, IsConfigured ? OwnAsClient : null)
         {
             ServerName = ServerName,
+            AlternativeName = Issued is null ? "" : Identity.AnyMember,
             Protocols = Protocols,
             Check = GetNameValidationError,
             Checked = @checked,
@@ -115,6 +125,10 @@ public sealed class TlsFiles
     internal string? GetClientValidationError(IReadOnlyList<X509Certificate2> sent, X509Chain? chain) =>
         Trust.GetClientError(sent, chain) ?? GetNameValidationError(sent[0])
         ?? (CrlFile.Length > 0 ? CertificateRevocationFile.GetValidationError(CrlFile, sent) : null);
+
+    /// <summary>Whether a peer's certificate has to be valid for the address from which it connects.</summary>
+    internal bool ChecksAddressOf(CallerCertificate certificate) =>
+        !SkipsAddressCheck && (Issued is null || !certificate.Names.Contains(Identity.AnyMember));
 
     /// <summary>Checks the required names. They apply to both incoming and outgoing connections (spec 06 §10.4).</summary>
     private string? GetNameValidationError(X509Certificate2 certificate)

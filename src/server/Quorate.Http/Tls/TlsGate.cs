@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
@@ -21,12 +22,13 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
 {
     private static readonly TimeSpan s_handshakeTime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_lingerTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_drainTime = TimeSpan.FromSeconds(10);
     private static readonly CallerAddressRule s_addressRule = new();
 
-    /// <summary>A record with the fatal alert internal_error, which is not encrypted before the server's hello.</summary>
-    private static readonly byte[] s_internalError = [21, 3, 3, 0, 2, 2, 80];
-
     private readonly IReadOnlyList<TlsCipherSuite> _suites = CipherSuiteNames.Parse(tls.CipherSuites);
+
+    /// <summary>Whether the listener refuses HTTP/2 on purpose, so that attempts at it are not worth a warning.</summary>
+    public bool RefusesHttp2 { get; init; }
 
     public void Guard(ListenOptions endpoint)
     {
@@ -62,11 +64,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
 
     private async Task CloseRefusedAsync(IDuplexPipe transport, TlsAttempt attempt)
     {
-        if (attempt is { Stream: null, Refusal: not null })
-        {
-            await transport.Output.WriteAsync(s_internalError).ConfigureAwait(false);
-        }
-        else if (side == "peer" && attempt is { IsChecked: true, Refusal: not null })
+        if (side == "peer" && attempt is { IsChecked: true, Refusal: not null })
         {
             await transport.Output.WriteAsync(RefusalNoteStream.Note).ConfigureAwait(false);
         }
@@ -83,11 +81,10 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
     {
         var attempt = (TlsAttempt)context.Connection.Items[typeof(TlsAttempt)]!;
         attempt.ServerName = context.ClientHelloInfo.ServerName;
-        SslStreamCertificateContext own = OwnCertificate(attempt);
         attempt.Stream = context.SslStream;
         return new SslServerAuthenticationOptions
         {
-            ServerCertificateContext = own,
+            ServerCertificateContext = ReadOwnCertificate(),
             EnabledSslProtocols = TlsVersions.Available(tls.Protocols),
             CipherSuitesPolicy = CipherSuiteNames.ToPolicy(_suites),
             ClientCertificateRequired = tls.DemandsCertificate,
@@ -102,20 +99,17 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         };
     }
 
-    private SslStreamCertificateContext OwnCertificate(TlsAttempt attempt)
+    private SslStreamCertificateContext ReadOwnCertificate()
     {
-        try
-        {
-            return tls.Own.Read();
-        }
-        catch (IOException error)
+        SslStreamCertificateContext own = tls.Own.Read();
+        if (tls.Issued is null && tls.Own.Error is { } error)
         {
             bool isUnreadable = error.InnerException is IOException or UnauthorizedAccessException;
             log.Warn(isUnreadable ? "failed to find peer cert files" : "failed to create peer certificate",
                 ("cert-file", tls.CertFile), ("key-file", tls.KeyFile), ("error", error.Message));
-            attempt.Refusal = error.Message;
-            throw;
         }
+
+        return own;
     }
 
     private bool IsAccepted(TlsAttempt attempt, IReadOnlyList<X509Certificate2> sent, X509Chain? chain)
@@ -135,6 +129,12 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
 
         attempt.Refusal = tls.GetClientValidationError(sent, chain);
         attempt.Accepted = attempt.Refusal is null ? certificate.RawData : null;
+        if (attempt.Refusal is null && tls.Callers is not null)
+        {
+            attempt.Registration =
+                (CallerRegistry.Caller.Of(certificate, attempt.Caller), [.. sent.Select(each => each.RawData)]);
+        }
+
         if (attempt.Refusal is not null || checksAddress)
         {
             attempt.Certificate = CallerCertificate.Of(certificate);
@@ -148,7 +148,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
     {
         var attempt = (TlsAttempt)connection.Items[typeof(TlsAttempt)]!;
         TlsAttempt.Current.Value = null;
-        if (checksAddress && !tls.SkipsAddressCheck && attempt.Certificate is { } certificate
+        if (checksAddress && attempt.Certificate is { } certificate && tls.ChecksAddressOf(certificate)
             && connection.RemoteEndPoint is IPEndPoint caller)
         {
             attempt.Refusal = await s_addressRule
@@ -158,8 +158,33 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         if (attempt.Refusal is null)
         {
             attempt.IsAdmitted = true;
-            await next(connection).ConfigureAwait(false);
+            await (attempt.Registration is var (known, chain) ? ServeWhileTrustedAsync(connection, next, known, chain)
+                : next(connection)).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>
+    /// Drains a connection once its CA is retired, so that a caller with new credentials reconnects without a failed call. The
+    /// streams of clients are then cut. Those of peers stay, because they would lose the proposals in flight.
+    /// </summary>
+    private async Task ServeWhileTrustedAsync(ConnectionContext connection, ConnectionDelegate next, CallerRegistry.Caller caller,
+        byte[][] chain)
+    {
+        var retired = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        using IDisposable registration = tls.Callers!.Add(caller, chain, retired.SetResult);
+        IConnectionLifetimeNotificationFeature? lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>();
+        Task serving = next(connection);
+        if (await Task.WhenAny(serving, retired.Task).ConfigureAwait(false) != serving)
+        {
+            lifetime?.RequestClose();
+            await serving.WaitAsync(s_drainTime).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!serving.IsCompleted && side != "peer")
+            {
+                connection.Abort();
+            }
+        }
+
+        await serving.ConfigureAwait(false);
     }
 
     private void LogRejection(TlsAttempt attempt)
@@ -179,6 +204,8 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         fields.Add(("error", attempt.Reason));
 
         // Port scanners and health checks open and close connections without a handshake. Log them at debug level only.
-        log.Write(attempt.WasAbandoned ? LogLevel.Debug : LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
+        bool isExpected = attempt.WasAbandoned
+            || (RefusesHttp2 && attempt.Reason.Contains("no application protocol", StringComparison.Ordinal));
+        log.Write(isExpected ? LogLevel.Debug : LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
     }
 }

@@ -89,7 +89,8 @@ internal static class ComponentOptions
         MaxTxnOperations = int.CreateSaturating(options.Member.MaxTxnOps.Value),
         WatchProgressInterval =
             options.Features.WatchProgressNotifyInterval.PositiveOrFallback.AtLeast(FeatureFlags.MinWatchProgressInterval),
-        ClientCertAuth = options.Security.ClientCertAuth.Value,
+        ClientCertAuth = options.Security.ClientCertAuth.Value || options.Security.Secret.IsUsed,
+        RequiresKnownUser = options.Security.Secret.IsUsed,
         EnableGateway = options.Member.EnableGrpcGateway.Value,
         CorsOrigins = options.Security.Cors.Value,
         HostWhitelist = options.Security.HostWhitelist.Value,
@@ -136,8 +137,8 @@ internal static class ComponentOptions
         static string Number<T>(Flag<T> flag) => FormattableString.Invariant($"{flag.Name}={flag.Value}");
 
         // A further listener without TLS exposes nothing if only this host can reach it.
-        static string Protection(Flag<bool> flag, Flag<string> caFile, IReadOnlyList<EtcdUrl> urls) =>
-            (flag.Value || caFile.Value.Length > 0) && urls.Any(url => url.IsTls)
+        string Protection(Flag<bool> flag, Flag<string> caFile, IReadOnlyList<EtcdUrl> urls) =>
+            (flag.Value || caFile.Value.Length > 0 || security.Secret.IsUsed) && urls.Any(url => url.IsTls)
             && urls.All(url => url.IsTls || url.IsUnix || Preflight.IsOnLoopback([url.Text]))
                 ? $"{flag.Name}=true"
                 : $"{flag.Name}=false";

@@ -21,18 +21,19 @@ namespace Quorate.Server.Hosting;
 public sealed partial class EtcdServer
 {
     /// <summary>Opens the listeners: those for peers and metrics at once, those for clients when the member is ready.</summary>
-    internal async Task ServeAsync(HttpListeners listeners, PeerSide peerSide, WaitingPorts waiting, TlsFiles clientTls,
+    internal async Task ServeAsync(HttpListeners listeners, PeerSide peerSide, WaitingPorts waiting, TlsSettings tls,
         OperationsOptions operations, PeerTransport transport, CancellationToken cancellation)
     {
         _member.Options.Metrics.Attach(_member);
         _member.LogSynced += _member.Options.Metrics.WalSync.Observe;
         _member.Options.Metrics.AttachFeatures(_options.Gates.All);
+        _ = tls.WatchAsync(_member);
         Task peers = ServePeersAsync(peerSide, transport);
         Func<Task> serveClients;
         try
         {
             // Prepare the client listeners while the peer listeners start: each takes as long as everything before.
-            serveClients = PrepareClients(listeners, clientTls);
+            serveClients = PrepareClients(listeners, tls.Clients);
         }
         finally
         {
@@ -40,7 +41,7 @@ public sealed partial class EtcdServer
         }
 
         await waiting.CloseMetricsAsync().ConfigureAwait(false);
-        await ServeMetricsAsync(listeners, clientTls).ConfigureAwait(false);
+        await ServeMetricsAsync(listeners, tls.Clients).ConfigureAwait(false);
         _log.Info("now serving peer/client/metrics",
             ("local-member-id", _member.Id.ToString("x")),
             _options.Clustering.AdvertisePeerUrls.LogField,
@@ -55,6 +56,7 @@ public sealed partial class EtcdServer
 
         _backgroundTasks = new BackgroundTasks(_member, transport, operations);
         await WaitUnlessStoppedAsync(WaitUntilReadyOrOutOfSpaceAsync(), cancellation).ConfigureAwait(false);
+        await WaitUnlessStoppedAsync(tls.SecureNewClusterAsync(_member), cancellation).ConfigureAwait(false);
         await waiting.DisposeAsync().ConfigureAwait(false);
         await serveClients().ConfigureAwait(false);
         _ = Task.Run(_api.PrepareGateway, CancellationToken.None);

@@ -84,8 +84,9 @@ public sealed class EtcdServerOptions
     /// <exception cref="ArgumentException">A flag has an unknown name or an invalid value.</exception>
     internal EtcdOptions ToFlags()
     {
-        string[] clients = ListenClientUrls ?? ["http://127.0.0.1:2379"];
-        string[] peers = ListenPeerUrls ?? ["http://127.0.0.1:2380"];
+        string scheme = Flags.ContainsKey(ServerFlags.Defaults.Security.Secret.File.Name) ? "https" : "http";
+        string[] clients = ListenClientUrls ?? [$"{scheme}://127.0.0.1:2379"];
+        string[] peers = ListenPeerUrls ?? [$"{scheme}://127.0.0.1:2380"];
         string advertised = string.Join(',', AdvertisePeerUrls ?? peers);
         MemberFlags member = ServerFlags.Defaults.Member;
         ClusteringFlags clustering = ServerFlags.Defaults.Clustering;

@@ -74,8 +74,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         DataDirectory.Inspect(unbound.DataDirectory, log);
 
         var tls = new TlsSettings(unbound, log);
-        TlsFiles peerTls = tls.ForPeers();
-        TlsFiles clientTls = tls.ForClients();
+        (TlsFiles peerTls, TlsFiles clientTls) = (tls.Peers, tls.Clients);
         var binder = new PortBinder(sockets, log);
         EtcdOptions bound = binder.BindClients(binder.BindPeers(unbound, peerTls), clientTls);
         if (PortsBound is not null && !_isRepeated)
@@ -94,23 +93,24 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         }
 
         EtcdOptions complete = await DiscoverAsync(bound, isInitialized, cancellation).ConfigureAwait(false);
-        return new Prepared(complete, operations, peerTls, clientTls, isInitialized);
+        return new Prepared(complete, operations, tls, isInitialized);
     }
 
     /// <summary>Starts the member, and then its listeners.</summary>
     /// <returns>Null if the member has joined under an id whose data it has lost, and needs another start.</returns>
     private async Task<EtcdServer?> TryStartAsync(Prepared prepared, BoundSockets sockets, CancellationToken cancellation)
     {
-        (EtcdOptions options, OperationsOptions operations, TlsFiles peerTls, TlsFiles clientTls, bool isInitialized) = prepared;
-        PeerTransport transport = PeerTransportFactory.Create(peerTls, options, log);
+        (EtcdOptions options, OperationsOptions operations, TlsSettings tls, bool isInitialized) = prepared;
+        PeerTransport transport = PeerTransportFactory.Create(tls.Peers, options, log);
         var listeners = new HttpListeners(sockets);
         PeerCalls? calls = options.Join.IsUsed ? new PeerCalls(TimeProvider.System) : null;
-        await using PeerSide peers = PeerSide.Begin(listeners, options, peerTls, transport, log,
+        await using PeerSide peers = PeerSide.Begin(listeners, options, tls.Peers, transport, log,
             isNewCluster: !isInitialized && !options.Clustering.JoinsExisting, isInitialized ? null : calls);
 
         MemberOptions settings = ComponentOptions.ForMember(options, isInitialized, log) with { LeaseTime = LeaseTime };
         Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls);
-        await using var waiting = new WaitingPorts(sockets, new TlsGate(clientTls, "client", checksAddress: false, log));
+        await using var waiting =
+            new WaitingPorts(sockets, new TlsGate(tls.Clients, "client", checksAddress: false, log) { RefusesHttp2 = true });
         if (joiner is not null && !isInitialized)
         {
             await waiting.OpenAsync(joiner, [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value],
@@ -123,8 +123,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         try
         {
             _chosen?.Write(options.DataDirectory, log);
-            await server.ServeAsync(listeners, peers, waiting, clientTls, operations, transport, cancellation)
-                .ConfigureAwait(false);
+            await server.ServeAsync(listeners, peers, waiting, tls, operations, transport, cancellation).ConfigureAwait(false);
             if (joiner is not null && WaitsForVote)
             {
                 await server.WaitUnlessStoppedAsync(joiner.Settled, cancellation).ConfigureAwait(false);
@@ -154,7 +153,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
             (options, _chosen) = await urls.ApplyAsync(cancellation).ConfigureAwait(false);
         }
 
-        return DefaultHost.Apply(options, log);
+        return SecretUrls.Apply(DefaultHost.Apply(options, log));
     }
 
     /// <summary>
@@ -206,9 +205,9 @@ internal sealed class EtcdServerStarter(EtcdLog log)
             NeedsPeerToCheckName = _chosen is { PeerNameIsLoopbackHere: true }
                 && member.SharedSettings["peer-client-cert-auth"] == "true"
                 && !options.Security.PeerSkipClientSanVerification.Value,
-            GetCertificateError = () => CertifiedHost.GetError(prepared.PeerTls, options.Clustering.AdvertisePeerUrls.Value),
+            GetCertificateError = () => CertifiedHost.GetError(prepared.Tls.Peers, options.Clustering.AdvertisePeerUrls.Value),
         };
-        var network = new JoinNetwork(options.Join, options.UrlsToJoin, prepared.ClientTls, calls);
+        var network = new JoinNetwork(options.Join, options.UrlsToJoin, prepared.Tls.Join, calls);
         return new Joiner(settings, member, network) { SpentId = _spentId };
     }
 
@@ -229,6 +228,5 @@ internal sealed class EtcdServerStarter(EtcdLog log)
 
     /// <param name="Options">The flags, completed with the bound ports and the initial members.</param>
     /// <param name="IsInitialized">Whether the data directory has a log.</param>
-    private sealed record Prepared(EtcdOptions Options, OperationsOptions Operations, TlsFiles PeerTls, TlsFiles ClientTls,
-        bool IsInitialized);
+    private sealed record Prepared(EtcdOptions Options, OperationsOptions Operations, TlsSettings Tls, bool IsInitialized);
 }

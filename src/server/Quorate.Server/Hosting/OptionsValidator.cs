@@ -31,6 +31,7 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
         }
 
         ValidateTls();
+        ValidateSecret();
     }
 
     /// <summary>Checks the rules that must pass before the log can be opened.</summary>
@@ -216,6 +217,43 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
             Require(security.CipherSuites.Value.Count == 0,
                 "cipher suites cannot be configured when only TLS1.3 is enabled", security.CipherSuites);
         }
+    }
+
+    private void ValidateSecret()
+    {
+        (SecurityFlags tls, SecretFlags secret, JoinFlags join) = (options.Security, options.Security.Secret, options.Join);
+        if (!secret.IsUsed)
+        {
+            // An unset shell variable must not start an open member.
+            Require(!secret.File.IsSet || options.IsFromFile, "--cluster-secret is empty; give it the path of the file");
+            foreach (Flag flag in (Flag[])[secret.Hosts, secret.CertLifetime, secret.AllowsHttp])
+            {
+                Require(flag.Text == flag.Definition.Default, $"--{flag.Name} needs --cluster-secret");
+            }
+
+            return;
+        }
+
+        Flag[] replaced =
+        [
+            tls.CertFile, tls.KeyFile, tls.ClientCertFile, tls.ClientKeyFile, tls.TrustedCaFile, tls.AutoTls,
+            tls.ClientCertAllowedCn, tls.ClientCertAllowedHostname, tls.PeerCertFile, tls.PeerKeyFile, tls.PeerClientCertFile,
+            tls.PeerClientKeyFile, tls.PeerTrustedCaFile, tls.PeerAutoTls, tls.PeerCertAllowedCn, tls.PeerCertAllowedHostname,
+            join.CaCert, join.Cert, join.Key, join.InsecureSkipTlsVerify,
+        ];
+        string[] conflicts = [.. replaced.Where(flag => flag is Flag<bool> on ? on.Value : flag.Text.Length > 0)
+            .Concat(((Flag<bool>[])[tls.ClientCertAuth, tls.PeerClientCertAuth]).Where(flag => flag.IsSet && !flag.Value))
+            .Select(flag => $"--{flag.Name}")];
+        Require(conflicts.Length == 0,
+            $"--cluster-secret provides and requires all certificates; remove {string.Join(", ", conflicts)}");
+        Require(secret.CertLifetime.Value >= TimeSpan.FromSeconds(3), "--cluster-secret-cert-lifetime must be at least 3s");
+
+        string[] plain = [.. SecretUrls.FlagsOf(options).Where(flag => flag.IsSet && flag.Value.Any(url => !url.IsTls))
+            .Concat(((Flag[])[join.Endpoints, options.Clustering.InitialCluster])
+                .Where(flag => flag.IsSet && flag.Text.Contains("http://", StringComparison.OrdinalIgnoreCase)))
+            .Select(flag => $"--{flag.Name}")];
+        Require(plain.Length == 0 || secret.AllowsHttp.Value, $"--cluster-secret needs https URLs in {string.Join(", ", plain)}. "
+            + "While a running cluster moves to TLS, add --cluster-secret-allow-http");
     }
 
     private void Require(bool condition, string message, params Flag[] flags)

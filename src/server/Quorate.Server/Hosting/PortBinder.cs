@@ -117,7 +117,7 @@ internal sealed class PortBinder(BoundSockets sockets, EtcdLog log)
     /// <summary>Warns if certificates are configured for a URL without TLS (spec 06 §9.2).</summary>
     private void WarnOfIgnoredCertificates(EtcdUrl url, TlsFiles tls, string scheme, string side, Flag<bool> certAuth)
     {
-        if (url.IsTls)
+        if (url.IsTls || tls.Issued is not null)
         {
             return;
         }

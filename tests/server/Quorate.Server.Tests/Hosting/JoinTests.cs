@@ -7,7 +7,6 @@ using Quorate.Replication.Joining;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Replication;
-using Quorate.Server.Security;
 using Quorate.Server.Tests.Security;
 using Quorate.Transport.NameResolution;
 
@@ -74,8 +73,7 @@ public sealed class JoinTests : IDisposable
         (options.ListenClientUrls, options.Join) = ([url], [$"{place.Address}:{place.ClientPort}"]);
         Task<EtcdServer> waiting = EtcdServer.StartAsync(options, _limit.Token);
         await WaitUntilEmptyAsync(url);
-        var none = new TlsFiles { CertFile = "", KeyFile = "" };
-        var network = new JoinNetwork(Parse().Join, [], none, new PeerCalls(TimeProvider.System));
+        var network = new JoinNetwork(Parse().Join, [], tls: null, new PeerCalls(TimeProvider.System));
         var endpoint = new JoinEndpoint($"http://localhost:{place.ClientPort}", $"{place.Address}");
 
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() =>
@@ -176,7 +174,7 @@ public sealed class JoinTests : IDisposable
         await root.EnableAuthAsync(_limit.Token);
         JoinEndpoint clients = new(server.ClientUrls[0]), peers = new(server.PeerUrls[0]);
         JoinNetwork As(string user) => new(Parse($"--join-user={user}").Join, [EtcdUrl.Parse(clients.Url)],
-            new TlsFiles { CertFile = "", KeyFile = "" }, new PeerCalls(TimeProvider.System));
+            tls: null, new PeerCalls(TimeProvider.System));
         static async Task AssertAdvisesAsync(string advice, Task call) =>
             Assert.Contains(advice, (await Assert.ThrowsAsync<JoinFlagException>(() => call)).Advice);
 
@@ -251,8 +249,7 @@ public sealed class JoinTests : IDisposable
         await root.GrantRoleAsync("root", "root", _limit.Token);
         await root.EnableAuthAsync(_limit.Token);
         EtcdOptions options = Parse($"--join={scheme}://127.0.0.1:1", "--join-user=root:pw");
-        var none = new TlsFiles { CertFile = "", KeyFile = "" };
-        var network = new JoinNetwork(options.Join, options.UrlsToJoin, none, new PeerCalls(TimeProvider.System));
+        var network = new JoinNetwork(options.Join, options.UrlsToJoin, tls: null, new PeerCalls(TimeProvider.System));
 
         Exception? error = await Record.ExceptionAsync(() =>
             network.AddLearnerAsync(new JoinEndpoint(server.ClientUrls[0]), ["http://127.0.0.1:1"], _limit.Token));

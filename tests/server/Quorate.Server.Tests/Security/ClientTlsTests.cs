@@ -163,8 +163,7 @@ public sealed class ClientTlsTests : IDisposable
         Assert.NotEqual(before, renewed.SerialNumber);
 
         File.Delete(key);
-        Assert.Equal("remote error: tls: internal error",
-            TlsAlert.Of(await Assert.ThrowsAsync<AuthenticationException>(() => server.ConnectAsync(_place.ClientPort))));
+        Assert.Equal(renewed.SerialNumber, (await server.ConnectAsync(_place.ClientPort)).Certificate.SerialNumber);
         await server.Log.LineAsync("failed to find peer cert files", $"open {key}: no such file or directory");
         File.CreateSymbolicLink(key, Path.Combine(current, "server.key"));
         await server.ConnectAsync(_place.ClientPort);

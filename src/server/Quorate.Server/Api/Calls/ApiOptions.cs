@@ -18,6 +18,12 @@ public sealed record ApiOptions
     /// <summary>Whether the common name in a client's certificate identifies the user.</summary>
     public bool ClientCertAuth { get; init; }
 
+    /// <summary>
+    /// Whether a certificate is refused unless it names a user, so that deleting the user revokes it. In etcd, it can still
+    /// grant leases and list the members.
+    /// </summary>
+    internal bool RequiresKnownUser { get; init; }
+
     /// <summary>Whether the health service reports NOT_SERVING during a defragmentation.</summary>
     public bool StopOnDefrag { get; init; }
 

@@ -148,7 +148,23 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
             return member.Auth.Resolve(token);
         }
 
-        return CertifiedNameOf(call) is { } name ? new AuthInfo(name, member.Auth.Revision) : null;
+        string? name = CertifiedNameOf(call);
+        if (name is null || (options.RequiresKnownUser && name.Length == 0))
+        {
+            return null;
+        }
+
+        if (options.RequiresKnownUser && !member.Auth.View.Users.ContainsKey(name))
+        {
+            // The user may just have been added at another member.
+            await ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
+            if (!member.Auth.View.Users.ContainsKey(name))
+            {
+                throw EtcdErrors.PermissionDenied;
+            }
+        }
+
+        return new AuthInfo(name, member.Auth.Revision);
     }
 
     /// <summary>Returns the account that a call is charged to.</summary>

@@ -44,7 +44,7 @@ internal sealed class JoinFlags(FlagReader flags)
     {
         Flag<string>[] files = [CaCert, Cert, own.TrustedCaFile, own.CertFile, own.ClientCertFile];
         bool usesTls = files.Any(file => file.Value.Length > 0) || InsecureSkipTlsVerify.Value || own.AutoTls.Value
-            || Endpoints.Value.Any(ClientEndpoint.IsHttps);
+            || own.Secret.IsEnforced || Endpoints.Value.Any(ClientEndpoint.IsHttps);
 
         // A complete URL keeps its spelling, because it is compared with the URLs that members advertise.
         return EtcdUrl.ParseList(string.Join(',', Endpoints.Value.Select(ClientEndpoint.Parse).Select(endpoint =>

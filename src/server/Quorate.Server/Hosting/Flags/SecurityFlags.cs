@@ -8,6 +8,8 @@ internal sealed class SecurityFlags(FlagReader flags)
     private const string ClientSection = "client-transport-security.";
     private const string PeerSection = "peer-transport-security.";
 
+    public SecretFlags Secret { get; } = new(flags);
+
     public Flag<string> CertFile { get; } = flags.Text("cert-file", "",
         "Path of the TLS certificate that the server presents to clients.",
         key: ClientSection + "cert-file");

@@ -9,7 +9,6 @@ using Quorate.Protocol;
 using Quorate.Replication.Joining;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Membership;
-using Quorate.Server.Security;
 using Quorate.Transport;
 using Quorate.Transport.NameResolution;
 using Quorate.Transport.Tls;
@@ -24,7 +23,7 @@ internal sealed class JoinNetwork : IJoinNetwork
 {
     private const int MaxDescriptionBytes = 64 * 1024;
     private const string NoGrpc = "it serves no gRPC";
-    private const string CheckTls = "check the scheme in --join, --join-cacert and --join-cert";
+    private const string CheckTls = "check the scheme in --join, and --cluster-secret or --join-cacert and --join-cert";
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
 
@@ -41,24 +40,12 @@ internal sealed class JoinNetwork : IJoinNetwork
     private readonly ConcurrentDictionary<JoinEndpoint, bool> _waiting = new();
 
     /// <param name="urls">The endpoints of --join, with their schemes.</param>
-    /// <param name="own">The member's TLS settings for clients, which are the defaults.</param>
+    /// <param name="tls">The settings for endpoints with TLS; null for the defaults.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
-    public JoinNetwork(JoinFlags flags, IReadOnlyList<EtcdUrl> urls, TlsFiles own, PeerCalls calls)
+    public JoinNetwork(JoinFlags flags, IReadOnlyList<EtcdUrl> urls, FileTlsOptions? tls, PeerCalls calls)
     {
         (_flags, _calls, _allowsPlainLogin) = (flags, calls, urls.Any(url => !url.IsTls));
-        (string Cert, string Key) files =
-            own.ClientCertFile.Length > 0 ? (own.ClientCertFile, own.ClientKeyFile) : (own.CertFile, own.KeyFile);
-        files = flags.Cert.Value.Length > 0 ? (flags.Cert.Value, flags.Key.Value) : files;
-        _tls = new ConnectionSettings
-        {
-            CertFile = files.Cert,
-            KeyFile = files.Key,
-            CaFile = flags.CaCert.Value.Length > 0 ? flags.CaCert.Value : own.TrustedCaFile,
-            SkipsVerification = flags.InsecureSkipTlsVerify.Value,
-            TlsVersions = own.Protocols,
-            RequiresTls = true,
-        };
-        _ = _tls.ReadTls();
+        _tls = new ConnectionSettings { Tls = tls };
         _ = ReadPassword();
     }
 

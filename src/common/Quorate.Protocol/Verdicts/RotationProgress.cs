@@ -1,0 +1,55 @@
+namespace Quorate.Protocol.Verdicts;
+
+/// <summary>Finds the next step in the rotation of a cluster secret from what the members report.</summary>
+internal static class RotationProgress
+{
+    /// <summary>Returns null if no rotation is under way. The concern has a command once the previous CAs can go.</summary>
+    public static Concern? Find(IReadOnlyList<MemberObservation> members)
+    {
+        MemberObservation[] holders = [.. members.Where(member => member.Secret is not null)];
+        if (holders.MaxBy(member => (member.Secret!.Generation, !member.Secret.TrustsPrevious)) is not { } source)
+        {
+            return null;
+        }
+
+        SecretReport latest = source.Secret!;
+        MemberObservation[] lacking = Array.FindAll(holders, member =>
+            (member.Secret!.Fingerprint, member.Secret.TrustsPrevious) != (latest.Fingerprint, latest.TrustsPrevious));
+        if (lacking.Length > 0)
+        {
+            // Open connections hide that the next ones will be refused.
+            bool isCutOff = lacking.Any(member => member.Secret!.Fingerprint != latest.Fingerprint
+                && (!latest.TrustsPrevious || member.Secret.Generation < latest.Generation - 1));
+            return new Concern(isCutOff ? ConcernKind.SecretMismatch : ConcernKind.SecretRotation, 0,
+                $"The latest cluster secret (generation {latest.Generation}) is missing on {Labels(lacking)}"
+                + $"{(isCutOff ? ", so new connections between the members fail" : "")}. Copy the file of {source.Label} there");
+        }
+
+        return latest.TrustsPrevious ? Retirement(members, holders) : null;
+    }
+
+    private static Concern Retirement(IReadOnlyList<MemberObservation> members, MemberObservation[] holders)
+    {
+        string callers = string.Concat(string.Join(", ", holders.SelectMany(member => member.Secret!.PreviousCallers).Distinct())
+            .Where(letter => !char.IsControl(letter)));
+        if (callers.Length > 0)
+        {
+            return new Concern(ConcernKind.SecretRotation, 0, $"The previous CAs are still used by {callers}. Issue new "
+                + "credentials with `etcdctl cluster issue`, and restart these programs");
+        }
+
+        if (members.Where(member => !member.IsUp).ToArray() is [_, ..] absent)
+        {
+            return new Concern(ConcernKind.SecretRotation, 0,
+                $"The previous CAs have to stay while it is unknown whether the latest secret is on {Labels(absent)}");
+        }
+
+        string unseen = holders.Length == members.Count ? "" : $" or only to {Labels(members.Except(holders))}";
+        return new Concern(ConcernKind.SecretRotation, 0, "Nobody has used the previous CAs lately. Once the clients that "
+            + $"connect rarely{unseen} have new credentials too, retire these CAs, and copy the file to all members",
+            "etcdctl cluster secret retire FILE");
+    }
+
+    private static string Labels(IEnumerable<MemberObservation> members) =>
+        string.Join(", ", members.Select(member => member.Label).Order(StringComparer.Ordinal));
+}

@@ -1,0 +1,88 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Transport.Issuing;
+
+/// <summary>
+/// One of the two CAs of a cluster secret. During a rotation it trusts its predecessor, and has a cross certificate from it
+/// (RFC 4210 §4.4). So the holders of the old and of the new secret accept each other.
+/// </summary>
+/// <param name="own">The self-signed certificate, any cross certificate, and the key.</param>
+/// <param name="previous">The CAs that are trusted until they are retired. Their keys are not kept.</param>
+internal sealed class CertificateAuthority(Credential own, X509Certificate2Collection previous)
+{
+    /// <summary>Certificates begin this long before they are issued, for hosts whose clocks are behind.</summary>
+    public static readonly TimeSpan ClockTolerance = TimeSpan.FromDays(2);
+
+    private const int SerialBytes = 16;
+
+    public X509Certificate2 Certificate => own.Certificate;
+
+    public X509Certificate2Collection Previous => previous;
+
+    /// <summary>This CA and the previous ones.</summary>
+    public TrustAnchors Anchors { get; } = new([own.Certificate, .. previous]);
+
+    /// <param name="signer">The CA that certifies the new one for those who know only the former; null for none.</param>
+    public static CertificateAuthority Create(string name, DateTimeOffset now, TimeSpan lifetime,
+        X509Certificate2Collection previous, CertificateAuthority? signer = null)
+    {
+        using ECDsa key = CreateKey();
+        CertificateRequest request = CreateRequest(new X500DistinguishedName($"CN={name}"), key,
+        [
+            new X509BasicConstraintsExtension(certificateAuthority: true, false, 0, critical: true),
+            new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true),
+        ]);
+        X509Certificate2Collection chain = [Sign(request, request.SubjectName, key, now, lifetime)];
+        if (signer is not null)
+        {
+            chain.Add(signer.Sign(request, now, lifetime));
+        }
+
+        return new CertificateAuthority(new Credential(chain, key.ExportPkcs8PrivateKeyPem() + "\n"), previous);
+    }
+
+    public static CertificateAuthority Read(SectionFile file, string name) =>
+        new(file.Credential(name), file.Certificates($"previous-{name}", isOptional: true));
+
+    public IEnumerable<(string Name, string Value)> ToSections(string name) =>
+        [($"previous-{name}", Credential.ToPem(previous)), (name, Credential.ToPem(own.Chain)), ($"{name}-key", own.Key)];
+
+    public CertificateAuthority WithoutPrevious() => new(new Credential([Certificate], own.Key), []);
+
+    /// <summary>Creates a key, and a certificate for it.</summary>
+    public Credential Issue(Identity identity, DateTimeOffset now, TimeSpan lifetime)
+    {
+        using ECDsa key = CreateKey();
+        X509Certificate2 issued = Sign(CreateRequest(identity.ToSubject(), key, identity.ToExtensions()), now, lifetime);
+        return new Credential([issued, .. own.Chain.Skip(1)], key.ExportPkcs8PrivateKeyPem() + "\n");
+    }
+
+    private static ECDsa CreateKey() => ECDsa.Create(ECCurve.NamedCurves.nistP256);
+
+    private static CertificateRequest CreateRequest(X500DistinguishedName subject, ECDsa key,
+        IEnumerable<X509Extension> extensions)
+    {
+        var request = new CertificateRequest(subject, key, HashAlgorithmName.SHA256);
+        foreach (X509Extension extension in extensions.Append(new X509SubjectKeyIdentifierExtension(request.PublicKey, false)))
+        {
+            request.CertificateExtensions.Add(extension);
+        }
+
+        return request;
+    }
+
+    private static X509Certificate2 Sign(CertificateRequest request, X500DistinguishedName issuer, ECDsa key, DateTimeOffset now,
+        TimeSpan lifetime) => request.Create(issuer, X509SignatureGenerator.CreateForECDsa(key), now - ClockTolerance,
+            now + lifetime, RandomNumberGenerator.GetBytes(SerialBytes));
+
+    private X509Certificate2 Sign(CertificateRequest request, DateTimeOffset now, TimeSpan lifetime)
+    {
+        using var key = ECDsa.Create();
+        key.ImportFromPem(own.Key);
+        request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier(
+            new X509SubjectKeyIdentifierExtension(Certificate.PublicKey, critical: false)));
+        return Sign(request, Certificate.SubjectName, key, now, lifetime);
+    }
+}

@@ -1,0 +1,72 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Transport.Issuing;
+
+/// <summary>The CAs of a cluster with their keys: one for the peer port, and one for both ends of the client port.</summary>
+/// <param name="family">A random name that stays the same through all rotations. It is not confidential.</param>
+/// <param name="generation">1 for a new secret, and one more after each rotation.</param>
+internal sealed class ClusterSecret(string family, int generation, CertificateAuthority peers, CertificateAuthority clients)
+{
+    private const string Kind = "cluster secret";
+    private const string PeerSection = "peer-ca";
+    private const string ClientSection = "client-ca";
+    private const int NameLength = 12;
+
+    public string Family => family;
+
+    public int Generation => generation;
+
+    public CertificateAuthority Peers => peers;
+
+    public CertificateAuthority Clients => clients;
+
+    /// <summary>Tells apart two secrets that were rotated from the same one.</summary>
+    public string Fingerprint => peers.Certificate.GetCertHashString(HashAlgorithmName.SHA256)[..NameLength].ToLowerInvariant();
+
+    /// <summary>Whether a rotation or a migration is unfinished.</summary>
+    public bool TrustsPrevious => peers.Previous.Count + clients.Previous.Count > 0;
+
+    /// <summary>Creates a secret, which also trusts the given CAs of a running cluster until they are retired.</summary>
+    public static ClusterSecret Create(DateTimeOffset now, TimeSpan lifetime, X509Certificate2Collection peerCas,
+        X509Certificate2Collection clientCas) => new(CreateName(), 1,
+        CertificateAuthority.Create(NameCa("peer"), now, lifetime, peerCas),
+        CertificateAuthority.Create(NameCa("client"), now, lifetime, clientCas));
+
+    /// <summary>Follows a file through rotations. The secret of another cluster, if copied over it, is ignored.</summary>
+    /// <exception cref="IOException">The file is unreadable or invalid.</exception>
+    public static ReloadingFile<ClusterSecret> Open(string path) => new(path, (content, last) =>
+    {
+        ClusterSecret secret = Parse(new SectionFile(path, content, Kind));
+        return last is null || last.Family == secret.Family ? secret
+            : throw new PemException($"{path} now holds the secret of another cluster, which takes effect only at a restart");
+    });
+
+    /// <summary>Returns the next secret, which has new keys and still trusts the CAs of this one.</summary>
+    public ClusterSecret Rotate(DateTimeOffset now, TimeSpan lifetime) => new(family, generation + 1,
+        CertificateAuthority.Create(NameCa("peer"), now, lifetime, [peers.Certificate], signer: peers),
+        CertificateAuthority.Create(NameCa("client"), now, lifetime, [clients.Certificate], signer: clients));
+
+    /// <summary>Returns this secret without its previous CAs.</summary>
+    public ClusterSecret Retire() => new(family, generation, peers.WithoutPrevious(), clients.WithoutPrevious());
+
+    /// <summary>Returns the content of the file, with the private keys.</summary>
+    public string Export() => SectionFile.Write(Kind, "Whoever can read this file controls the cluster.",
+    [
+        (nameof(family), family), (nameof(generation), generation.ToString(CultureInfo.InvariantCulture)),
+        .. peers.ToSections(PeerSection), .. clients.ToSections(ClientSection),
+    ]);
+
+    private static ClusterSecret Parse(SectionFile file) => new(
+        file.Text(nameof(family)) is { Length: NameLength } name ? name : throw file.Damaged(nameof(family)),
+        int.TryParse(file.Text(nameof(generation)), CultureInfo.InvariantCulture, out int number) && number > 0 ? number
+            : throw file.Damaged(nameof(generation)),
+        CertificateAuthority.Read(file, PeerSection), CertificateAuthority.Read(file, ClientSection));
+
+    private static string CreateName() => RandomNumberGenerator.GetHexString(NameLength, lowercase: true);
+
+    /// <summary>Each CA has a name of its own, because some TLS libraries try only one issuer of a name.</summary>
+    private static string NameCa(string port) => $"Quorate {port} CA {CreateName()}";
+}

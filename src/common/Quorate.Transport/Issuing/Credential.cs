@@ -1,0 +1,18 @@
+using System.Security.Cryptography.X509Certificates;
+
+namespace Quorate.Transport.Issuing;
+
+/// <summary>A certificate, the cross certificate that goes with it during a rotation, and its private key.</summary>
+/// <remarks>It is not a record, whose text would show the key.</remarks>
+internal sealed class Credential(X509Certificate2Collection chain, string key)
+{
+    public X509Certificate2 Certificate => chain[0];
+
+    public X509Certificate2Collection Chain => chain;
+
+    /// <summary>The private key as PEM text.</summary>
+    public string Key => key;
+
+    public static string ToPem(IEnumerable<X509Certificate2> certificates) =>
+        string.Concat(certificates.Select(each => each.ExportCertificatePem() + "\n"));
+}

@@ -1,0 +1,43 @@
+using System.Net.Security;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Transport.Issuing;
+
+/// <summary>A file with all that a client needs: endpoints, CAs, its certificate and its key. It may be replaced.</summary>
+/// <exception cref="IOException">The file is unreadable or invalid.</exception>
+internal sealed class Profile(string path) : ICertificateSource
+{
+    private const string Kind = "profile";
+    private const string EndpointSection = "endpoints";
+    private const string CaSection = "ca";
+    private const string CertificateSection = "certificate";
+
+    private readonly ReloadingFile<Content> _file = new(path, (content, _) => Parse(new SectionFile(path, content, Kind)));
+
+    public IReadOnlyList<string> Endpoints => _file.Read().Endpoints;
+
+    public CertificateTrust Trust => CertificateTrust.Of(() => _file.Read().Anchors);
+
+    public IOException? Error => _file.Error;
+
+    /// <summary>Returns the content of a profile, with the private key.</summary>
+    public static string Export(IEnumerable<string> endpoints, CertificateAuthority issuer, Credential credential) =>
+        SectionFile.Write(Kind, "Credentials for an etcd cluster. Keep this file private. You may edit the endpoints.",
+        [
+            (EndpointSection, string.Join(',', endpoints)), (CaSection, Credential.ToPem(issuer.Anchors.Certificates)),
+            (CertificateSection, Credential.ToPem(credential.Chain)), ($"{CertificateSection}-key", credential.Key),
+        ]);
+
+    public SslStreamCertificateContext Read() => _file.Read().Context;
+
+    private static Content Parse(SectionFile file)
+    {
+        string[] endpoints = file.Text(EndpointSection).Split([',', ' ', '\t', '\n'], StringSplitOptions.RemoveEmptyEntries);
+        Credential credential = file.Credential(CertificateSection);
+        return new Content(endpoints.Length > 0 ? endpoints : throw file.Damaged(EndpointSection),
+            new TrustAnchors(file.Certificates(CaSection)),
+            CertificateContexts.Create(credential.Chain, credential.Key, announced: null));
+    }
+
+    private sealed record Content(string[] Endpoints, TrustAnchors Anchors, SslStreamCertificateContext Context);
+}

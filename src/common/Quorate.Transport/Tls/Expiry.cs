@@ -1,0 +1,23 @@
+using System.Globalization;
+using System.Security.Cryptography.X509Certificates;
+
+namespace Quorate.Transport.Tls;
+
+/// <summary>When a certificate expires, and from when operators are warned of that.</summary>
+internal readonly record struct Expiry(DateTimeOffset Warning, DateTimeOffset End)
+{
+    /// <summary>
+    /// Warns in the last fifth of the lifetime, since automatic renewal usually comes with a third left. That is at most 30 days
+    /// ahead, or 180 for a CA, whose replacement involves every client.
+    /// </summary>
+    public static Expiry Of(X509Certificate2 certificate, bool isCa = false)
+    {
+        DateTime end = certificate.NotAfter.ToUniversalTime();
+        long fifth = Math.Max((end - certificate.NotBefore.ToUniversalTime()).Ticks / 5, 0);
+        return new Expiry(end.AddTicks(-Math.Min(fifth, TimeSpan.TicksPerDay * (isCa ? 180 : 30))), end);
+    }
+
+    /// <summary>Returns a phrase such as "expires at 2027-01-31T12:00:00Z".</summary>
+    public string Describe(DateTimeOffset now) =>
+        string.Create(CultureInfo.InvariantCulture, $"{(now > End ? "expired" : "expires")} at {End:yyyy-MM-dd'T'HH:mm:ss'Z'}");
+}

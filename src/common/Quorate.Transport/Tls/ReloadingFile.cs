@@ -1,0 +1,50 @@
+namespace Quorate.Transport.Tls;
+
+/// <summary>
+/// A file that may be replaced while a program runs. It is read at every use, and parsed if it has changed. While it is missing,
+/// half written or invalid, its last good content stays in use.
+/// </summary>
+internal sealed class ReloadingFile<T>
+    where T : class
+{
+    private readonly Lock _lock = new();
+    private readonly Func<byte[], T?, T> _parse;
+    private readonly string _path;
+    private readonly bool _isPipe;
+    private byte[] _content;
+    private T _value;
+
+    /// <param name="parse">Gets the content, and the value in use if there is one. Throws an <see cref="IOException"/>.</param>
+    /// <exception cref="IOException">The file is unreadable or invalid now.</exception>
+    public ReloadingFile(string path, Func<byte[], T?, T> parse)
+    {
+        _content = PemFile.Read(path, out _isPipe);
+        _value = parse(_content, null);
+        (_path, _parse) = (Path.GetFullPath(path), parse);
+    }
+
+    /// <summary>Why the last read returned older content; null if it did not.</summary>
+    public IOException? Error { get; private set; }
+
+    public T Read()
+    {
+        lock (_lock)
+        {
+            try
+            {
+                if (!_isPipe && PemFile.Read(_path) is var content && !content.AsSpan().SequenceEqual(_content))
+                {
+                    (_value, _content) = (_parse(content, _value), content);
+                }
+
+                Error = null;
+            }
+            catch (IOException error)
+            {
+                Error = error;
+            }
+
+            return _value;
+        }
+    }
+}

@@ -1,0 +1,179 @@
+using Quorate.CommandLine;
+using Quorate.Etcdctl.Output;
+using Quorate.Transport.Issuing;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Etcdctl.Commands;
+
+/// <summary>The command "cluster issue", which signs credentials with the cluster secret. It calls no member.</summary>
+internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, string name)
+{
+    public static readonly TimeSpan DefaultLifetime = TimeSpan.FromDays(365);
+
+    public static readonly CtlCommand Command = new("cluster issue", "<name> [options]",
+        "Issues a profile or PEM files from --cluster-secret, for a user, a JSON client or a member that runs Go etcd",
+        "etcdctl --cluster-secret=cluster.secret --endpoints=10.0.0.1,10.0.0.2,10.0.0.3 cluster issue alice", flags => flags
+            .Add("for", FlagSet.Kind.Text, "user", "Who gets the credentials. user: the certificate authenticates the user "
+                + "<name>. json: a client of the JSON gateway, which also needs a password. member: Go etcd")
+            .Add("pem", FlagSet.Kind.Boolean, "false",
+                "Write PEM files into a directory instead of a profile. This is implied by --for=json and --for=member")
+            .Add("hosts", FlagSet.Kind.List, "", "With --for=member, its comma-separated host names and IP addresses")
+            .Add("lifetime", FlagSet.Kind.Duration, $"{DefaultLifetime.TotalHours}h", "Lifetime of the certificates")
+            .Add("out", FlagSet.Kind.Text, "",
+                "Where to write; by default <name>.profile, or the directory <name>. A profile can go to standard output with -")
+            .Add("force", FlagSet.Kind.Boolean, "false", "Replace existing credentials"), RunAsync);
+
+    /// <summary>RFC 5280 allows no longer common name.</summary>
+    private const int MaxNameLength = 64;
+
+    private readonly FlagSet _flags = context.Flags;
+    private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
+    private readonly List<Credential> _issued = [];
+
+    private string Kind => _flags.Text("for");
+
+    private static async Task<int> RunAsync(CtlContext context)
+    {
+        context.RequireSimpleOrJson();
+        if (context.Arguments is not [{ Length: > 0 and <= MaxNameLength } name] || name.Any(char.IsControl))
+        {
+            throw CommandException.BadArguments($"cluster issue takes one name of at most {MaxNameLength} characters");
+        }
+
+        await new IssueCommand(context, context.Secret ?? throw CommandException.BadArguments(
+            "cluster issue needs --cluster-secret, whose CA signs the certificate"), name).IssueAsync().ConfigureAwait(false);
+        return ExitCodes.Success;
+    }
+
+    private async Task IssueAsync()
+    {
+        if ((Kind == "member") != (_flags.List("hosts").Count > 0))
+        {
+            throw CommandException.BadArguments("--for=member needs --hosts, and --hosts needs --for=member");
+        }
+
+        if (Kind != "user" || _flags.Boolean("pem"))
+        {
+            string directory = _flags.Text("out") != "-" ? ChoosePath("")
+                : throw CommandException.BadArguments("PEM files need a directory in --out");
+            Write([.. CreatePemFiles().Select(file => (Path.Combine(directory, file.Name), file.Text))], directory);
+            return;
+        }
+
+        if (!((string[])["endpoints", "profile", "discovery-srv"]).Any(_flags.IsSet))
+        {
+            throw CommandException.BadArguments("a profile contains endpoints: give --endpoints, or a --profile that has them");
+        }
+
+        IReadOnlyList<string> endpoints = await context.TargetsAsync().ConfigureAwait(false);
+        if (endpoints.Count == 0 || endpoints.Any(each => !Transport.ClientEndpoint.Parse(each).UsesTls(hasTlsOptions: true)))
+        {
+            throw CommandException.BadArguments("the endpoints of a profile must be hosts or https URLs");
+        }
+
+        string profile = Profile.Export(endpoints, secret.Clients, Issue(secret.Clients, new Identity(name, name)));
+        if (_flags.Text("out") == "-")
+        {
+            context.Printer.Line(profile.TrimEnd());
+        }
+        else
+        {
+            Write([(ChoosePath(".profile"), profile)], directory: null);
+        }
+    }
+
+    private (string Name, string Text)[] CreatePemFiles()
+    {
+        string[] hosts = [.. _flags.List("hosts").Select(host => host.Trim()), "localhost", "127.0.0.1", "::1"];
+        if (Array.Find(hosts, host => !Identity.IsHost(host)) is { } wrong)
+        {
+            throw CommandException.BadArguments($"{GoText.Quote(wrong)} in --hosts is neither a host name nor an IP address");
+        }
+
+        // The JSON gateway refuses a common name, and a member's certificate must not authenticate a user.
+        var nameless = new Identity(name, User: null);
+        return Kind switch
+        {
+            "user" => FilesOf(secret.Clients, "ca", "client", new Identity(name, name)),
+            "json" => FilesOf(secret.Clients, "ca", "client", nameless),
+            "member" =>
+            [
+                .. FilesOf(secret.Clients, "ca", "server", nameless with { Hosts = hosts }),
+                .. FilesOf(secret.Peers, "peer-ca", "peer", nameless with { Hosts = hosts }),
+            ],
+            _ => throw CommandException.BadArguments("--for must be user, json or member"),
+        };
+    }
+
+    private (string Name, string Text)[] FilesOf(CertificateAuthority issuer, string caName, string ownName, Identity identity)
+    {
+        Credential credential = Issue(issuer, identity);
+        return
+        [
+            ($"{caName}.crt", Credential.ToPem(issuer.Anchors.Certificates)),
+            ($"{ownName}.crt", Credential.ToPem(credential.Chain)), ($"{ownName}.key", credential.Key),
+        ];
+    }
+
+    private Credential Issue(CertificateAuthority issuer, Identity identity)
+    {
+        TimeSpan wanted = SecretCommands.ReadLifetime(_flags), left = Expiry.Of(issuer.Certificate).End - _now;
+        _issued.Add(left > TimeSpan.Zero ? issuer.Issue(identity, _now, TimeSpan.FromTicks(Math.Min(wanted.Ticks, left.Ticks)))
+            : throw new CommandException(ExitCodes.Error, "the CA has expired: run `etcdctl cluster secret rotate` first"));
+        return _issued[^1];
+    }
+
+    private string ChoosePath(string extension) => _flags.Text("out") switch
+    {
+        { Length: > 0 } given => given,
+        _ when name[0] != '.' && name.IndexOfAny(Path.GetInvalidFileNameChars()) < 0 => name + extension,
+        _ => throw CommandException.BadArguments($"{GoText.Quote(name)} is not usable as a file name: give --out"),
+    };
+
+    private void Write((string Path, string Text)[] files, string? directory)
+    {
+        foreach (string path in files.Select(file => file.Path).Where(Path.Exists))
+        {
+            if (!_flags.Boolean("force"))
+            {
+                throw new CommandException(ExitCodes.Error, $"{path} exists already; --force replaces it");
+            }
+
+            // This throws for any other file, so a mistyped --out cannot destroy the secret.
+            _ = directory is null ? new Profile(path) : null;
+        }
+
+        if (directory is not null)
+        {
+            Directory.CreateDirectory(directory);
+        }
+
+        foreach ((string path, string text) in files)
+        {
+            (Path.Exists(path) ? PrivateFile.Replace : (Action<string, string>)PrivateFile.Create)(path, text);
+        }
+
+        Print([.. files.Select(file => file.Path)]);
+    }
+
+    private void Print(string[] paths)
+    {
+        var expiry = Expiry.Of(_issued[0].Certificate);
+        string[] serials = [.. _issued.Select(each => each.Certificate.SerialNumber.ToLowerInvariant())];
+        string advice = (Kind, name) switch
+        {
+            ("member", _) or ("user", "root") => "It gives full access. To revoke it, rotate the secret.",
+            ("user", _) => $"It works while the user {GoText.Quote(name)} exists (`etcdctl user add --no-password`). "
+                + "To revoke it, delete that user.",
+            _ => "The client also needs a user with a password. To revoke its access, delete that user.",
+        };
+        context.Printer.Print(null,
+            () => context.Printer.Line($"Wrote {string.Join(", ", paths)}.\nThe certificate {expiry.Describe(_now)}. {advice}"),
+            json => json.Object(() =>
+            {
+                json.Name("files").Array(paths, path => json.Text(path));
+                json.Name("serials").Array(serials, serial => json.Text(serial));
+                json.Name("expires").Text($"{expiry.End:s}Z");
+            }));
+    }
+}

@@ -1,0 +1,120 @@
+using System.Net;
+using System.Security.Cryptography.X509Certificates;
+using Quorate.Transport.Issuing;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Http.Tls;
+
+/// <summary>
+/// The certificates with which callers use one port of a member that has a cluster secret. TLS checks a certificate only in the
+/// handshake, and connections last for months. So this is the way to know who depends on a CA, and to enforce its retirement.
+/// </summary>
+/// <param name="memory">How long a caller is remembered after its connection has closed.</param>
+internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
+{
+    private const int MaxRemembered = 1024;
+
+    private readonly Lock _lock = new();
+    private readonly HashSet<Entry> _open = [];
+    private readonly Dictionary<string, (Caller Caller, long Timestamp)> _closed = [];
+
+    /// <summary>Registers a connection until the result is disposed.</summary>
+    /// <param name="chain">The encoded certificates that were accepted.</param>
+    /// <param name="close">Called once if they are no longer trusted.</param>
+    public IDisposable Add(Caller caller, IReadOnlyList<byte[]> chain, Action close)
+    {
+        var entry = new Entry(this, caller, chain, close);
+        lock (_lock)
+        {
+            _open.Add(entry);
+            if (!caller.HoldsSecret)
+            {
+                _closed.Remove(caller.Owner);
+            }
+        }
+
+        return entry;
+    }
+
+    /// <summary>Returns the open and the recent callers whose certificates an operator has to renew.</summary>
+    public IReadOnlyList<Caller> List()
+    {
+        lock (_lock)
+        {
+            foreach ((string owner, _) in _closed.Where(each => time.GetElapsedTime(each.Value.Timestamp) > memory))
+            {
+                _closed.Remove(owner);
+            }
+
+            return [.. _open.Select(each => each.Caller).Concat(_closed.Values.Select(each => each.Caller))
+                .Where(each => !each.HoldsSecret)];
+        }
+    }
+
+    /// <summary>Closes the connections that these CAs would have refused. A certificate that has expired since stays.</summary>
+    /// <returns>Their callers.</returns>
+    public IReadOnlyList<Caller> CloseUntrusted(TrustAnchors anchors)
+    {
+        Entry[] entries;
+        lock (_lock)
+        {
+            entries = [.. _open];
+        }
+
+        Entry[] untrusted = Array.FindAll(entries, each => !each.IsTrustedBy(anchors));
+        lock (_lock)
+        {
+            _open.ExceptWith(untrusted);
+        }
+
+        Array.ForEach(untrusted, each => each.Close());
+        return [.. untrusted.Select(each => each.Caller)];
+    }
+
+    private void Remove(Entry entry)
+    {
+        Caller caller = entry.Caller;
+        lock (_lock)
+        {
+            if (_open.Remove(entry) && !caller.HoldsSecret && _closed.Count < MaxRemembered)
+            {
+                _closed[caller.Owner] = (caller, time.GetTimestamp());
+            }
+        }
+    }
+
+    /// <param name="Issuer">The subject of the CA.</param>
+    /// <param name="Accepted">A time at which the certificate was valid, in UTC.</param>
+    public sealed record Caller(string Owner, IPAddress? Address, string Issuer, Expiry Expiry, bool HoldsSecret,
+        DateTime Accepted)
+    {
+        public static Caller Of(X509Certificate2 certificate, EndPoint? source) =>
+            new(Identity.OwnerOf(certificate), (source as IPEndPoint)?.Address, certificate.Issuer, Expiry.Of(certificate),
+                Identity.IsOfHolder(certificate), DateTime.UtcNow);
+
+        public override string ToString() => Address is null ? Owner : $"{Owner} at {Address}";
+    }
+
+    private sealed class Entry(CallerRegistry registry, Caller caller, IReadOnlyList<byte[]> chain, Action close) : IDisposable
+    {
+        private TrustAnchors? _trusting;
+
+        public Caller Caller => caller;
+
+        public bool IsTrustedBy(TrustAnchors anchors)
+        {
+            if (_trusting != anchors)
+            {
+                X509Certificate2[] sent = [.. chain.Select(X509CertificateLoader.LoadCertificate)];
+                _trusting = anchors.GetError(sent, CertificateTrust.ClientUsage, caller.Accepted) is null ? anchors : null;
+                Array.ForEach(sent, each => each.Dispose());
+            }
+
+            return _trusting is not null;
+        }
+
+        public void Close() => close();
+
+        public void Dispose() => registry.Remove(this);
+    }
+}

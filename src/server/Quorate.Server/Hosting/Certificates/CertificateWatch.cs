@@ -1,0 +1,55 @@
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Hosting.Certificates;
+
+/// <summary>Keeps the metrics and the findings about a member's certificates up to date.</summary>
+/// <param name="secret">Null if the member has no cluster secret.</param>
+internal sealed class CertificateWatch(Member member, IReadOnlyList<CertificateUse> uses, SecretWatch? secret)
+{
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(2);
+
+    private volatile UsedCertificate[] _used = [];
+    private string[] _errors = [];
+
+    public async Task RunAsync()
+    {
+        AddGauge("quorate_certificate_expiry_timestamp_seconds", "When a certificate or a CA in use expires.",
+            each => each.Expiry.End);
+        AddGauge("quorate_certificate_warning_timestamp_seconds", "When the member begins to warn of that expiry.",
+            each => each.Expiry.Warning);
+        while (uses.Count > 0 && !member.Ending.IsCancellationRequested)
+        {
+            Check(DateTimeOffset.UtcNow);
+            await Task.Delay(s_interval, member.Ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private void AddGauge(string name, string help, Func<UsedCertificate, DateTimeOffset> select) =>
+        member.Options.Metrics.Registry.Gauges(name, help, ["subject", "use"],
+            () => _used.Select(each => ((string[])[each.Subject, each.Use], (double)select(each).ToUnixTimeSeconds())));
+
+    private void Check(DateTimeOffset now)
+    {
+        _used = [.. uses.SelectMany(use => use.List()).DistinctBy(each => (each.Subject, each.Use))];
+        string[] errors = [.. uses.SelectMany(use => use.Errors).Distinct()];
+
+        // A file that is just being rewritten is invalid only for a moment.
+        IEnumerable<Concern> stale = errors.Intersect(_errors).Select(error => new Concern(ConcernKind.TlsFileInvalid, member.Id,
+            $"{member.Options.Name} keeps using the earlier content of a file, and may not be able to restart: {error}"));
+        member.Findings.Report("certificates",
+        [
+            .. _used.Where(each => now > each.Expiry.Warning).DistinctBy(each => (each.Subject, each.File))
+                .Select(each => Describe(each, now)),
+            .. stale, .. secret?.Check(now) ?? [],
+        ], logsEachText: true);
+        _errors = errors;
+    }
+
+    private Concern Describe(UsedCertificate used, DateTimeOffset now)
+    {
+        bool isFault = now > used.Expiry.End && used.IsEssential;
+        string effect = isFault ? ", so new connections fail. Restart nothing before you renew it" : ". Renew it";
+        return new Concern(isFault ? ConcernKind.CertificateExpired : ConcernKind.CertificateExpiring, member.Id,
+            $"\"{used.Subject}\" in {used.File} of {member.Options.Name} {used.Expiry.Describe(now)}{effect}: {used.Remedy}");
+    }
+}

@@ -1,0 +1,72 @@
+using Quorate.Http.Tls;
+using Quorate.Protocol.Verdicts;
+using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Logging;
+using Quorate.Server.Replication;
+using Quorate.Transport.Issuing;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Server.Hosting.Certificates;
+
+/// <summary>Follows a member's cluster secret through a rotation, and reports who still has to act.</summary>
+internal sealed class SecretWatch(Member member, SecretFlags flags, ReloadingFile<ClusterSecret> file, CallerRegistry peers,
+    CallerRegistry clients, EtcdLog log)
+{
+    /// <summary>The report of a member has to fit into an HTTP header.</summary>
+    private const int MaxCallers = 4;
+
+    private ClusterSecret? _last;
+    private bool _wasReady;
+
+    public IReadOnlyList<Concern> Check(DateTimeOffset now)
+    {
+        ClusterSecret secret = file.Read();
+        if (secret != _last)
+        {
+            _last = secret;
+            log.Info("loaded the cluster secret", ("path", flags.File.Value), ("generation", secret.Generation),
+                ("fingerprint", secret.Fingerprint), ("trusts-previous-cas", secret.TrustsPrevious));
+        }
+
+        foreach (CallerRegistry.Caller caller in peers.CloseUntrusted(secret.Peers.Anchors)
+            .Concat(clients.CloseUntrusted(secret.Clients.Anchors)).Where(each => !each.HoldsSecret))
+        {
+            log.Warn("closing a connection whose CA has been retired", ("owner", $"{caller}"), ("issuer", caller.Issuer));
+        }
+
+        string[] current = [secret.Peers.Certificate.Subject, secret.Clients.Certificate.Subject];
+        ILookup<bool, CallerRegistry.Caller> byIsCurrent = peers.List().Concat(clients.List())
+            .OrderBy(each => each.Owner, StringComparer.Ordinal).ToLookup(each => current.Contains(each.Issuer));
+        member.Findings.Secret = new SecretReport
+        {
+            Generation = secret.Generation,
+            Fingerprint = secret.Fingerprint,
+            TrustsPrevious = secret.TrustsPrevious,
+            PreviousCallers = { byIsCurrent[false].Select(each => $"{each}").Distinct().Take(MaxCallers) },
+        };
+        return
+        [
+            .. FindGaps(),
+            .. byIsCurrent[true].Where(each => now > each.Expiry.Warning).DistinctBy(each => each.Owner).Take(MaxCallers)
+                .Select(each => new Concern(ConcernKind.CertificateExpiring, 0, $"The certificate with which {each.Owner} "
+                    + $"connects {each.Expiry.Describe(now)}. Renew it with `etcdctl cluster issue`, and restart that program")),
+        ];
+    }
+
+    private IEnumerable<Concern> FindGaps()
+    {
+        // A new cluster enables authentication just after it has become ready.
+        bool isServing = _wasReady;
+        _wasReady = member.IsReady;
+        if (flags.AllowsHttp.Value)
+        {
+            yield return new Concern(ConcernKind.Unprotected, member.Id, $"{member.Options.Name} has --{flags.AllowsHttp.Name}. "
+                + "Once all members have the secret and all clients use TLS, restart it without that flag, and with https URLs");
+        }
+        else if (isServing && !member.Auth.IsEnabled)
+        {
+            yield return new Concern(ConcernKind.Unprotected, 0, "Authentication is disabled, so every certificate gives full "
+                + "access. Add users for your clients, and run `etcdctl user add root --no-password` and `etcdctl auth enable`");
+        }
+    }
+}

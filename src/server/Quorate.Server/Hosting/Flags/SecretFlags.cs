@@ -1,0 +1,28 @@
+using Quorate.Transport.Issuing;
+
+namespace Quorate.Server.Hosting.Flags;
+
+/// <summary>The flags with which a member issues its own certificates. Only Quorate has them.</summary>
+internal sealed class SecretFlags(FlagReader flags)
+{
+    public Flag<string> File { get; } = flags.Text("cluster-secret", "",
+        "Path of a file from 'etcdctl cluster secret new'. The member issues and renews its own certificates with it, requires "
+        + "certificates on both ports, and enables authentication in a new cluster. Only Quorate has these flags.");
+
+    public Flag<IReadOnlyList<string>> Hosts { get; } = flags.List("cluster-secret-hosts", "",
+        "Comma-separated host names and IP addresses to add to this member's certificates, such as those of a load balancer.",
+        validate: value => FlagValues.ToList(value).FirstOrDefault(host => !Identity.IsHost(host.Trim())) is { } wrong
+            ? $"\"{wrong}\" is neither a host name nor an IP address" : null);
+
+    public Flag<TimeSpan> CertLifetime { get; } = flags.Duration("cluster-secret-cert-lifetime",
+        $"{RenewingCertificate.DefaultLifetime.TotalHours}h",
+        "Lifetime of the certificates that this member issues for itself, at least 3s. They are renewed after a third of it.");
+
+    public Flag<bool> AllowsHttp { get; } = flags.Boolean("cluster-secret-allow-http", "false",
+        "Keep the http URLs while a cluster without TLS moves to a secret. Each client URL then also accepts TLS.");
+
+    public bool IsUsed => File.Value.Length > 0;
+
+    /// <summary>Whether the member listens only with TLS.</summary>
+    public bool IsEnforced => IsUsed && !AllowsHttp.Value;
+}
