@@ -19,12 +19,6 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
     /// <summary>Reads the peer certificate, and returns why it is valid for none of the peer URLs, or null.</summary>
     public Func<string?>? GetCertificateError { get; init; }
 
-    /// <summary>Returns when a file or directory last changed. Null for a simulated disk, which keeps no times.</summary>
-    public Func<string, DateTimeOffset>? GetChangeTime { get; init; }
-
-    /// <summary>
-    /// When this start first found no log, and whether it found a database then. It may have waited for DNS since. Null if there
-    /// was a log, or no earlier look.
-    /// </summary>
-    public (DateTimeOffset Time, bool HadDatabase)? FoundEmpty { get; init; }
+    /// <summary>The directory as this start first found it, before any wait for DNS. Null if it had a log.</summary>
+    public EmptyDirectory? EmptyDirectory { get; init; }
 }

@@ -45,19 +45,17 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     {
         var finder = new ClusterFinder(network, transport);
         MemberOptions start;
-        if (settings.FoundEmpty is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
+        if (settings.EmptyDirectory is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
         {
             _obstacle = IsStarting;
             start = _options with { Opened = (id, cluster) => PrepareRestartAsync(finder, id, cluster, cancellation) };
         }
         else
         {
-            _directory = new EmptyDirectory(settings, _options);
-            if (!_directory.HasData)
-            {
-                new Bootstrap(_options, transport, _log).CheckEmpty();
-            }
-
+            EmptyDirectory directory = settings.EmptyDirectory
+                ?? new EmptyDirectory(_options.Files, _options.DataDirectory, _options.LogDirectory, _options.Time);
+            directory.CheckLeftovers(new Bootstrap(_options, transport, _log).CheckEmpty);
+            _directory = directory;
             start = await WaitForIdAsync(finder, transport, cancellation).ConfigureAwait(false);
             _directory = null;
             new VersionFile(_options).Write(start.CompatVersion);
@@ -149,8 +147,9 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             SetState(IsStarting, takesRequests: false);
             await loop.RunAsync(async () => await _directory!.IsCompleteOrGoneAsync(cancellation).ConfigureAwait(false) ? true
                 : throw new WaitException($"waiting for an operator, because {appeared.Message}",
-                    $"the files in {_options.DataDirectory} are new or incomplete",
-                    "restart this member when the copy or the restore has finished"), cancellation).ConfigureAwait(false);
+                    $"the files in {_options.DataDirectory} are unreadable, new or incomplete",
+                    "restart this member when the copy or the restore has finished and its user owns the files, or remove them"),
+                cancellation).ConfigureAwait(false);
             throw;
         }
         finally

@@ -9,7 +9,6 @@ using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Operations.Compaction;
 using Quorate.Server.Replication;
-using Quorate.Storage.Files;
 
 namespace Quorate.Server.Hosting;
 
@@ -79,7 +78,6 @@ internal static class ComponentOptions
     {
         StaysLearner = options.Join.AsLearner.Value,
         FollowsClusterVersion = !options.Features.CompatVersion.IsSet,
-        GetChangeTime = path => Posix.GetChangeTime(path) ?? DateTimeOffset.MaxValue,
         WaivedProtections = [.. ((Flag<bool>[])[options.Security.ClientCertAuth, options.Security.PeerClientCertAuth])
             .Where(flag => flag is { IsSet: true, Value: false }).Select(flag => flag.Name)],
     };

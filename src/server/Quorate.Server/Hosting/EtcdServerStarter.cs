@@ -23,9 +23,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     private ulong _spentId;
     private bool _isRepeated;
     private ChosenHosts? _chosen;
-
-    /// <inheritdoc cref="JoinSettings.FoundEmpty"/>
-    private (DateTimeOffset Time, bool HadDatabase)? _foundEmpty;
+    private EmptyDirectory? _empty;
 
     /// <inheritdoc cref="MemberOptions.LeaseTime"/>
     public TimeProvider? LeaseTime { get; init; }
@@ -68,8 +66,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     private async Task<Prepared> PrepareAsync(EtcdOptions given, BoundSockets sockets, CancellationToken cancellation)
     {
         given.Validate(log);
-        _foundEmpty = !given.Join.IsUsed || WriteAheadLog.Exists(LocalFileSystem.Instance, given.WalDirectory) ? null
-            : (DateTimeOffset.UtcNow, File.Exists(Path.Combine(given.DataDirectory, "member", "snap", "db")));
+        _empty = given.Join.IsUsed ? EmptyDirectory.Find(given.DataDirectory, given.WalDirectory) : null;
         EtcdOptions unbound = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
         DataDirectory.Inspect(unbound.DataDirectory, log);
 
@@ -82,7 +79,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
             await PortsBound(bound.Clustering.AdvertiseClientUrls.Texts).ConfigureAwait(false);
         }
 
-        bool isInitialized = _foundEmpty is null && WriteAheadLog.Exists(LocalFileSystem.Instance, bound.WalDirectory);
+        bool isInitialized = _empty is null && WriteAheadLog.Exists(LocalFileSystem.Instance, bound.WalDirectory);
         StartLine.Write(bound, isInitialized, log);
         OperationsOptions operations = ComponentOptions.ForBackgroundTasks(bound);
         DataDirectory.Prepare(bound.DataDirectory, log);
@@ -149,7 +146,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     {
         if (options.Join.IsUsed && !_isRepeated)
         {
-            var urls = new JoinUrls(options, log) { Waiting = _foundEmpty is null ? null : Waiting };
+            var urls = new JoinUrls(options, log) { Waiting = _empty is null ? null : Waiting };
             (options, _chosen) = await urls.ApplyAsync(cancellation).ConfigureAwait(false);
         }
 
@@ -201,7 +198,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         EtcdOptions options = prepared.Options;
         JoinSettings settings = ComponentOptions.ForJoin(options) with
         {
-            FoundEmpty = _foundEmpty,
+            EmptyDirectory = _empty,
             NeedsPeerToCheckName = _chosen is { PeerNameIsLoopbackHere: true }
                 && member.SharedSettings["peer-client-cert-auth"] == "true"
                 && !options.Security.PeerSkipClientSanVerification.Value,
