@@ -32,7 +32,8 @@ internal sealed class SectionFile
                 continue;
             }
 
-            if (line.Split(':', 2) is [var name, var value] && !value.StartsWith("//", StringComparison.Ordinal))
+            // A line such as "host:2379" continues a list.
+            if (line.Split(':', 2) is [var name, var value] && value is "" or [' ' or '\t', ..])
             {
                 hasDuplicate |= !_sections.TryAdd(name.TrimEnd(), section = new StringBuilder(value));
             }

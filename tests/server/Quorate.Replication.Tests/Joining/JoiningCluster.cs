@@ -70,7 +70,9 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
 
         public bool IsOnOtherHost(JoinEndpoint endpoint) => endpoint.Url != own.ClientUrl;
 
-        public Task CheckCredentialsAsync(JoinEndpoint endpoint, CancellationToken cancellation) => Task.CompletedTask;
+        /// <summary>These members have no credentials.</summary>
+        public Task CheckCredentialsAsync(JoinEndpoint endpoint, CancellationToken cancellation) =>
+            Task.FromException(new JoinFlagException("user name is empty", "give --join-user"));
 
         public async Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
             CancellationToken cancellation)

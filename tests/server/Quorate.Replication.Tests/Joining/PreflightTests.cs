@@ -28,7 +28,7 @@ public sealed class PreflightTests
         IFileSystem files = late.Disk.Mount();
         late.Adjust = options => options with { Files = files };
         DateTimeOffset written = _cluster.Time.GetUtcNow() + s_long;
-        Task<Member> start = _joining.Start(late, new JoinSettings([_cluster[0].ClientUrl]) { GetChangeTime = _ => written });
+        Task<Member> start = _joining.Start(late, Watching(files, _ => written));
         _cluster.RunFor(s_long);
 
         files.CreateDurableDirectory("/data/member/wal");
@@ -56,12 +56,33 @@ public sealed class PreflightTests
     [Fact]
     public void A_member_does_not_start_from_files_that_were_copied_while_it_waited_for_DNS()
     {
-        DateTimeOffset start = _cluster.Time.GetUtcNow();
         _cluster[2].Stop();
+        DateTimeOffset copied = _cluster.Time.GetUtcNow().AddSeconds(1);
+        IFileSystem files = _cluster[2].Disk.Mount();
+        _cluster[2].Adjust = options => options with { Files = files };
+        JoinSettings settings = Watching(files, _ => copied);
         _cluster.RunFor(s_long);
 
-        AssertWaits(_cluster[2], "new or incomplete",
-            new JoinSettings([_cluster[0].ClientUrl]) { FoundEmpty = (start, false), GetChangeTime = _ => start.AddSeconds(1) });
+        AssertWaits(_cluster[2], "new or incomplete", settings);
+    }
+
+    [Fact]
+    public void A_member_without_credentials_reports_that_authentication_has_ended_its_self_repair()
+    {
+        _cluster[2].Stop();
+        _joining.Join(_cluster[2]);
+        _cluster.RunFor(s_long);
+        Assert.Empty(ConcernsOf(_cluster[2]));
+
+        Protocol.InternalRaftRequest[] steps =
+        [
+            new() { AuthUserAdd = new() { Name = "root", Options = new() { NoPassword = true } } },
+            new() { AuthUserGrantRole = new() { User = "root", Role = "root" } }, new() { AuthEnable = new() },
+        ];
+        Array.ForEach(steps, step => _cluster.Wait(_cluster[0].Running.ProposeAsync(step, CancellationToken.None).AsTask()));
+        _cluster.RunFor(s_long);
+
+        AssertReports(_cluster[2], ConcernKind.CannotRejoin, "--join-user");
     }
 
     [Fact]
@@ -273,6 +294,11 @@ public sealed class PreflightTests
         Assert.Equal(kind, concern.Kind);
         Assert.Contains(text, concern.Text);
     }
+
+    private JoinSettings Watching(IFileSystem files, Func<string, DateTimeOffset> getChangeTime) => new([_cluster[0].ClientUrl])
+    {
+        EmptyDirectory = new EmptyDirectory(files, "/data", "/data/member/wal", _cluster.Time, getChangeTime),
+    };
 
     private VirtualMember Announcing(string peerUrl)
     {

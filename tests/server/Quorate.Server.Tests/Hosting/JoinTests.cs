@@ -8,6 +8,7 @@ using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Replication;
 using Quorate.Server.Tests.Security;
+using Quorate.Storage.Files;
 using Quorate.Transport.NameResolution;
 
 namespace Quorate.Server.Tests.Hosting;
@@ -37,7 +38,7 @@ public sealed class JoinTests : IDisposable
         DateTimeOffset copied = File.GetLastWriteTimeUtc(path);
         File.SetLastWriteTimeUtc(path, DateTime.UnixEpoch);
 
-        DateTimeOffset changed = ComponentOptions.ForJoin(Parse(["--join=http://127.0.0.1:1"])).GetChangeTime!(path);
+        DateTimeOffset changed = Posix.GetChangeTime(path) ?? DateTimeOffset.MaxValue;
 
         Assert.InRange(changed, copied, OperatingSystem.IsLinux() ? copied.AddYears(1) : DateTimeOffset.MaxValue);
     }
@@ -185,6 +186,20 @@ public sealed class JoinTests : IDisposable
         }
 
         await AssertAdvisesAsync("not the peer URLs", As("").ListAsync(peers, false, TimeSpan.FromMinutes(1), _limit.Token));
+    }
+
+    [Fact]
+    public async Task Members_tell_each_other_their_settings_and_report_a_joiner_that_does_not_compact()
+    {
+        EtcdServerOptions compacting = Embedded("first"), joining = Embedded("second");
+        compacting.Flags["auto-compaction-retention"] = "1h";
+        await using EtcdServer first = await EtcdServer.StartAsync(compacting, _limit.Token);
+        (joining.Join, joining.JoinsAsLearner) = ([.. first.ClientUrls], true);
+
+        await using EtcdServer second = await EtcdServer.StartAsync(joining, _limit.Token);
+
+        await Eventually.HoldsAsync(() => first.Member.Verdict.Concerns.Any(each =>
+            each.Text.StartsWith("--auto-compaction-retention differs (first: 1h0m0s, second: 0)", StringComparison.Ordinal)));
     }
 
     [Fact]

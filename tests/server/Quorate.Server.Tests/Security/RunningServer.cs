@@ -5,6 +5,7 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Quorate.Server.Hosting;
+using Quorate.Server.Replication;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Tests.Security;
@@ -22,6 +23,8 @@ internal sealed class RunningServer : IAsyncDisposable
         At = place;
         Log = log;
     }
+
+    public IMember Member => _server.Member;
 
     public Place At { get; }
 
@@ -44,6 +47,16 @@ internal sealed class RunningServer : IAsyncDisposable
     }
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
+
+    /// <summary>Waits until the member's verdict has a concern of a kind that contains a text.</summary>
+    public async Task<Concern> ConcernAsync(ConcernKind kind, string text)
+    {
+        Concern? found = null;
+        await Eventually.HoldsAsync(() => (found = Member.Verdict.Concerns.FirstOrDefault(each =>
+            each.Kind == kind && each.Text.Contains(text, StringComparison.Ordinal))) is not null,
+            () => string.Join('\n', Member.Verdict.Concerns));
+        return found!;
+    }
 
     /// <summary>
     /// Requests /version over TLS, and throws if the server rejects the connection. The request is needed because a TLS 1.3

@@ -1,0 +1,70 @@
+using System.Security.Cryptography.X509Certificates;
+
+namespace Quorate.Tools.Tests;
+
+[Collection("console")]
+public sealed class SecretCommandTests : IDisposable
+{
+    private readonly string _directory = Directory.CreateTempSubdirectory("quorate-secret-").FullName;
+
+    public void Dispose() => Directory.Delete(_directory, recursive: true);
+
+    [Fact]
+    public async Task A_CA_lasts_ten_years_and_a_certificate_one_and_only_a_user_gets_a_common_name()
+    {
+        await SucceedsAsync("cluster secret new ~/s");
+        await SucceedsAsync("--cluster-secret=~/s cluster issue a,CN=root --pem --out=~/user");
+        await SucceedsAsync("--cluster-secret=~/s cluster issue root --for=json --out=~/json --lifetime=90d");
+        await SucceedsAsync("--cluster-secret=~/s cluster issue root --for=member --hosts=go.example,10.0.0.4 --out=~/go");
+
+        Assert.Equal([3652, 367, 92], ((string[])["user/ca.crt", "user/client.crt", "json/client.crt"]).Select(Read)
+            .Select(each => (each.NotAfter.ToUniversalTime() - each.NotBefore.ToUniversalTime()).Days));
+        Assert.Equal("a,CN=root", Read("user/client.crt").GetNameInfo(X509NameType.SimpleName, forIssuer: false));
+        Assert.All(["json/client.crt", "go/server.crt"], path => Assert.Equal("OU=root, O=Quorate", Read(path).Subject));
+        Assert.True(Read("go/peer.crt").MatchesHostname("10.0.0.4") && Read("go/server.crt").MatchesHostname("go.example"));
+        Assert.All(Directory.GetFiles(_directory, "*", SearchOption.AllDirectories), path => Assert.True(
+            OperatingSystem.IsWindows() || File.GetUnixFileMode(path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite)));
+    }
+
+    [Theory]
+    [InlineData("cluster secret new ~/s", "already exists")]
+    [InlineData("cluster secret new", "takes the path of one file")]
+    [InlineData("cluster secret rotate ~/s", "Finish that rotation first")]
+    [InlineData("cluster secret rotate ~/p", "is not a valid cluster secret")]
+    [InlineData("cluster secret retire ~/s --force -w table", "only the output formats simple and json")]
+    [InlineData("cluster issue a", "needs --cluster-secret")]
+    [InlineData("--cluster-secret=~/s cluster issue a", "give --endpoints")]
+    [InlineData("--cluster-secret=~/s --endpoints=http://a:1 cluster issue a", "hosts or https URLs")]
+    [InlineData("--cluster-secret=~/s --profile=~/p cluster issue a --out=~/p", "--force replaces it")]
+    [InlineData("--cluster-secret=~/s --profile=~/p cluster issue a --out=~/s --force", "is not a valid profile")]
+    [InlineData("--cluster-secret=~/s --profile=~/p cluster issue ../a", "not usable as a file name")]
+    [InlineData("--cluster-secret=~/s cluster issue a --for=member --hosts=a:2379 --out=~/go", "neither a host name")]
+    [InlineData("--profile=~/p --insecure-skip-tls-verify get a", "--profile provides the certificates")]
+    [InlineData("--profile=~/s get a", "is not a valid profile")]
+    public async Task A_mistake_is_named_and_changes_no_file(string command, string message)
+    {
+        await SucceedsAsync("cluster secret new ~/s");
+        await SucceedsAsync("cluster secret rotate ~/s");
+        await SucceedsAsync("--cluster-secret=~/s --endpoints=127.0.0.1:1 cluster issue root --out=~/p");
+        string[] before = ReadAll();
+
+        (int code, _, string error) = await RunAsync(command);
+
+        Assert.NotEqual(0, code);
+        Assert.Contains(message, error);
+        Assert.Equal(before, ReadAll());
+    }
+
+    private X509Certificate2 Read(string path) => X509CertificateLoader.LoadCertificateFromFile(Path.Combine(_directory, path));
+
+    private string[] ReadAll() => [.. Directory.GetFileSystemEntries(_directory).Order().Select(File.ReadAllText)];
+
+    private Task<(int Code, string Output, string Error)> RunAsync(string command) =>
+        InProcessEtcdctl.RunAsync([.. command.Split(' ').Select(word => word.Replace("~", _directory))]);
+
+    private async Task SucceedsAsync(string command)
+    {
+        (int code, _, string error) = await RunAsync(command);
+        Assert.Equal((0, ""), (code, error));
+    }
+}

@@ -1,0 +1,132 @@
+using System.Security.Cryptography.X509Certificates;
+using Quorate.Client;
+using Quorate.Server.Hosting;
+using Quorate.Transport.Issuing;
+
+namespace Quorate.Server.Tests.Security;
+
+/// <summary>Whom a member with a cluster secret accepts and refuses.</summary>
+[LinuxOnly]
+public sealed class ClusterSecretTests : IDisposable
+{
+    private static readonly TimeSpan s_year = TimeSpan.FromDays(365);
+
+    private readonly string _directory = Directory.CreateTempSubdirectory("quorate-secret").FullName;
+    private readonly ClusterSecret _secret = ClusterSecret.Create(DateTimeOffset.UtcNow, s_year, [], []);
+    private readonly Place _place = Place.Find();
+
+    public ClusterSecretTests() => File.WriteAllText(SecretFile, _secret.Export());
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    private string SecretFile => Path.Combine(_directory, "secret");
+
+    public void Dispose() => Directory.Delete(_directory, recursive: true);
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_port_accepts_only_valid_certificates_of_its_own_current_CAs(bool isPeerPort)
+    {
+        const string Unknown = "unknown certificate authority";
+        await using RunningServer server = await StartAsync();
+        int port = isPeerPort ? _place.PeerPort : _place.ClientPort;
+        CertificateAuthority Own(ClusterSecret secret) => isPeerPort ? secret.Peers : secret.Clients;
+        ClusterSecret stranger = ClusterSecret.Create(DateTimeOffset.UtcNow, s_year, [], []);
+
+        await server.AssertRejectsAsync(port, "certificate required", "didn't provide a certificate");
+        await server.AssertRejectsAsync(port, Unknown, "CN=stranger", Issue(Own(stranger), "stranger"));
+        await server.AssertRejectsAsync(port, Unknown, "CN=root", Issue(isPeerPort ? _secret.Clients : _secret.Peers, "root"));
+        await server.AssertRejectsAsync(port, "expired certificate", "has expired", Issue(Own(_secret), "late", days: -1));
+
+        ClusterSecret next = _secret.Rotate(DateTimeOffset.UtcNow, s_year);
+        File.WriteAllText(SecretFile, next.Export());
+        await server.ConnectAsync(port, Issue(Own(_secret), "old"));
+        File.WriteAllText(SecretFile, next.Retire().Export());
+        await server.AssertRejectsAsync(port, Unknown, "CN=old", Issue(Own(_secret), "old"));
+        await server.ConnectAsync(port, Issue(Own(next), "new"));
+    }
+
+    [Fact]
+    public async Task A_certificate_works_only_while_its_user_exists()
+    {
+        await using RunningServer server = await StartAsync();
+        Assert.True(server.Member.Auth.IsEnabled);
+        await using EtcdClient root = Connect("root"), app = Connect("app"), nameless = Connect(user: null);
+
+        await root.AddUserAsync("app", "password", Token);
+        Assert.Single(await app.ListMembersAsync(Token));
+        await root.DeleteUserAsync("app", Token);
+
+        Assert.Equal(EtcdErrorKind.PermissionDenied, await RefusalAsync(app));
+        Assert.Equal(EtcdErrorKind.UserNameEmpty, await RefusalAsync(nameless));
+
+        static async Task<EtcdErrorKind> RefusalAsync(EtcdClient client) =>
+            (await Assert.ThrowsAsync<EtcdException>(() => client.ListMembersAsync(Token))).Kind;
+    }
+
+    [Fact]
+    public async Task An_open_connection_delays_the_retirement_of_its_CA_and_is_closed_by_it()
+    {
+        await using RunningServer server = await StartAsync();
+        await using EtcdClient root = Connect("root", days: 0.25);
+        await root.PutAsync("a", "b", Token);
+        await server.ConcernAsync(ConcernKind.CertificateExpiring, "with which root connects expires at");
+
+        ClusterSecret next = _secret.Rotate(DateTimeOffset.UtcNow, s_year);
+        File.WriteAllText(SecretFile, next.Export());
+        await server.ConcernAsync(ConcernKind.SecretRotation, "still used by root at 127.");
+        File.WriteAllText(SecretFile, next.Retire().Export());
+
+        await Eventually.HoldsAsync(async () => await Record.ExceptionAsync(() => root.GetAsync("a", Token))
+            is EtcdException error && error.Message.Contains("unknown authority", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_cluster_with_keys_keeps_authentication_disabled_and_reports_that()
+    {
+        await using (await StartAsync())
+        {
+            await using EtcdClient root = Connect("root");
+            await root.PutAsync("a", "b", Token);
+            await root.DisableAuthAsync(Token);
+        }
+
+        await using RunningServer server = await StartAsync();
+
+        await server.ConcernAsync(ConcernKind.Unprotected, "Authentication is disabled");
+    }
+
+    [Theory]
+    [InlineData("--cluster-secret=s --cert-file=a --peer-auto-tls", "remove --cert-file, --peer-auto-tls")]
+    [InlineData("--cluster-secret=s --client-cert-auth=false", "remove --client-cert-auth")]
+    [InlineData("--cluster-secret=s --listen-peer-urls=http://127.0.0.1:1", "needs https URLs in --listen-peer-urls.")]
+    [InlineData("--cluster-secret=s --join=http://a:1", "needs https URLs in --join.")]
+    [InlineData("--cluster-secret=s --cluster-secret-cert-lifetime=1s", "at least 3s")]
+    [InlineData("--cluster-secret=", "--cluster-secret is empty")]
+    [InlineData("--cluster-secret-hosts=a", "--cluster-secret-hosts needs --cluster-secret")]
+    public void A_conflict_with_the_secret_names_its_flags(string flags, string message) => Assert.Contains(message,
+        Assert.Throws<OptionsException>(() =>
+            EtcdOptions.FromCommandLine(flags.Split(' '), new Dictionary<string, string>()).Validate()).Message);
+
+    [Fact]
+    public void A_secret_that_is_given_instead_of_its_path_is_not_logged() =>
+        Assert.Equal(["--cluster-secret", "***"], Secrets.Hide(["--cluster-secret", _secret.Export()]));
+
+    private static X509Certificate2 Issue(CertificateAuthority issuer, string name, int days = 1)
+    {
+        Credential issued = issuer.Issue(new Identity(name, name), DateTimeOffset.UtcNow, TimeSpan.FromDays(days));
+        return X509Certificate2.CreateFromPem(issued.Certificate.ExportCertificatePem(), issued.Key);
+    }
+
+    private Task<RunningServer> StartAsync() =>
+        RunningServer.StartAsync(_directory, _place, $"--cluster-secret={SecretFile}", "--bcrypt-cost=4");
+
+    private EtcdClient Connect(string? user, double days = 100)
+    {
+        string path = Path.Combine(_directory, $"{user}.profile");
+        File.WriteAllText(path, Profile.Export([$"{_place.Address}:{_place.ClientPort}"], _secret.Clients,
+            _secret.Clients.Issue(new Identity("test", user), DateTimeOffset.UtcNow, TimeSpan.FromDays(days))));
+        return new EtcdClient($"profile={path};callTimeout=1m");
+    }
+}
