@@ -20,6 +20,16 @@ public sealed class LayoutTests
         AssertNone(Checkout.Sources.SelectMany(StyleRules.FindNestedConditionals));
 
     [Fact]
+    public void Imports_are_sorted() => AssertNone(Checkout.AllSources.SelectMany(StyleRules.FindUnsortedImports));
+
+    [Theory]
+    [InlineData("using System.IO; using A; using A.C; using AB; using X = A.X;", 0)]
+    [InlineData("using A; using System;", 1)]
+    [InlineData("using B; using A;", 1)]
+    public void The_style_check_reports_unsorted_imports(string code, int count) =>
+        Assert.Equal(count, StyleRules.FindUnsortedImports(new("p/A.cs", code)).Count());
+
+    [Fact]
     public void Each_field_has_its_own_declaration() =>
         AssertNone(Checkout.Sources.SelectMany(StyleRules.FindSharedFieldDeclarations));
 

@@ -28,6 +28,15 @@ internal static class StyleRules
             node.Ancestors().First(parent => parent is not ParenthesizedExpressionSyntax) is ConditionalExpressionSyntax)
         .Select(file.Locate);
 
+    /// <summary>The order of `dotnet format`: System first, then by name. No analyzer checks it.</summary>
+    public static IEnumerable<string> FindUnsortedImports(SourceFile file)
+    {
+        string[] names = [.. file.Syntax.ChildNodes().OfType<UsingDirectiveSyntax>()
+            .Where(each => each is { Alias: null, StaticKeyword.RawKind: 0 }).Select(each => $"{each.Name}")];
+        return names.OrderBy(name => name.Split('.')[0] != "System").ThenBy(name => name, StringComparer.OrdinalIgnoreCase)
+            .SequenceEqual(names) ? [] : [file.Path];
+    }
+
     public static IEnumerable<string> FindSharedFieldDeclarations(SourceFile file) => file.Syntax.DescendantNodes()
         .OfType<BaseFieldDeclarationSyntax>()
         .Where(field => field.Declaration.Variables.Count > 1)

@@ -33,8 +33,8 @@ public sealed class ClusterSecretTests : IDisposable
             }
         }
 
-        static bool Accepts(CertificateAuthority verifier, CertificateAuthority sender) => verifier.Anchors
-            .GetError([.. sender.Issue(s_member, s_now, s_decade).Chain], CertificateTrust.ServerUsage, s_now.UtcDateTime) is null;
+        static bool Accepts(CertificateAuthority verifier, CertificateAuthority sender) => verifier.Anchors.GetError(
+            [.. sender.Issue(s_member, s_now, s_decade).Chain], CertificateTrust.ServerUsage, s_now.UtcDateTime) is null;
     }
 
     [Fact]
