@@ -15,7 +15,7 @@ public sealed class RotationProgressTests
     [InlineData("2b+ 2c+ 2b+", "is missing on m1.", false)]
     [InlineData("2b+ 2b+! 2b+!", "still used by app at 10.0.0.7. Issue", false)]
     [InlineData("2b+ 2b+ down", "unknown whether the latest secret is on m2", false)]
-    [InlineData("2b+ 2b+ go", "or only to m2 have new credentials", false)]
+    [InlineData("2b+ 2b+ go", "unknown which CAs are trusted by m2", false)]
     [InlineData("2b+ 2b+ 2b+", ": etcdctl cluster secret retire FILE", false)]
     [InlineData("2b+ 2b 2b", "is missing on m0. Copy", false)]
     [InlineData("1a 2b 2b", "is missing on m0, so new connections between the members fail", true)]

@@ -86,6 +86,24 @@ public sealed class ClusterSecretTests : IDisposable
         Assert.Equal((2, null), (file.Read().Generation, file.Error));
     }
 
+    [Fact]
+    public void An_old_copy_can_abandon_a_rotation_but_cannot_bring_retired_CAs_back()
+    {
+        ClusterSecret rotated = _first.Rotate(s_now, s_decade);
+        ReloadingFile<ClusterSecret> file = Open(rotated);
+
+        Assert.Equal([(1, false), (2, false), (2, false), (2, false)], new[] { _first, rotated.Retire(), rotated, _first }
+            .Select(copy =>
+            {
+                File.WriteAllText(_path, copy.Export());
+                return (file.Read().Generation, file.Read().TrustsPrevious);
+            }).ToArray());
+    }
+
+    [Fact]
+    public void A_certificate_without_a_user_has_an_owner() =>
+        Assert.Equal("m", Identity.OwnerOf(_first.Peers.Issue(s_member, s_now, s_decade).Certificate));
+
     [Theory]
     [InlineData("\r\n", "utf-8")]
     [InlineData("\r\n", "utf-16")]

@@ -47,7 +47,7 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
 
     private EndpointAddress Parse(string endpoint, int priority)
     {
-        var parsed = ClientEndpoint.Parse(endpoint.Trim());
+        ClientEndpoint parsed = FileTlsOptions.ParseEndpoint(endpoint.Trim(), options.Tls);
         bool isProxied = !parsed.IsUnix && options.Proxies?.For(parsed.Host, parsed.Port) is not null;
         return new EndpointAddress(parsed.ToUri(options.Tls is not null),
             isProxied ? new DnsEndPoint(parsed.Host, parsed.Port) : parsed.Place, parsed.ServerName, priority);

@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Security.Authentication;
+using Quorate.Transport;
 using Quorate.Transport.Issuing;
 using Quorate.Transport.Tls;
 
@@ -32,6 +33,14 @@ internal sealed class FileTlsOptions : SslClientAuthenticationOptions
     }
 
     public TlsClient Client { get; }
+
+    /// <summary>
+    /// Parses an endpoint for a client with these options. With a profile or a secret, even an http URL gets TLS: members still
+    /// announce those while they move to a secret, and accept both there.
+    /// </summary>
+    public static ClientEndpoint ParseEndpoint(string endpoint, SslClientAuthenticationOptions? tls) => ClientEndpoint.Parse(
+        tls is FileTlsOptions { Client.Own: Profile or RenewingCertificate }
+            ? endpoint.Replace("http://", "https://", StringComparison.OrdinalIgnoreCase) : endpoint);
 
     /// <summary>Creates the options for a client with a profile.</summary>
     public static FileTlsOptions Of(Profile profile) =>

@@ -3,8 +3,8 @@ using System.ComponentModel;
 namespace Quorate.Server.Hosting;
 
 /// <summary>
-/// Removes passwords from settings before they appear in logs and on diagnostic pages, which more people can read than the
-/// command line.
+/// Removes passwords and keys from settings before they appear in logs and on diagnostic pages, which more people can read than
+/// the command line.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class Secrets
@@ -21,6 +21,12 @@ public static class Secrets
         for (int index = 0; index < shown.Length; index++)
         {
             string argument = arguments[index];
+            if (IsPem(argument))
+            {
+                // Without quotes, a shell spreads the content of a file over all following arguments.
+                return [.. shown[..index], Hidden];
+            }
+
             if (argument.Split('=', 2) is [var name, var value])
             {
                 shown[index] = $"{name}={Hide(name, value)}";
@@ -41,7 +47,7 @@ public static class Secrets
     /// <summary>Returns the value of a flag or an environment variable without a password.</summary>
     public static string Hide(string name, string value)
     {
-        if ((value.Length > 0 && IsPassword(name)) || (value.Length > MaxPathLength && IsSecretFile(name)))
+        if ((value.Length > 0 && IsPassword(name)) || IsPem(value) || (value.Length > MaxPathLength && IsSecretFile(name)))
         {
             return Hidden;
         }
@@ -49,9 +55,11 @@ public static class Secrets
         return IsUser(name) && value.Split(':', 2) is [var user, _] ? $"{user}:{Hidden}" : value;
     }
 
+    internal static bool IsPem(string text) => text.Contains("-----BEGIN", StringComparison.Ordinal);
+
     private static bool IsPassword(string name) => Normalize(name).EndsWith("password", StringComparison.Ordinal);
 
-    private static bool IsSecretFile(string name) => Normalize(name).EndsWith("secret", StringComparison.Ordinal);
+    private static bool IsSecretFile(string name) => Normalize(name).Contains("secret", StringComparison.Ordinal);
 
     /// <summary>Whether the value may have the form user:password.</summary>
     private static bool IsUser(string name) => Normalize(name).EndsWith("-user", StringComparison.Ordinal);

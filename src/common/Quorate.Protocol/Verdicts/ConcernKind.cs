@@ -66,7 +66,7 @@ public enum ConcernKind
     /// <summary>A certificate or a CA has expired. Open connections continue, but new ones fail.</summary>
     CertificateExpired,
 
-    /// <summary>A TLS file or the cluster secret has become invalid, so a member keeps using its earlier content.</summary>
+    /// <summary>A TLS file or the cluster secret was replaced by one that is damaged or does not fit.</summary>
     TlsFileInvalid,
 
     /// <summary>The rotation of the cluster secret waits for its next step.</summary>

@@ -44,9 +44,15 @@ internal static class RotationProgress
                 $"The previous CAs have to stay while it is unknown whether the latest secret is on {Labels(absent)}");
         }
 
-        string unseen = holders.Length == members.Count ? "" : $" or only to {Labels(members.Except(holders))}";
-        return new Concern(ConcernKind.SecretRotation, 0, "Nobody has used the previous CAs lately. Once the clients that "
-            + $"connect rarely{unseen} have new credentials too, retire these CAs, and copy the file to all members",
+        // Go etcd reloads its certificate but not its CAs, so even a new certificate proves nothing.
+        if (members.Where(member => member.Secret is null).ToArray() is [_, ..] others)
+        {
+            return new Concern(ConcernKind.SecretRotation, 0, $"It is unknown which CAs are trusted by {Labels(others)}. Once "
+                + "these members and their clients have restarted with new files, run `etcdctl cluster secret retire --force`");
+        }
+
+        return new Concern(ConcernKind.SecretRotation, 0, "Nobody has used the previous CAs lately. Once all clients have "
+            + "restarted with new credentials, even those that connect rarely, retire these CAs and copy the file to all members",
             "etcdctl cluster secret retire FILE");
     }
 

@@ -29,19 +29,26 @@ internal sealed class ClusterSecret(string family, int generation, CertificateAu
     /// <summary>Whether a rotation or a migration is unfinished.</summary>
     public bool TrustsPrevious => peers.Previous.Count + clients.Previous.Count > 0;
 
+    private int OldestTrusted => TrustsPrevious ? generation - 1 : generation;
+
     /// <summary>Creates a secret, which also trusts the given CAs of a running cluster until they are retired.</summary>
     public static ClusterSecret Create(DateTimeOffset now, TimeSpan lifetime, X509Certificate2Collection peerCas,
         X509Certificate2Collection clientCas) => new(CreateName(), 1,
         CertificateAuthority.Create(NameCa("peer"), now, lifetime, peerCas),
         CertificateAuthority.Create(NameCa("client"), now, lifetime, clientCas));
 
-    /// <summary>Follows a file through rotations. The secret of another cluster, if copied over it, is ignored.</summary>
+    /// <summary>Follows a file through rotations. It ignores another cluster's secret, and one with retired CAs.</summary>
     /// <exception cref="IOException">The file is unreadable or invalid.</exception>
     public static ReloadingFile<ClusterSecret> Open(string path) => new(path, (content, last) =>
     {
         ClusterSecret secret = Parse(new SectionFile(path, content, Kind));
-        return last is null || last.Family == secret.Family ? secret
-            : throw new PemException($"{path} now holds the secret of another cluster, which takes effect only at a restart");
+        if (last is null || (last.Family == secret.Family && secret.OldestTrusted >= last.OldestTrusted))
+        {
+            return secret;
+        }
+
+        string what = last.Family == secret.Family ? "an older secret with retired CAs" : "the secret of another cluster";
+        throw new PemException($"{path} now holds {what}, which takes effect only at a restart");
     });
 
     /// <summary>Returns the next secret, which has new keys and still trusts the CAs of this one.</summary>

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Transport.Tls;
 
@@ -16,6 +17,8 @@ internal sealed record Identity(string Owner, string? User)
     public const string AnyMember = "member.quorate.invalid";
 
     private const string HolderOrganization = "Quorate secret holder";
+    private const string CommonNameId = "2.5.4.3";
+    private const string UnitId = "2.5.4.11";
 
     /// <summary>The names and addresses at which the owner serves. A certificate without any is valid only for clients.</summary>
     public IReadOnlyList<string> Hosts { get; init; } = [];
@@ -32,7 +35,7 @@ internal sealed record Identity(string Owner, string? User)
 
     /// <summary>Also names the owner of a certificate from another CA.</summary>
     public static string OwnerOf(X509Certificate2 certificate) =>
-        certificate.GetNameInfo(X509NameType.SimpleName, forIssuer: false);
+        Find(certificate, CommonNameId) ?? Find(certificate, UnitId) ?? certificate.Subject;
 
     public X500DistinguishedName ToSubject()
     {
@@ -74,5 +77,20 @@ internal sealed record Identity(string Owner, string? User)
         }
 
         yield return names.Build();
+    }
+
+    private static string? Find(X509Certificate2 certificate, string id)
+    {
+        try
+        {
+            return certificate.SubjectName.EnumerateRelativeDistinguishedNames()
+                .FirstOrDefault(each => !each.HasMultipleElements && each.GetSingleElementType().Value == id)
+                ?.GetSingleElementValue();
+        }
+        catch (CryptographicException)
+        {
+            // Other CAs put characters such as "*" into printable strings.
+            return null;
+        }
     }
 }

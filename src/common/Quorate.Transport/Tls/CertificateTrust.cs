@@ -81,10 +81,6 @@ internal sealed class CertificateTrust
     /// <summary>Returns the CAs as they are now; null for those of the operating system.</summary>
     public TrustAnchors? ReadConfigured() => this == System ? null : _anchors!();
 
-    /// <summary>Whether a chain is known to be valid for a server or for a client.</summary>
-    public bool HasValidPath(IReadOnlyList<X509Certificate2> sent) => _anchors is not null
-        && (GetChainError(sent, chain: null, ServerUsage) is null || GetChainError(sent, chain: null, ClientUsage) is null);
-
     /// <summary>Returns Go's error message if a client's certificate is refused; otherwise null.</summary>
     /// <param name="sent">The client's certificate, followed by the others that it has sent.</param>
     /// <param name="chain">The chain that the handshake has built with <see cref="CreatePolicy"/>. Linux needs none.</param>

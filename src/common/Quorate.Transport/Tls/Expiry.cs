@@ -10,10 +10,11 @@ internal readonly record struct Expiry(DateTimeOffset Warning, DateTimeOffset En
     /// Warns in the last fifth of the lifetime, since automatic renewal usually comes with a third left. That is at most 30 days
     /// ahead, or 180 for a CA, whose replacement involves every client.
     /// </summary>
-    public static Expiry Of(X509Certificate2 certificate, bool isCa = false)
+    /// <param name="backdating">The part of the validity that had passed when the certificate was issued.</param>
+    public static Expiry Of(X509Certificate2 certificate, bool isCa = false, TimeSpan backdating = default)
     {
         DateTime end = certificate.NotAfter.ToUniversalTime();
-        long fifth = Math.Max((end - certificate.NotBefore.ToUniversalTime()).Ticks / 5, 0);
+        long fifth = Math.Max((end - certificate.NotBefore.ToUniversalTime() - backdating).Ticks / 5, 0);
         return new Expiry(end.AddTicks(-Math.Min(fifth, TimeSpan.TicksPerDay * (isCa ? 180 : 30))), end);
     }
 

@@ -20,7 +20,7 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
 
     // Only the time can change the verdict on a chain, so an accepted one is cached with the validity period of its path.
     private readonly ConcurrentDictionary<string, (DateTime From, DateTime To)> _accepted = new();
-    private readonly ConcurrentDictionary<string, bool> _usedSubjects = new();
+    private readonly ConcurrentDictionary<string, bool> _usedKeys = new();
 
     public X509Certificate2Collection Certificates => certificates;
 
@@ -32,8 +32,8 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
         && certificates.Sum(each => sizeof(ushort) + each.SubjectName.RawData.Length) <= MaxAnnouncedBytes
             ? SslCertificateTrust.CreateForX509Collection(certificates, sendTrustInHandshake: true) : null;
 
-    /// <summary>Whether an accepted chain has ended at a CA of this name.</summary>
-    public bool HasVerifiedWith(X509Certificate2 ca) => _usedSubjects.ContainsKey(ParsedCertificate.KeyOf(ca.SubjectName));
+    /// <summary>The public keys of the CAs at which accepted chains have ended.</summary>
+    public IEnumerable<string> UsedKeys => _usedKeys.Keys;
 
     /// <summary>Returns why a certificate is refused; null if it is accepted.</summary>
     /// <param name="sent">The certificate, followed by the others that came with it, in any order.</param>
@@ -74,7 +74,7 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
             _accepted.Clear();
         }
 
-        _usedSubjects[builder.Path[^1].Subject] = true;
+        _usedKeys[builder.Path[^1].Certificate.GetPublicKeyString()] = true;
         _accepted[key] = (builder.Path.Max(each => each.NotBefore), builder.Path.Min(each => each.NotAfter));
         return null;
     }

@@ -36,7 +36,7 @@ internal static class ConnectionCheck
 
     private static async Task<string?> FindCauseAsync(string endpoint, FileTlsOptions? tls, CancellationToken cancellation)
     {
-        var target = ClientEndpoint.Parse(endpoint);
+        ClientEndpoint target = FileTlsOptions.ParseEndpoint(endpoint, tls);
         EndPoint place = target.Place;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(s_limit);
@@ -54,9 +54,11 @@ internal static class ConnectionCheck
 
             (string? cause, bool hasCertificate) = await TryTlsAsync(place, target.ServerName, tls, limit.Token)
                 .ConfigureAwait(false);
+            string remedy = tls?.Client.Own is null or CertificatePair ? "the endpoint must begin with http://"
+                : "a profile or a cluster secret needs a member with --cluster-secret";
             return cause is not null && !hasCertificate
                 && await AskPlainAsync(place, limit.Token).ConfigureAwait(false) is not null
-                ? "the server speaks plain HTTP: the endpoint must begin with http://" : cause;
+                ? $"the server speaks plain HTTP: {remedy}" : cause;
         }
         catch (SocketException error)
         {

@@ -9,7 +9,7 @@ namespace Quorate.Http.Tls;
 /// The certificates with which callers use one port of a member that has a cluster secret. TLS checks a certificate only in the
 /// handshake, and connections last for months. So this is the way to know who depends on a CA, and to enforce its retirement.
 /// </summary>
-/// <param name="memory">How long a caller is remembered after its connection has closed.</param>
+/// <param name="memory">How long a caller is remembered after its last connection from an address has closed.</param>
 internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
 {
     private const int MaxRemembered = 1024;
@@ -29,7 +29,7 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
             _open.Add(entry);
             if (!caller.HoldsSecret)
             {
-                _closed.Remove(caller.Owner);
+                _closed.Remove($"{caller}");
             }
         }
 
@@ -41,9 +41,9 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
     {
         lock (_lock)
         {
-            foreach ((string owner, _) in _closed.Where(each => time.GetElapsedTime(each.Value.Timestamp) > memory))
+            foreach ((string key, _) in _closed.Where(each => time.GetElapsedTime(each.Value.Timestamp) > memory))
             {
-                _closed.Remove(owner);
+                _closed.Remove(key);
             }
 
             return [.. _open.Select(each => each.Caller).Concat(_closed.Values.Select(each => each.Caller))
@@ -78,7 +78,7 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
         {
             if (_open.Remove(entry) && !caller.HoldsSecret && _closed.Count < MaxRemembered)
             {
-                _closed[caller.Owner] = (caller, time.GetTimestamp());
+                _closed[$"{caller}"] = (caller, time.GetTimestamp());
             }
         }
     }
@@ -89,8 +89,9 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
         DateTime Accepted)
     {
         public static Caller Of(X509Certificate2 certificate, EndPoint? source) =>
-            new(Identity.OwnerOf(certificate), (source as IPEndPoint)?.Address, certificate.Issuer, Expiry.Of(certificate),
-                Identity.IsOfHolder(certificate), DateTime.UtcNow);
+            new(Identity.OwnerOf(certificate), (source as IPEndPoint)?.Address, certificate.Issuer,
+                Expiry.Of(certificate, backdating: CertificateAuthority.ClockTolerance), Identity.IsOfHolder(certificate),
+                DateTime.UtcNow);
 
         public override string ToString() => Address is null ? Owner : $"{Owner} at {Address}";
     }

@@ -165,7 +165,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
 
     /// <summary>
     /// Drains a connection once its CA is retired, so that a caller with new credentials reconnects without a failed call. The
-    /// streams of clients are then cut. Those of peers stay, because they would lose the proposals in flight.
+    /// streams are then cut, except between members with the secret, which would lose the proposals in flight.
     /// </summary>
     private async Task ServeWhileTrustedAsync(ConnectionContext connection, ConnectionDelegate next, CallerRegistry.Caller caller,
         byte[][] chain)
@@ -178,7 +178,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         {
             lifetime?.RequestClose();
             await serving.WaitAsync(s_drainTime).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!serving.IsCompleted && side != "peer")
+            if (!serving.IsCompleted && !(side == "peer" && caller.HoldsSecret))
             {
                 connection.Abort();
             }

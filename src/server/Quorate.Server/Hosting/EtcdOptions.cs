@@ -132,6 +132,12 @@ public sealed class EtcdOptions
     /// </summary>
     public static EtcdOptions FromCommandLine(IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string> environment)
     {
+        if (arguments.Any(Secrets.IsPem))
+        {
+            // Other errors would repeat the arguments.
+            throw new OptionsException("the command line has the content of a PEM file; give the path of the file instead");
+        }
+
         ConfiguredValues configured = CommandLineParser.Parse(arguments);
         var flagsOnly = new EtcdOptions(configured.Values);
         if (flagsOnly.Member.Version.Value)
@@ -142,6 +148,8 @@ public sealed class EtcdOptions
 
         Flag<string> flag = flagsOnly.Member.ConfigFile;
         string path = flag.Value.Length > 0 ? flag.Value : environment.GetValueOrDefault(flag.Definition.Variable, "");
+        Flag<string> secret = flagsOnly.Security.Secret.File;
+        bool wantsSecret = secret.IsSet || environment.ContainsKey(secret.Definition.Variable);
         if (path.Length > 0)
         {
             ConfiguredValues file = ConfigFile.Read(path);
@@ -153,12 +161,14 @@ public sealed class EtcdOptions
                 IsFromFile = true,
                 Places = file.Places,
             };
-            return options.CheckV2Stage(isFlag: false);
+            return options.CheckV2Stage(isFlag: false)
+                .CheckSecret(wantsSecret, $"flags and variables are ignored beside --config-file: set {secret.Name} in {path}");
         }
 
         EnvironmentVariables.AddTo(configured, environment);
         return new EtcdOptions(configured.Values) { Notes = configured.Notes }
-            .CheckV2Stage(isFlag: flagsOnly.Clustering.V2Deprecation.IsSet);
+            .CheckV2Stage(isFlag: flagsOnly.Clustering.V2Deprecation.IsSet)
+            .CheckSecret(wantsSecret && !secret.IsSet, $"{secret.Definition.Variable} is empty; give it the path of the file");
     }
 
     /// <inheritdoc cref="Replication.InitialCluster.Parse"/>
@@ -216,6 +226,10 @@ public sealed class EtcdOptions
             && !IPAddress.IsLoopback(address) && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any);
         return isRoutable ? address : null;
     }
+
+    /// <summary>A member that was meant to have a secret must not start open.</summary>
+    private EtcdOptions CheckSecret(bool isWanted, string error) =>
+        isWanted && !Security.Secret.IsUsed ? throw new OptionsException(error) : this;
 
     /// <summary>Refuses the default stage of etcd 3.5 in later versions. The version is known only at the end.</summary>
     private EtcdOptions CheckV2Stage(bool isFlag)

@@ -8,6 +8,7 @@ using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Endpoints;
+using Quorate.Server.Hosting.Certificates;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
@@ -56,7 +57,11 @@ public sealed partial class EtcdServer
 
         _backgroundTasks = new BackgroundTasks(_member, transport, operations);
         await WaitUnlessStoppedAsync(WaitUntilReadyOrOutOfSpaceAsync(), cancellation).ConfigureAwait(false);
-        await WaitUnlessStoppedAsync(tls.SecureNewClusterAsync(_member), cancellation).ConfigureAwait(false);
+        if (_options.Security.Secret.IsEnforced)
+        {
+            await WaitUnlessStoppedAsync(InitialAuthentication.EnableAsync(_member), cancellation).ConfigureAwait(false);
+        }
+
         await waiting.DisposeAsync().ConfigureAwait(false);
         await serveClients().ConfigureAwait(false);
         _ = Task.Run(_api.PrepareGateway, CancellationToken.None);

@@ -1,6 +1,5 @@
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
-using Quorate.Http.Tls;
 using Quorate.Replication.Joining;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Discovery;
@@ -106,8 +105,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
 
         MemberOptions settings = ComponentOptions.ForMember(options, isInitialized, log) with { LeaseTime = LeaseTime };
         Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls);
-        await using var waiting =
-            new WaitingPorts(sockets, new TlsGate(tls.Clients, "client", checksAddress: false, log) { RefusesHttp2 = true });
+        await using var waiting = new WaitingPorts(sockets, tls.Clients, log);
         if (joiner is not null && !isInitialized)
         {
             await waiting.OpenAsync(joiner, [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value],

@@ -60,10 +60,6 @@ internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
     public Task WatchAsync(Member member) => new CertificateWatch(member, [.. ListUses()], _secret is null ? null
         : new SecretWatch(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log)).RunAsync();
 
-    /// <inheritdoc cref="InitialAuthentication"/>
-    public Task SecureNewClusterAsync(Member member) =>
-        _flags.Secret.IsEnforced ? InitialAuthentication.EnableAsync(member, _secret!.Read()) : Task.CompletedTask;
-
     private static ReloadingFile<ClusterSecret>? OpenSecret(SecretFlags flags, EtcdLog log)
     {
         if (!flags.IsUsed)

@@ -43,9 +43,9 @@ public sealed class CertificateWatchTests : IDisposable
     }
 
     [Fact]
-    public async Task A_CA_of_a_bundle_is_reported_only_once_it_is_in_use()
+    public async Task A_CA_of_a_bundle_is_reported_once_it_is_in_use_even_beside_a_newer_one_of_its_name()
     {
-        var other = CertificateAuthority.Create("other", DateTimeOffset.UtcNow, TimeSpan.FromHours(1), []);
+        var other = CertificateAuthority.Create("authority", DateTimeOffset.UtcNow, TimeSpan.FromHours(1), []);
         File.AppendAllText(_authority.CaFile, "\n" + other.Certificate.ExportCertificatePem());
         await using RunningServer server = await StartAsync();
         Assert.Empty(server.Member.Verdict.Concerns);
@@ -53,7 +53,7 @@ public sealed class CertificateWatchTests : IDisposable
         Credential client = other.Issue(new Identity("a", "a"), DateTimeOffset.UtcNow, TimeSpan.FromHours(1));
         await server.ConnectAsync(_place.ClientPort, X509Certificate2.CreateFromPem(Credential.ToPem(client.Chain), client.Key));
 
-        await server.ConcernAsync(ConcernKind.CertificateExpiring, "\"CN=other\"");
+        await server.ConcernAsync(ConcernKind.CertificateExpiring, "\"CN=authority\"");
     }
 
     [Fact]
@@ -73,6 +73,8 @@ public sealed class CertificateWatchTests : IDisposable
         }
 
         await server.ConcernAsync(ConcernKind.TlsFileInvalid, "authority.crt ends within a PEM block");
+        File.Copy(added.CaFile, _authority.CaFile, overwrite: true);
+        await server.ConcernAsync(ConcernKind.TlsFileInvalid, "no longer verifies its own");
     }
 
     private Task<RunningServer> StartAsync() => RunningServer.StartAsync(_directory, _place,

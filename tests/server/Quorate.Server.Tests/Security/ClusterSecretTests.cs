@@ -69,7 +69,7 @@ public sealed class ClusterSecretTests : IDisposable
     public async Task An_open_connection_delays_the_retirement_of_its_CA_and_is_closed_by_it()
     {
         await using RunningServer server = await StartAsync();
-        await using EtcdClient root = Connect("root", days: 0.25);
+        await using EtcdClient root = Connect("root", daysOld: 360);
         await root.PutAsync("a", "b", Token);
         await server.ConcernAsync(ConcernKind.CertificateExpiring, "with which root connects expires at");
 
@@ -109,9 +109,26 @@ public sealed class ClusterSecretTests : IDisposable
         Assert.Throws<OptionsException>(() =>
             EtcdOptions.FromCommandLine(flags.Split(' '), new Dictionary<string, string>()).Validate()).Message);
 
+    [Theory]
+    [InlineData(false, "", "ETCD_CLUSTER_SECRET is empty")]
+    [InlineData(true, "s", "ignored beside --config-file")]
+    public void A_secret_that_would_be_ignored_prevents_the_start(bool hasFile, string variable, string message)
+    {
+        string path = Path.Combine(_directory, "etcd.yml");
+        File.WriteAllText(path, "name: a");
+        var environment = new Dictionary<string, string> { ["ETCD_CLUSTER_SECRET"] = variable };
+
+        Assert.Contains(message, Assert.Throws<OptionsException>(() =>
+            EtcdOptions.FromCommandLine(hasFile ? [$"--config-file={path}"] : [], environment)).Message);
+    }
+
     [Fact]
-    public void A_secret_that_is_given_instead_of_its_path_is_not_logged() =>
+    public void A_secret_that_is_given_instead_of_its_path_is_not_logged()
+    {
         Assert.Equal(["--cluster-secret", "***"], Secrets.Hide(["--cluster-secret", _secret.Export()]));
+        Assert.Equal(["peer-ca:", "***"], Secrets.Hide(_secret.Export().Split())[^2..]);
+        Assert.Equal("***", Secrets.Hide("ETCD_ANYTHING", _secret.Export()));
+    }
 
     private static X509Certificate2 Issue(CertificateAuthority issuer, string name, int days = 1)
     {
@@ -122,11 +139,13 @@ public sealed class ClusterSecretTests : IDisposable
     private Task<RunningServer> StartAsync() =>
         RunningServer.StartAsync(_directory, _place, $"--cluster-secret={SecretFile}", "--bcrypt-cost=4");
 
-    private EtcdClient Connect(string? user, double days = 100)
+    private EtcdClient Connect(string? user, int daysOld = 0)
     {
         string path = Path.Combine(_directory, $"{user}.profile");
-        File.WriteAllText(path, Profile.Export([$"{_place.Address}:{_place.ClientPort}"], _secret.Clients,
-            _secret.Clients.Issue(new Identity("test", user), DateTimeOffset.UtcNow, TimeSpan.FromDays(days))));
+
+        // A profile never falls back to plain HTTP.
+        File.WriteAllText(path, Profile.Export([$"http://{_place.Address}:{_place.ClientPort}"], _secret.Clients,
+            _secret.Clients.Issue(new Identity("test", user), DateTimeOffset.UtcNow.AddDays(-daysOld), s_year)));
         return new EtcdClient($"profile={path};callTimeout=1m");
     }
 }

@@ -9,7 +9,7 @@ internal sealed class CertificateWatch(Member member, IReadOnlyList<CertificateU
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(2);
 
     private volatile UsedCertificate[] _used = [];
-    private string[] _errors = [];
+    private string[] _problems = [];
 
     public async Task RunAsync()
     {
@@ -30,19 +30,21 @@ internal sealed class CertificateWatch(Member member, IReadOnlyList<CertificateU
 
     private void Check(DateTimeOffset now)
     {
-        _used = [.. uses.SelectMany(use => use.List()).DistinctBy(each => (each.Subject, each.Use))];
-        string[] errors = [.. uses.SelectMany(use => use.Errors).Distinct()];
+        (UsedCertificate[] Used, string[] Problems)[] found = [.. uses.Select(use => use.Inspect(now))];
+        _used = [.. found.SelectMany(each => each.Used).OrderBy(each => each.Expiry.End)
+            .DistinctBy(each => (each.Subject, each.Use))];
+        string[] problems = [.. found.SelectMany(each => each.Problems)];
 
         // A file that is just being rewritten is invalid only for a moment.
-        IEnumerable<Concern> stale = errors.Intersect(_errors).Select(error => new Concern(ConcernKind.TlsFileInvalid, member.Id,
-            $"{member.Options.Name} keeps using the earlier content of a file, and may not be able to restart: {error}"));
+        IEnumerable<Concern> lasting = problems.Intersect(_problems)
+            .Select(problem => new Concern(ConcernKind.TlsFileInvalid, member.Id, $"{member.Options.Name} {problem}"));
         member.Findings.Report("certificates",
         [
             .. _used.Where(each => now > each.Expiry.Warning).DistinctBy(each => (each.Subject, each.File))
                 .Select(each => Describe(each, now)),
-            .. stale, .. secret?.Check(now) ?? [],
+            .. lasting, .. secret?.Check(now) ?? [],
         ], logsEachText: true);
-        _errors = errors;
+        _problems = problems;
     }
 
     private Concern Describe(UsedCertificate used, DateTimeOffset now)

@@ -1,6 +1,5 @@
 using Quorate.Auth;
 using Quorate.Protocol;
-using Quorate.Transport.Issuing;
 using Member = Quorate.Server.Replication.Member;
 
 namespace Quorate.Server.Hosting.Certificates;
@@ -13,11 +12,10 @@ internal static class InitialAuthentication
 {
     private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(100);
 
-    public static async Task EnableAsync(Member member, ClusterSecret secret)
+    public static async Task EnableAsync(Member member)
     {
-        // A cluster that has ever stored a key, or is moving from another CA, has clients that this would lock out.
-        while (!member.Auth.IsEnabled && member.Keyspace.Revision <= 1 && secret is not { Generation: 1, TrustsPrevious: true }
-            && !member.Ending.IsCancellationRequested)
+        // A cluster that has ever stored a key has clients, which this would lock out.
+        while (!member.Auth.IsEnabled && member.Keyspace.Revision <= 1 && !member.Ending.IsCancellationRequested)
         {
             try
             {

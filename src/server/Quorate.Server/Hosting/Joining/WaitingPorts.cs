@@ -8,6 +8,8 @@ using Quorate.Http.Tls;
 using Quorate.Protocol;
 using Quorate.Replication.Joining;
 using Quorate.Server.Api;
+using Quorate.Server.Logging;
+using Quorate.Server.Security;
 
 namespace Quorate.Server.Hosting.Joining;
 
@@ -15,7 +17,7 @@ namespace Quorate.Server.Hosting.Joining;
 /// Answers on the ports for clients and metrics until a member that has --join and no data can serve them: it is alive, it is not
 /// ready, and it can be asked to found a cluster. It speaks no HTTP/2, so gRPC clients choose another member.
 /// </summary>
-internal sealed class WaitingPorts(BoundSockets sockets, TlsGate gate) : IAsyncDisposable
+internal sealed class WaitingPorts(BoundSockets sockets, TlsFiles tls, EtcdLog log) : IAsyncDisposable
 {
     private static readonly TimeSpan s_lastResponses = TimeSpan.FromMilliseconds(200);
 
@@ -24,6 +26,7 @@ internal sealed class WaitingPorts(BoundSockets sockets, TlsGate gate) : IAsyncD
 
     public async Task OpenAsync(Joiner joiner, IReadOnlyList<EtcdUrl> clientUrls, IReadOnlyList<EtcdUrl> metricsUrls)
     {
+        var gate = new TlsGate(tls, "client", checksAddress: false, log) { RefusesHttp2 = true };
         var listeners = new HttpListeners(sockets);
         _clients = await listeners.StartAsync(clientUrls, ListenerKind.Interim, gate, application => application.Run(context =>
             context.Request.Path == WaitingMember.Path ? AnswerFoundingAsync(context, joiner) : AnswerProbeAsync(context)))
@@ -75,14 +78,14 @@ internal sealed class WaitingPorts(BoundSockets sockets, TlsGate gate) : IAsyncD
                 $"{{\"health\":\"false\",\"reason\":\"{Reason}\"}}\n");
     }
 
-    private static async Task AnswerFoundingAsync(HttpContext context, Joiner joiner)
+    private async Task AnswerFoundingAsync(HttpContext context, Joiner joiner)
     {
         (int status, string text) = await DecideAsync(context.Request, joiner).ConfigureAwait(false);
         await HttpEndpoints.TextAsync(context, status, $"{text}\n").ConfigureAwait(false);
     }
 
     /// <summary><see cref="WaitingMember.Path"/> describes the requests and their answers.</summary>
-    private static async Task<(int Status, string Text)> DecideAsync(HttpRequest request, Joiner joiner)
+    private async Task<(int Status, string Text)> DecideAsync(HttpRequest request, Joiner joiner)
     {
         // Browsers send this header with every POST, also from a page whose name leads to this host.
         if (request.Headers.Origin.Count > 0)
@@ -99,6 +102,12 @@ internal sealed class WaitingPorts(BoundSockets sockets, TlsGate gate) : IAsyncD
             || !int.TryParse(request.Query["size"], NumberStyles.None, CultureInfo.InvariantCulture, out int size))
         {
             return (StatusCodes.Status400BadRequest, "expected GET, or POST with the parameters run and size");
+        }
+
+        if (tls.Issued is not null && request.HttpContext.Connection.ClientCertificate is { } certificate
+            && CommonName.Of(certificate) != "root")
+        {
+            return (StatusCodes.Status400BadRequest, "only root may initialize this cluster: use --cluster-secret");
         }
 
         try
