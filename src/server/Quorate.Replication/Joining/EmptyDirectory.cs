@@ -15,7 +15,9 @@ internal sealed class EmptyDirectory
     private readonly Func<string, DateTimeOffset>? _getChangeTime;
     private readonly string _dataDirectory;
     private readonly string _logDirectory;
-    private readonly (DateTimeOffset Time, long Timestamp) _start;
+    private readonly long _startTimestamp;
+    private readonly Lock _gate = new();
+    private DateTimeOffset _start;
 
     /// <summary>What an interrupted first start has left, such as an empty database.</summary>
     private volatile Entry[] _leftovers;
@@ -25,12 +27,15 @@ internal sealed class EmptyDirectory
         Func<string, DateTimeOffset>? getChangeTime = null)
     {
         (_files, _dataDirectory, _logDirectory) = (files, dataDirectory, logDirectory);
-        (_time, _getChangeTime, _start) = (time, getChangeTime, (time.GetUtcNow(), time.GetTimestamp()));
+        (_time, _getChangeTime, _start, _startTimestamp) = (time, getChangeTime, time.GetUtcNow(), time.GetTimestamp());
         _leftovers = List() ?? [];
     }
 
     /// <summary>Any new file counts, and so does a directory that cannot be inspected. Any thread may read it.</summary>
     public bool HasData => List() is not { } entries || entries.Any(each => each.IsLog) || entries.Except(_leftovers).Any();
+
+    /// <summary>Whether a member may start from the files that have appeared. If not, the watch has to go on.</summary>
+    public bool IsComplete { get; private set; }
 
     private string SnapshotDirectory => $"{_dataDirectory}/member/snap";
 
@@ -46,7 +51,7 @@ internal sealed class EmptyDirectory
         if (_leftovers.Length > 0 && !HasData)
         {
             check();
-            _leftovers = List() ?? [];
+            _leftovers = [.. (List() ?? []).IntersectBy(_leftovers.Select(each => each.Path), each => each.Path)];
         }
     }
 
@@ -67,36 +72,55 @@ internal sealed class EmptyDirectory
     {
         Entry[]? before = List();
         await _time.PauseAsync(s_quietTime, cancellation).ConfigureAwait(false);
-        return !HasData || (before is not null && List() is { } after && before.SequenceEqual(after) && IsOldMember(after));
+        IsComplete = before is not null && List() is { } after && before.SequenceEqual(after) && IsOldMember(after);
+        return IsComplete || !HasData;
     }
 
-    private bool IsOldMember(Entry[] entries)
+    private bool IsOldMember(Entry[] entries) =>
+        entries.Any(each => each.IsLog) && entries.Any(each => each.Path == $"{SnapshotDirectory}/db")
+        && !entries.Select(each => each.Path).Append(_logDirectory).Append(SnapshotDirectory)
+            .Any(path => _getChangeTime?.Invoke(path) >= UpdateStart());
+
+    /// <summary>Returns the earliest time that the clock has ever implied for the start, because it may be set back.</summary>
+    private DateTimeOffset UpdateStart()
     {
-        // The clock may have been set in either direction since the start, so both readings of that moment have to agree.
-        DateTimeOffset startByNewClock = _time.GetUtcNow() - _time.GetElapsedTime(_start.Timestamp);
-        return entries.Any(each => each.IsLog) && entries.Any(each => each.Path == $"{SnapshotDirectory}/db")
-            && !entries.Select(each => each.Path).Append(_logDirectory).Append(SnapshotDirectory)
-                .Select(path => _getChangeTime?.Invoke(path)).Any(time => time >= _start.Time || time >= startByNewClock);
+        lock (_gate)
+        {
+            DateTimeOffset implied = _time.GetUtcNow() - _time.GetElapsedTime(_startTimestamp);
+            return _start = implied < _start ? implied : _start;
+        }
     }
 
     /// <summary>Returns the files of the log and the database; null if a restore is unfinished, or access is denied.</summary>
     private Entry[]? List()
     {
+        UpdateStart();
         try
         {
-            // The children of an unreadable directory only seem to be missing.
-            _ = Names($"{_dataDirectory}/member");
-            return Names(_dataDirectory).Contains(RestoredMember.UnfinishedDirectory) ? null
-                : [.. ((string[])[_logDirectory, SnapshotDirectory])
-                    .SelectMany(directory => Names(directory).Select(name => $"{directory}/{name}"))
-                    .Where(_files.FileExists).Select(Describe)];
+            // The log may share its directory with other files. A temporary name of rsync contains the final one.
+            return ListNames(_dataDirectory).Contains(RestoredMember.UnfinishedDirectory) ? null
+                : [.. ListNames(_logDirectory).Where(name => name.Contains(".wal", StringComparison.Ordinal))
+                    .Select(name => $"{_logDirectory}/{name}")
+                    .Concat(ListNames(SnapshotDirectory).Select(name => $"{SnapshotDirectory}/{name}"))
+                    .Where(path => !_files.DirectoryExists(path)).Select(Describe)];
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        catch (IOException)
         {
             return null;
         }
+    }
 
-        IReadOnlyList<string> Names(string directory) => _files.DirectoryExists(directory) ? _files.List(directory) : [];
+    /// <remarks>A test for existence would take a directory behind a missing permission for absent.</remarks>
+    private IReadOnlyList<string> ListNames(string directory)
+    {
+        try
+        {
+            return _files.List(directory);
+        }
+        catch (IOException error) when (error is DirectoryNotFoundException or { InnerException: DirectoryNotFoundException })
+        {
+            return [];
+        }
     }
 
     private Entry Describe(string path)

@@ -50,10 +50,13 @@ internal sealed class EtcdServerStarter(EtcdLog log)
                 }
 
                 log.Warn("this member has run before under its id, and has lost that data; starting again to get a new id");
+                _empty = null;
             }
             catch (DataAppearedException)
             {
-                log.Info("starting again with the data that has appeared");
+                // If the files are gone, the next attempt at a copy may begin at any moment.
+                _empty = _empty is { IsComplete: false } ? _empty : null;
+                log.Info(_empty is null ? "starting again with the data that has appeared" : "starting again without data");
             }
 
             // Keep the ports that the system has chosen.
@@ -65,7 +68,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     private async Task<Prepared> PrepareAsync(EtcdOptions given, BoundSockets sockets, CancellationToken cancellation)
     {
         given.Validate(log);
-        _empty = given.Join.IsUsed ? EmptyDirectory.Find(given.DataDirectory, given.WalDirectory) : null;
+        _empty ??= given.Join.IsUsed ? EmptyDirectory.Find(given.DataDirectory, given.WalDirectory) : null;
         EtcdOptions unbound = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
         DataDirectory.Inspect(unbound.DataDirectory, log);
 

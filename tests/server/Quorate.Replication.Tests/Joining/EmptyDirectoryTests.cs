@@ -13,7 +13,8 @@ public sealed class EmptyDirectoryTests
 
     [Theory]
     [InlineData("member/snap/.db.Xa81Qz", true)]
-    [InlineData("member/wal/0.tmp", true)]
+    [InlineData("member/wal/.0.wal.Xa81Qz", true)]
+    [InlineData("member/wal/etcd.log", false)]
     [InlineData("member.restoring/snap/db", true)]
     [InlineData("fixtures/peer/cert.pem", false)]
     public void The_temporary_files_of_a_copy_or_a_restore_count_as_data(string path, bool isData)
@@ -38,6 +39,7 @@ public sealed class EmptyDirectoryTests
 
     [Theory]
     [InlineData(-1, 0, false)]
+    [InlineData(-1, 1, false)]
     [InlineData(0, 1, false)]
     [InlineData(0, 0, true)]
     public async Task A_step_of_the_clock_does_not_make_a_copy_look_like_a_mount(int hoursBefore, int hoursAfter, bool isMount)
@@ -48,6 +50,7 @@ public sealed class EmptyDirectoryTests
         Create("member/snap/db");
         Create("member/wal/0.wal");
         _changed = isMount ? _changed : _clock.GetUtcNow();
+        Assert.True(directory.HasData);
         _clock.Offset += TimeSpan.FromHours(hoursAfter);
 
         Task<bool> isComplete = directory.IsCompleteOrGoneAsync(CancellationToken.None);
