@@ -183,7 +183,7 @@ internal static class CheckCommands
     {
         string endpoint = (await context.TargetsAsync().ConfigureAwait(false))[0].Trim();
         FileTlsOptions? tls = context.Tls([endpoint]);
-        var member = ClientEndpoint.Parse(endpoint);
+        ClientEndpoint member = FileTlsOptions.ParseEndpoint(endpoint, tls);
         var connector = new HttpConnector(tls?.Client ?? TlsClient.Default, context.Proxies);
         using SocketsHttpHandler handler =
             member.IsUnix ? connector.CreateHandler(member.Place, member.ServerName) : connector.CreateHandler();

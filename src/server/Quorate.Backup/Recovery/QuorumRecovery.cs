@@ -26,8 +26,8 @@ internal static class QuorumRecovery
         if (answering.Count > 0)
         {
             throw new BackupException($"{string.Join(", ", answering)}: stop all members first, or there "
-                + "would be two clusters. Empty members with --join may keep running; with TLS, give --cacert, --cert and "
-                + "--key to ask them. If what answers is no member, or this is a drill with copies, add --skip-peer-check");
+                + "would be two clusters. Empty members with --join may keep running; with TLS, give --profile, or "
+                + "--cacert, --cert and --key to ask them. If what answers is no member, or this is a drill with copies, add --skip-peer-check");
         }
     }
 
