@@ -38,6 +38,7 @@ jobs:
           - mixed-apply
           - system-calls
           - kubernetes
+          - full-size
           - upgrade
     runs-on: ubuntu-latest
     timeout-minutes: 300

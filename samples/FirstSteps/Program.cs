@@ -33,7 +33,11 @@ async Task RunAsync(CancellationToken cancellation)
 {
     var options = new EtcdServerOptions { Name = "first", DataDirectory = Path.Combine(directory, "data") };
     await using EtcdServer server = await EtcdServer.StartAsync(options, cancellation);
-    await using var client = new EtcdClient("http://127.0.0.1:2379");
+
+    // The first call waits for the JIT compiler, which can take seconds on a busy machine.
+    TimeSpan timeout = TimeSpan.FromSeconds(60);
+    await using var client = new EtcdClient(
+        new EtcdClientOptions { Endpoints = ["http://127.0.0.1:2379"], ConnectTimeout = timeout, CallTimeout = timeout });
 
     Console.WriteLine("A server answers on 127.0.0.1:2379.");
     Console.WriteLine($"put greeting hello      -> revision {await client.PutAsync("greeting", "hello", cancellation)}");

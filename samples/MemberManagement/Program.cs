@@ -8,7 +8,10 @@ if (args.Length != 2)
     return 2;
 }
 
-await using var client = new EtcdClient(args[0].Split(','));
+// The first call waits for the JIT compiler, which can take seconds on a busy machine.
+TimeSpan timeout = TimeSpan.FromSeconds(30);
+await using var client = new EtcdClient(
+    new EtcdClientOptions { Endpoints = args[0].Split(','), ConnectTimeout = timeout, CallTimeout = timeout });
 await ListAsync("members");
 
 // A cluster refuses new members until its members have been connected for 5 seconds.

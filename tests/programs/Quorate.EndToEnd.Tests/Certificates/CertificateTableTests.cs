@@ -18,6 +18,10 @@ public sealed class CertificateTableTests : IDisposable
 {
     private const string NoAlert = "closed without an alert";
 
+    /// <summary>Loading the system's CAs takes most of the time of a short-lived program, and none of them signs here.</summary>
+    private static readonly Dictionary<string, string> s_noSystemCas =
+        new() { ["SSL_CERT_FILE"] = "/dev/null", ["SSL_CERT_DIR"] = "/dev/null" };
+
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-certificates-").FullName;
     private readonly Host _host = Host.Loopback();
     private readonly TcpListener _issuer;
@@ -71,7 +75,7 @@ public sealed class CertificateTableTests : IDisposable
         {
             await using RunningProgram running = RunningProgram.Start(Programs.Etcdutl,
                 ["backup", "run", "--to", Path.Combine(_directory, $"backup{probe.Address.Port}"), $"--endpoints={probe.Url}",
-                    $"--cacert={AuthorityFile}"]);
+                    $"--cacert={AuthorityFile}"], environment: s_noSystemCas);
             await probe.IsAcceptedAsync();
         }
     });
@@ -99,7 +103,7 @@ public sealed class CertificateTableTests : IDisposable
     {
         await using RunningProgram proxy = RunningProgram.Start(Programs.Etcd,
             ["grpc-proxy", "start", $"--listen-addr={_host.Address}:2379", $"--cacert={AuthorityFile}",
-                $"--endpoints={string.Join(',', probes.Select(probe => probe.Url))}"]);
+                $"--endpoints={string.Join(',', probes.Select(probe => probe.Url))}"], environment: s_noSystemCas);
         Task all = Task.WhenAll(probes.Select(probe => probe.IsAcceptedAsync()));
         while (!all.IsCompleted)
         {
@@ -108,7 +112,10 @@ public sealed class CertificateTableTests : IDisposable
                 Endpoints = [_host.ClientUrl],
                 CallTimeout = TimeSpan.FromSeconds(2),
             });
-            await ((Task)client.GetAsync("k")).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Task asking = client.GetAsync("k");
+            await Task.WhenAny(all, asking);
+            await client.DisposeAsync();
+            await asking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         await all;
@@ -171,7 +178,8 @@ public sealed class CertificateTableTests : IDisposable
     public async Task A_member_accepts_the_same_random_chains_as_Go_etcd()
     {
         int first = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_FIRST_SEED"), out int seed) ? seed : 0;
-        int count = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_CHAINS"), out int wanted) ? wanted : 240;
+        int count = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_CHAINS"), out int wanted) ? wanted
+            : TestSize.Of(usual: 80, full: 240);
         RandomChain[] chains = [.. Enumerable.Range(first, count).Select(each => new RandomChain(each))];
         CertificateKind[] kinds = [.. chains.Select(chain => new CertificateKind("random", false, false, chain.Sent))];
         await File.AppendAllLinesAsync(AuthorityFile, ["", .. chains.SelectMany(chain => chain.Trusted).Select(ca => ca.Pem)]);

@@ -27,6 +27,7 @@ public sealed class TlsProbe : IAsyncDisposable
         _refusals = refusals;
         _certificate = kind.Context;
         _listener = new TcpListener(address, 0);
+        _listener.Server.NoDelay = true;
         _listener.Start();
         _serving = ServeAsync();
     }
@@ -64,6 +65,13 @@ public sealed class TlsProbe : IAsyncDisposable
 
     private async Task AnswerAsync(Socket caller)
     {
+        // A member redials its peers many times a second, and those handshakes would slow down the ones that count.
+        if (_outcome.Task.IsCompleted)
+        {
+            caller.Dispose();
+            return;
+        }
+
         try
         {
             await using var stream = new SslStream(new NetworkStream(caller, ownsSocket: true));

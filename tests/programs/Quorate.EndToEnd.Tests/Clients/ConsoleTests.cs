@@ -75,14 +75,15 @@ public sealed class ConsoleTests
 
     [Fact]
     [Interop]
-    public async Task The_web_console_loads_a_list_of_a_million_keys_incrementally()
+    public async Task The_web_console_loads_a_long_list_of_keys_incrementally()
     {
-        const int Count = 1_000_000, InTransaction = 100, AtOnce = 16;
+        const int InTransaction = 100, AtOnce = 16;
+        int count = TestSize.Of(usual: 100_000, full: 1_000_000);
         await NeedBrowserAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--unsafe-no-fsync");
         using (var connection = new Connection(cluster.Members[0]))
         {
-            await Parallel.ForAsync(0, Count / InTransaction, new ParallelOptions { MaxDegreeOfParallelism = AtOnce },
+            await Parallel.ForAsync(0, count / InTransaction, new ParallelOptions { MaxDegreeOfParallelism = AtOnce },
                 async (part, stop) =>
             {
                 var puts = new TxnRequest();
@@ -94,7 +95,7 @@ public sealed class ConsoleTests
             });
         }
 
-        await RunAsync(cluster, $"many {Count}");
+        await RunAsync(cluster, $"many {count}");
     }
 
     [Fact]
@@ -154,7 +155,7 @@ public sealed class ConsoleTests
         try
         {
             Command found = await Command.RunAsync("node", ["-e", "require('playwright-core')"]);
-            Needs.Require(found.ExitCode == 0 && File.Exists("/usr/bin/chromium"),
+            Needs.Require(found.ExitCode == 0 && Directory.EnumerateFiles("/usr/bin", "chromium*").Any(),
                 "playwright-core of npm or Chromium is not installed");
         }
         catch (System.ComponentModel.Win32Exception)

@@ -48,23 +48,26 @@ public sealed class PrometheusTests
     public async Task Prometheus_returns_values_for_the_queries_in_etcds_alert_rules_and_Grafana_dashboard()
     {
         Needs.Require(File.Exists(Program), "Debian's prometheus is not installed");
-        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
-            "--metrics=extensive");
+        Host[] hosts = Host.Loopbacks(3);
         string directory = Directory.CreateTempSubdirectory("quorate-prometheus-").FullName;
         string configuration = Path.Combine(directory, "prometheus.yml");
-        string targets = string.Join(", ", cluster.Members.Select(member => $"'{member.Host.Address}:2379'"));
+        string targets = string.Join(", ", hosts.Select(host => $"'{host.Address}:2379'"));
         await File.WriteAllTextAsync(configuration, $$"""
             global: { scrape_interval: 1s }
             scrape_configs: [ { job_name: etcd, static_configs: [ { targets: [ {{targets}} ] } ] } ]
             """);
-        string address = $"{cluster.Members[0].Host.Address}:9090";
+        string address = $"{hosts[0].Address}:9090";
         await using (RunningProgram prometheus = RunningProgram.Start(Program,
             [$"--config.file={configuration}", $"--storage.tsdb.path={directory}/data", $"--web.listen-address={address}"]))
         {
+            // A member records its first round-trip time after 4 s, and the next 30 s later. So Prometheus starts first.
+            using var http = new HttpClient { BaseAddress = new Uri($"http://{address}") };
+            await Eventually.HoldsAsync(() => HasValueAsync(http, "up"), () => prometheus.Output);
+            await using TestCluster cluster = await TestCluster.StartAsync(hosts, [Programs.Etcd, Programs.Etcd, Programs.Etcd],
+                "--metrics=extensive");
             using var connection = new Connection(cluster.Members[0]);
             using var watch = connection.Watches.Watch();
             await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest() });
-            using var http = new HttpClient { BaseAddress = new Uri($"http://{address}") };
             var open = new HashSet<string>(s_queries);
             await Eventually.HoldsAsync(async () =>
                 {

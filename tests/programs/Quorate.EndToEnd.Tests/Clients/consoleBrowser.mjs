@@ -1,5 +1,6 @@
 // Shared by the scenarios: a browser, and a JSON gateway client that acts as another user.
 import { execFileSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 
@@ -11,8 +12,17 @@ export const base = process.argv[2];
 export const env = { ...process.env, PATH: [...process.argv.slice(3, 6).map(dirname), process.env.PATH].join(':') };
 
 const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
-  args: ['--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync', '--no-first-run'],
+  // The headless shell is much cheaper: the full browser builds a window with its toolbars for each scenario.
+  executablePath: process.env.CHROMIUM ?? ['/usr/bin/chromium-headless-shell', '/usr/bin/chromium'].find(existsSync),
+  args: [
+    '--disable-quic',
+    '--disable-background-networking',
+    '--disable-component-update',
+    '--disable-sync',
+    '--disable-gpu',
+    '--disable-software-rasterizer',
+    '--no-first-run',
+  ],
 });
 
 const size = { width: 1400, height: 900 };

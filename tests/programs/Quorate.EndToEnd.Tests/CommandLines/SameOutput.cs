@@ -43,6 +43,7 @@ public sealed partial class SameOutput
     private static async Task<List<Printed>> TypeAsync(Host host, string server, string? etcdctl, TypedLine[] lines)
     {
         await using var member = new ClusterMember("m1", host, server);
+        member.ExtraArguments.AddRange(["--bcrypt-cost=4", "--unsafe-no-fsync"]);
         if (server == Programs.Etcd)
         {
             member.ExtraArguments.Add("--compat-version=3.5");

@@ -26,7 +26,8 @@ public sealed class RecordingTests(ITestOutputHelper output)
             ? Directory.GetFiles(Path.Combine(AppContext.BaseDirectory, "Differential", "Recordings"), "*.jsonl*")
             : [asked];
         Assert.NotEmpty(files);
-        await Task.WhenAll(files.Select(ReplayAsync));
+        await Parallel.ForEachAsync(files, new ParallelOptions { MaxDegreeOfParallelism = 3 },
+            async (file, _) => await ReplayAsync(file));
     }
 
     [Fact]

@@ -4,6 +4,7 @@ namespace Quorate.EndToEnd.Tests.Hosts;
 
 /// <summary>What operators do to a cluster in production, while applications write, watch and hold locks.</summary>
 [Interop]
+[Collection(typeof(RunsAlone))]
 public sealed class ProductionTests
 {
     [Fact]

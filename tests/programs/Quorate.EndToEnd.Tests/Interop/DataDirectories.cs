@@ -35,8 +35,8 @@ public sealed partial class DataDirectories
         {
             member.Executable = program;
             member.ExtraArguments.Clear();
-            member.ExtraArguments.AddRange(program == go ? ["--snapshot-count=10"]
-                : ["--snapshot-count=10", $"--compat-version={version}"]);
+            member.ExtraArguments.AddRange(["--snapshot-count=10", "--bcrypt-cost=4"]);
+            member.ExtraArguments.AddRange(program == go ? [] : [$"--compat-version={version}"]);
             Ctl admin = step == 1 ? ctl : ctl with { Options = [.. patience, "--user=root:secret"] };
             if (step > 1)
             {

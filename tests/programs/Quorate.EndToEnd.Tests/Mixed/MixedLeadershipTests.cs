@@ -6,8 +6,6 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 [Interop]
 public sealed class MixedLeadershipTests
 {
-    private const int Transfers = 10;
-
     [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
@@ -17,7 +15,7 @@ public sealed class MixedLeadershipTests
         await using TestCluster cluster = await MixedClusters.StartAsync(version, Host.Loopbacks(3), [go, Programs.Etcd, go]);
         await SameState.MakeAsync(cluster.Members[1]);
         await using var clients = new RecordedClients(() => cluster.Members);
-        for (int round = 0; round < Transfers; round++)
+        for (int round = 0; round < TestSize.Of(usual: 4, full: 10); round++)
         {
             await MixedClusters.MoveLeaderAsync(cluster, cluster.Members[1]);
             await clients.MoreAsync(20);

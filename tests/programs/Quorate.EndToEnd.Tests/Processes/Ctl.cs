@@ -37,8 +37,11 @@ public sealed record Ctl(string Program, string Endpoints, string? NetworkNamesp
     public async Task<string> UntilAsync(Func<string, bool> fits, params string[] arguments)
     {
         Command last = new(-1, "", "");
+        int attempts = 0;
         await Eventually.HoldsAsync(async () =>
             {
+                // Each attempt starts a process, so back off during a long wait.
+                await Task.Delay(Math.Min(20 * attempts++, 200));
                 last = await TryAsync(arguments);
                 return last.ExitCode == 0 && fits(last.Output);
             },

@@ -17,11 +17,12 @@ public sealed class WriteLoad : IAsyncDisposable
     private long _longestPause;
     private long _measuredSince;
 
-    public WriteLoad(ClusterMember[] members, int writers = 4, string prefix = "w")
+    /// <param name="pause">The milliseconds that a writer waits after each acknowledged put.</param>
+    public WriteLoad(ClusterMember[] members, int writers = 4, string prefix = "w", int pause = 0)
     {
         _members = members;
         Prefix = prefix;
-        _writers = [.. Enumerable.Range(0, writers).Select(number => Task.Run(() => WriteAsync(number)))];
+        _writers = [.. Enumerable.Range(0, writers).Select(number => Task.Run(() => WriteAsync(number, pause)))];
     }
 
     public string Prefix { get; }
@@ -93,7 +94,7 @@ public sealed class WriteLoad : IAsyncDisposable
 
     public async ValueTask DisposeAsync() => await StopAsync();
 
-    private async Task WriteAsync(int writer)
+    private async Task WriteAsync(int writer, int pause)
     {
         using var connections = new Connections();
         long last = Environment.TickCount64;
@@ -109,11 +110,13 @@ public sealed class WriteLoad : IAsyncDisposable
                 Acknowledged[key] = value;
                 long now = Environment.TickCount64;
                 RecordPause(now - Math.Max(last, Interlocked.Read(ref _measuredSince)));
-                last = now;
+                await Task.Delay(pause);
+                last = Environment.TickCount64;
             }
             catch (RpcException)
             {
-                await Task.Yield();
+                // A member that is down fails a call at once, so without a pause this loop would take a whole processor.
+                await Task.Delay(5);
             }
         }
     }

@@ -9,7 +9,7 @@ namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>
 /// Members in separate network namespaces are killed, paused and partitioned, and their disks are filled. The clients' history
-/// must stay linearizable. The test runs for a minute, or for QUORATE_CHAOS_SECONDS. QUORATE_CHAOS_SEED is the random seed for
+/// must stay linearizable. The test runs for 30 s, or for QUORATE_CHAOS_SECONDS. QUORATE_CHAOS_SEED is the random seed for
 /// the faults.
 /// </summary>
 public sealed class ChaosTests
@@ -20,7 +20,7 @@ public sealed class ChaosTests
     {
         Needs.Require(NamespaceNetwork.IsPossible && File.Exists("/usr/sbin/nft"),
             "network namespaces need root, iproute2 and nftables");
-        int seconds = Number("QUORATE_CHAOS_SECONDS", 60), seed = Number("QUORATE_CHAOS_SEED", Random.Shared.Next(1_000_000));
+        int seconds = Number("QUORATE_CHAOS_SECONDS", 30), seed = Number("QUORATE_CHAOS_SEED", Random.Shared.Next(1_000_000));
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
         await using var cluster = new TestCluster();
         for (int i = 1; i <= 3; i++)

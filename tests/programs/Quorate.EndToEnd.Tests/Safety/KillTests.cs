@@ -18,7 +18,7 @@ public sealed class KillTests
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             $"--snapshot-count={snapshotCount}", "--heartbeat-interval=50", "--election-timeout=500");
         await using var load = new WriteLoad([.. cluster.Members]);
-        for (int round = 0; round < 10; round++)
+        for (int round = 0; round < TestSize.Of(usual: 4, full: 10); round++)
         {
             await load.MoreAsync(100);
             ClusterMember victim = round % 2 == 0 ? await cluster.LeaderAsync() : cluster.Members[round % 3];
@@ -38,13 +38,13 @@ public sealed class KillTests
     }
 
     [Fact]
-    public async Task A_single_member_killed_fifty_times_restarts_with_every_acknowledged_write()
+    public async Task A_single_member_killed_many_times_restarts_with_every_acknowledged_write()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--snapshot-count=100");
         ClusterMember member = cluster.Members[0];
         await using var load = new WriteLoad([member]);
         var random = new Random(1);
-        for (int round = 0; round < 50; round++)
+        for (int round = 0; round < TestSize.Of(usual: 20, full: 50); round++)
         {
             await load.MoreAsync(random.Next(1, 150));
             await member.KillAsync();

@@ -23,7 +23,7 @@ public sealed partial class EverySystemTests : IDisposable
         string snapshot = Path.Combine(_directory, "snapshot.db");
         await using (RunningProgram first = Start(data, s_portable))
         {
-            await using var client = new EtcdClient(await EndpointAsync(first));
+            await using EtcdClient client = await ConnectAsync(first);
             for (int key = 0; key < 20; key++)
             {
                 // Write so much that the database file outgrows its initial memory mapping.
@@ -50,7 +50,7 @@ public sealed partial class EverySystemTests : IDisposable
         // On Linux, this member uses Quorate's Linux-specific file system code. It must be able to read the files that the
         // platform-independent code wrote above.
         await using RunningProgram third = Start(restored, []);
-        await using var reader = new EtcdClient(await EndpointAsync(third));
+        await using EtcdClient reader = await ConnectAsync(third);
         Assert.Equal("hello", (await reader.GetAsync("greeting"))?.ValueText);
     }
 
@@ -64,6 +64,13 @@ public sealed partial class EverySystemTests : IDisposable
             "--advertise-client-urls=http://127.0.0.1:0", "--initial-advertise-peer-urls=http://127.0.0.1:0",
             "--initial-cluster=default=http://127.0.0.1:0", "--heartbeat-interval=20", "--election-timeout=1000",
         ], environment: environment);
+
+    private static async Task<EtcdClient> ConnectAsync(RunningProgram member) => new(new EtcdClientOptions
+    {
+        Endpoints = [await EndpointAsync(member)],
+        ConnectTimeout = TimeSpan.FromSeconds(60),
+        CallTimeout = TimeSpan.FromSeconds(60),
+    });
 
     private static async Task<string> EndpointAsync(RunningProgram member)
     {

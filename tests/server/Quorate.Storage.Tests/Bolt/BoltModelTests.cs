@@ -208,7 +208,7 @@ public sealed class BoltModelTests
         {
             Assert.True(more);
             Assert.Equal(key, Encoding.ASCII.GetString(cursor.Key));
-            Assert.Equal(value, Encoding.ASCII.GetString(cursor.Value));
+            Assert.True(Ascii.Equals(cursor.Value, value), key);
             Assert.True(bucket.TryGet(Encoding.ASCII.GetBytes(key), out _));
             more = cursor.Next();
         }

@@ -40,7 +40,7 @@ public sealed class DamageTests
         {
             byte[] damaged = [.. intact];
             damaged[offset] ^= (byte)(1 << (offset % 8));
-            File.WriteAllBytes($"{path}/{Segment}", damaged);
+            Overwrite($"{path}/{Segment}", damaged);
             try
             {
                 WalContents contents = WriteAheadLog.Read(LocalFileSystem.Instance, path, default);
@@ -96,7 +96,7 @@ public sealed class DamageTests
         {
             byte[] damaged = [.. intact];
             damaged[offset] ^= (byte)(1 << (offset % 8));
-            File.WriteAllBytes(path, damaged);
+            Overwrite(path, damaged);
             try
             {
                 using BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, path, options);
@@ -154,7 +154,7 @@ public sealed class DamageTests
         {
             byte[] damaged = [.. intact];
             damaged[bit / 8] ^= (byte)(1 << (bit % 8));
-            File.WriteAllBytes(path, damaged);
+            Overwrite(path, damaged);
             try
             {
                 // Loading succeeds only if the flipped bit is unused. Such bits exist because the 32-bit checksum is stored as a
@@ -169,6 +169,14 @@ public sealed class DamageTests
         }
 
         Assert.InRange(unnoticed, 0, 8);
+    }
+
+    /// <summary>File.WriteAllBytes empties the file first, after which ext4 flushes it to the disk on closing.</summary>
+    private static void Overwrite(string path, byte[] content)
+    {
+        using FileStream file = File.OpenWrite(path);
+        file.Write(content);
+        file.SetLength(content.Length);
     }
 
     private static long End(byte[] log) => log.AsSpan().LastIndexOfAnyExcept((byte)0) + 1;

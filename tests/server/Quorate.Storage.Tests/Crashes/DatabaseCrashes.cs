@@ -33,7 +33,7 @@ public sealed class DatabaseCrashes
         });
         using BoltDatabase database = BoltDatabase.Open(files, Path, s_options);
         var shrinker = new BoltShrinker(database);
-        for (int round = 0; round < 90; round++)
+        for (int round = 0; round < TestSize.Of(usual: 35, full: 90); round++)
         {
             if (round % 30 >= 25)
             {

@@ -13,7 +13,7 @@ public sealed class WalCrashTests
     [Fact]
     public void The_WAL_keeps_all_synced_records_after_a_crash()
     {
-        for (int seed = 1; seed <= 60; seed++)
+        for (int seed = 1; seed <= TestSize.Of(usual: 20, full: 60); seed++)
         {
             var random = new Random(seed);
             var disk = new SimulatedDisk(seed);

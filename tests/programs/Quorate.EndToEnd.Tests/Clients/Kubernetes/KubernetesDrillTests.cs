@@ -94,7 +94,7 @@ public sealed class KubernetesDrillTests : IDisposable
         await using (RunningProgram backup = shell.Start($"{blocks[0]} --save-interval=200ms"))
         {
             await backup.PrintedAsync("saved base snapshot");
-            await WriteTenQuotasAsync(plane, client);
+            await WriteSeveralQuotasAsync(plane, client);
             await using var saved = new RunningBackup($"{_folder}/backups");
             await saved.HasAsync(await RevisionAsync(client));
             await backup.StopAsync();
@@ -118,11 +118,11 @@ public sealed class KubernetesDrillTests : IDisposable
     }
 
     /// <summary>Compacts as the API server does, at the revision of the previous round, but by volume instead of time.</summary>
-    private static async Task WriteTenQuotasAsync(ControlPlane plane, EtcdClient client)
+    private static async Task WriteSeveralQuotasAsync(ControlPlane plane, EtcdClient client)
     {
         const int Size = Quota / 40;
         await plane.KubectlAsync("create configmap busy");
-        for (int round = 0; round < 40; round++)
+        for (int round = 0; round < TestSize.Of(usual: 12, full: 40); round++)
         {
             long before = await RevisionAsync(client);
             foreach (char digit in "0123456789")

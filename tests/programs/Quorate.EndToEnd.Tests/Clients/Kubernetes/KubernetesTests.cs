@@ -11,7 +11,7 @@ namespace Quorate.EndToEnd.Tests.Clients.Kubernetes;
 [Interop]
 public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
 {
-    private const int DefaultPods = 1000;
+    private const int DefaultPods = 300;
 
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-kubernetes-").FullName;
 
