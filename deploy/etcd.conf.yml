@@ -2,7 +2,7 @@
 # A line "#key: value" shows a default, and "# key: value" an example. Uncomment only what you change: a member with "join"
 # chooses its URLs and its version itself, unless they are set here.
 # Durations are texts such as 5s, or nanoseconds. Lists of URLs and names have commas.
-# As it is, the file runs a cluster of one on localhost. For a larger cluster, set "name" and "join".
+# As it is, the file runs a cluster of one on localhost. For a larger cluster, set "name", "join" and "cluster-secret".
 
 # ---- Member ----
 # Its name in the cluster: a different one on each host.
@@ -20,10 +20,15 @@ data-dir: /var/lib/etcd/data
 #quota-backend-bytes: 0
 
 # ---- Cluster ----
-# Client URLs of a cluster to which the member adds itself, also after a lost disk. It replaces initial-cluster.
+# Hosts or client URLs of a cluster to which the member adds itself, also after a lost disk. It replaces initial-cluster.
 # For a new cluster, give all members the same list, start them, and run "etcdctl cluster init" once.
-# join: http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379
-# If that cluster has users: one with the role root, and a file with its password.
+# join: 10.0.0.1,10.0.0.2,10.0.0.3
+# A file from "etcdctl cluster secret new", the same on all hosts. It provides mutual TLS and authentication, and replaces
+# the section "Certificates". Only the member's user may read it.
+# cluster-secret: /etc/etcd/cluster.secret
+# More names for the member's certificates, such as that of a load balancer.
+# cluster-secret-hosts: etcd.example.com
+# If the cluster has users but no secret: one with the role root, and a file with its password.
 # join-user: root
 # join-password-file: /etc/etcd/root-password
 # Where the other members, and clients, reach this one.

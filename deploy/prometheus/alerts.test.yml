@@ -110,3 +110,30 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 95m, exp_samples: [{labels: '{alertname="EtcdBackupHasGap", severity="warning"}', value: 1}]}
       - {expr: *firing, eval_time: 155m, exp_samples: []}
+
+  - name: a CA nears its end, and TLS concerns follow; a self-issued certificate never alerts
+    interval: 1m
+    input_series:
+      - {series: 'up{job="etcd", instance="m1"}', values: 1x60}
+      - {series: 'up{job="etcd-backup", instance="b"}', values: 1x60}
+      - {series: 'quorate_certificate_warning_timestamp_seconds{job="etcd", use="peer"}', values: 60x60}
+      - {series: 'quorate_certificate_expiry_timestamp_seconds{job="etcd", use="peer"}', values: 60x60}
+      - {series: 'quorate_certificate_warning_timestamp_seconds{job="etcd", use="peer_ca"}', values: 900x60}
+      - {series: 'quorate_certificate_expiry_timestamp_seconds{job="etcd", use="peer_ca"}', values: 1800x60}
+      - {series: 'quorate_cluster_concerns{job="etcd", kind="certificate_expiring"}', values: 0x30 1x30}
+      - {series: 'quorate_cluster_concerns{job="etcd", kind="certificate_expired"}', values: 0x30 1x30}
+      - {series: 'quorate_cluster_concerns{job="etcd", kind="tls_file_invalid"}', values: 0x30 1x30}
+      - {series: 'quorate_cluster_concerns{job="etcd", kind="secret_rotation"}', values: 0x30 1x30}
+      - {series: 'quorate_cluster_concerns{job="etcd", kind="secret_mismatch"}', values: 0x30 1x30}
+      - {series: 'quorate_cluster_concerns{job="etcd", kind="unprotected"}', values: 0x30 1x30}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 25m
+        exp_samples: [{labels: '{alertname="EtcdCertificateExpiring", severity="warning"}', value: 1}]
+      - expr: *firing
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="EtcdCertificateExpiring", severity="warning"}', value: 1}
+          - {labels: '{alertname="EtcdCertificateUnusable", severity="critical"}', value: 2}
+          - {labels: '{alertname="EtcdMembersNeedAttention", severity="warning"}', value: 4}

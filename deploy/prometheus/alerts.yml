@@ -36,12 +36,31 @@ groups:
           description: 'They count the voters that they are connected to, scraped or not. "etcdctl member status" says what to do.'
 
       - alert: EtcdMembersNeedAttention
-        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|even_voters|alarm|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced"}) > 0
+        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|even_voters|alarm|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced|certificate_expiring|tls_file_invalid|secret_rotation|unprotected"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'etcd cluster {{ $labels.job }} needs attention: {{ $labels.kind }}'
           description: '"etcdctl member status" names the member and the command.'
+
+      # Certificates that a member renews by itself have no warning period.
+      - alert: EtcdCertificateExpiring
+        expr: >-
+          quorate_certificate_expiry_timestamp_seconds{job="etcd"}
+          > (quorate_certificate_warning_timestamp_seconds{job="etcd"} < time())
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Certificate {{ $labels.subject }} of {{ $labels.instance }} ends at {{ $value | humanizeTimestamp }}'
+          description: '"etcdctl member status" names the file, and says how to renew it.'
+
+      - alert: EtcdCertificateUnusable
+        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"certificate_expired|secret_mismatch"}) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: 'New TLS connections fail in etcd cluster {{ $labels.job }}: {{ $labels.kind }}'
+          description: 'Open connections still work, so replace the certificate or the secret before you restart anything.'
 
       - alert: EtcdNoLeader
         expr: etcd_server_has_leader{job="etcd"} == 0

@@ -6,9 +6,10 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 /// <summary>Checks that the files in "deploy" and the command references in "docs" match the programs.</summary>
 public sealed partial class OperatorFilesTests
 {
-    /// <summary>Metrics that a member exports only when it has peers.</summary>
-    private static readonly string[] s_ofPeers =
+    /// <summary>Metrics that a member exports only when it has peers or certificates.</summary>
+    private static readonly string[] s_conditional =
     [
+        "quorate_certificate_expiry_timestamp_seconds", "quorate_certificate_warning_timestamp_seconds",
         "etcd_network_peer_received_bytes_total", "etcd_network_peer_sent_bytes_total",
             "etcd_network_peer_round_trip_time_seconds_bucket",
     ];
@@ -35,7 +36,7 @@ public sealed partial class OperatorFilesTests
                 string[] used = [.. Metric().Matches(await File.ReadAllTextAsync(InRepository(file))).Select(match =>
                     match.Value).Distinct()];
                 Assert.NotEmpty(used);
-                Assert.Empty(used.Except(known).Except(s_ofPeers));
+                Assert.Empty(used.Except(known).Except(s_conditional));
             }
         }
         finally

@@ -5,7 +5,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Hosts;
 
 /// <summary>
-/// The Debian package's unit and configuration file on a host, with the host's folder before their paths. It stands in for
+/// The Debian package's unit and configuration file on a host, with the host's folder before their paths. It emulates
 /// systemd, without the unit's user and sandbox.
 /// </summary>
 internal sealed class PackagedMember(BedHost host)
