@@ -25,7 +25,11 @@ resources:
 # Mutual TLS for clients and peers. Choose it before you create the cluster.
 tls:
   enabled: true
-  # A Secret with ca.crt, tls.crt and tls.key. The default is RELEASE-tls.
+  # A Secret whose entry cluster.secret is from "etcdctl cluster secret new". The default is RELEASE-secret.
+  clusterSecret: ""
+  # More names for the members' certificates, such as that of a load balancer.
+  hosts: []
+  # To use your own certificate instead: a Secret with ca.crt, tls.crt and tls.key.
   secretName: ""
   # The common name of that certificate.
   commonName: root

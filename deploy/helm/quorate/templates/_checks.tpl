@@ -1,3 +1,11 @@
+{{- define "quorate.checkTls" -}}
+{{- if and (not .enabled) (or .secretName .clusterSecret .hosts) }}
+  {{- fail "tls.secretName, tls.clusterSecret and tls.hosts need tls.enabled" }}
+{{- else if and .secretName (or .clusterSecret .hosts) }}
+  {{- fail "tls.secretName is for your own certificate, and cannot be combined with tls.clusterSecret or tls.hosts" }}
+{{- end }}
+{{- end }}
+
 {{/* Refuses an upgrade that would harm the running cluster. "helm template" sees no cluster, and so checks nothing. */}}
 {{- define "quorate.checkUpgrade" -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
@@ -20,6 +28,12 @@
   {{- $otherScheme := ternary "--join=http:" "--join=https:" $.Values.tls.enabled }}
   {{- if and (not $.Values.rollout.force) $ready (contains $otherScheme $command) }}
     {{- fail "tls.enabled cannot change in a running cluster: restarted members could not reach the others" }}
+  {{- end }}
+
+  {{- $otherSource := empty $.Values.tls.secretName | ternary "--peer-cert-file=" "--cluster-secret=" }}
+  {{- if and (not $.Values.rollout.force) $ready (contains $otherSource $command) }}
+    {{- cat "members with a cluster secret and members with your own certificate would not trust each other."
+      "Keep tls.secretName as it was; the plain manifests use etcd-tls" | fail }}
   {{- end }}
 
   {{- /* After a restore, the previous folder still has the old cluster. */}}

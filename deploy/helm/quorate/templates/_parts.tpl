@@ -49,20 +49,23 @@ securityContext:
   valueFrom:
     fieldRef:
       fieldPath: metadata.namespace
-{{- if .Values.tls.enabled }}
+{{- if .Values.tls.secretName }}
 - name: ETCDCTL_CACERT
   value: /run/tls/ca.crt
 - name: ETCDCTL_CERT
   value: /run/tls/tls.crt
 - name: ETCDCTL_KEY
   value: /run/tls/tls.key
+{{- else if .Values.tls.enabled }}
+- name: ETCDCTL_CLUSTER_SECRET
+  value: /run/tls/cluster.secret
 {{- end }}
 {{- end }}
 
 {{- define "quorate.tlsVolume" -}}
 - name: tls
   secret:
-    secretName: {{ .Values.tls.secretName | default (print .Release.Name "-tls") }}
+    secretName: {{ .Values.tls.secretName | default .Values.tls.clusterSecret | default (print .Release.Name "-secret") }}
     defaultMode: 0440
 {{- end }}
 

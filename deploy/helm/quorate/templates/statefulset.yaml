@@ -1,3 +1,4 @@
+{{- include "quorate.checkTls" .Values.tls -}}
 {{- include "quorate.checkUpgrade" . -}}
 {{- $scheme := include "quorate.scheme" . -}}
 # Every pod has the same command line for its whole life.
@@ -55,7 +56,7 @@ spec:
             - --initial-advertise-peer-urls={{ $scheme }}://$(POD).$(SERVICE):2380
             - --advertise-client-urls={{ $scheme }}://$(POD).$(SERVICE):2379
             - --listen-metrics-urls=http://0.0.0.0:2381
-            {{- if .Values.tls.enabled }}
+            {{- if .Values.tls.secretName }}
             - --cert-file=/run/tls/tls.crt
             - --key-file=/run/tls/tls.key
             - --trusted-ca-file=/run/tls/ca.crt
@@ -66,6 +67,13 @@ spec:
             - --peer-client-cert-auth
             # Clients have certificates of the same CA, and must not pass for members.
             - --peer-cert-allowed-cn={{ .Values.tls.commonName }}
+            {{- else if .Values.tls.enabled }}
+            {{- $hosts := .Values.tls.hosts }}
+            {{- range list "" ".$(NAMESPACE)" ".$(NAMESPACE).svc" ".$(NAMESPACE).svc.cluster.local" }}
+            {{- $hosts = append $hosts (print $.Release.Name "-client" .) }}
+            {{- end }}
+            - --cluster-secret=/run/tls/cluster.secret
+            - --cluster-secret-hosts={{ join "," $hosts }}
             {{- end }}
             - --auto-compaction-retention={{ include "quorate.plain" .Values.compactionRetention }}
             - --quota-backend-bytes={{ include "quorate.plain" .Values.quotaBytes }}

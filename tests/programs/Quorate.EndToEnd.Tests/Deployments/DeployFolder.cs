@@ -17,10 +17,6 @@ internal static class DeployFolder
             .Select(variable => $"{variable}".Split('=', 2)).Where(pair => pair[0] != "PATH")
             .ToDictionary(pair => pair[0], pair => pair[1]);
 
-    /// <summary>Returns the code block of the folder's pages that contains the given text.</summary>
-    public static string Block(string text) => ReadPages().Split("```")
-        .Where((part, index) => index % 2 == 1 && part.Contains(text, StringComparison.Ordinal)).Single();
-
     /// <summary>
     /// Finds the line of the pages that runs the given etcdctl command through a tool such as kubectl. Returns "etcdctl"
     /// and its arguments.

@@ -78,8 +78,8 @@ public sealed class KubernetesManifestTests : IDisposable
     public async Task The_etcd_cluster_survives_replacing_its_pods_and_scaling_and_is_restored_from_its_backup()
     {
         PodManifest set = await PodManifest.RenderAsync(_folder, "statefulset");
-        await Command.OutputAsync("bash", ["-e"],
-            $"mkdir {_folder}/etcd-tls; cd {_folder}/etcd-tls\n{DeployFolder.Block("openssl")}");
+        Directory.CreateDirectory($"{_folder}/etcd-secret");
+        await Command.OutputAsync(Programs.Etcdctl, ["cluster", "secret", "new", $"{_folder}/etcd-secret/cluster.secret"]);
         await using Containers pods = await Containers.CreateAsync(_folder);
         string[] status = DeployFolder.Etcdctl("kubectl", "member status");
 
