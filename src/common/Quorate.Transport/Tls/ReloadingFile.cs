@@ -19,7 +19,16 @@ internal sealed class ReloadingFile<T>
     public ReloadingFile(string path, Func<byte[], T?, T> parse)
     {
         _content = PemFile.Read(path, out _isPipe);
-        _value = parse(_content, null);
+        try
+        {
+            _value = parse(_content, null);
+        }
+        catch (IOException) when (!_isPipe)
+        {
+            // The read may have overlapped with a write, and there is no earlier content yet.
+            _value = parse(_content = PemFile.Read(path), null);
+        }
+
         (_path, _parse) = (Path.GetFullPath(path), parse);
     }
 

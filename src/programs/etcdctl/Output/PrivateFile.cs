@@ -38,8 +38,9 @@ internal static class PrivateFile
                 Console.Error.WriteLine($"Warning: other users can read {path}, unless its directory is private.");
             }
 
-            file.SetLength(0);
-            file.Write(Encoding.UTF8.GetBytes(text));
+            // One write covers all of the old content, so a program that starts meanwhile never finds the file empty.
+            file.Write(Encoding.UTF8.GetBytes(text.PadRight(int.CreateSaturating(file.Length), '\n')));
+            file.SetLength(Encoding.UTF8.GetByteCount(text));
             FileSync.Run(file);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException)
