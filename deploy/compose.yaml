@@ -1,4 +1,4 @@
-# Three members on one host, without TLS. README.md says how to load the image and to found the cluster.
+# Three members on one host, without TLS. README.md has the commands, and compose.secure.yaml a secure cluster.
 x-member: &member
   image: quorate
   entrypoint: [etcd]

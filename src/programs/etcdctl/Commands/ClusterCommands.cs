@@ -55,7 +55,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
             throw CommandException.BadArguments("--size must be a number of members");
         }
 
-        if (context.Flags.IsSet("profile-out") && context.Secret is null)
+        if (context.Flags.IsSet("profile-out") && context.Flags.Text("profile-out").Length > 0 && context.Secret is null)
         {
             throw CommandException.BadArguments("--profile-out needs --cluster-secret");
         }

@@ -4,7 +4,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Deployments;
 
-/// <summary>Tests deploy/compose.yaml, and the commands that deploy/README.md gives for it.</summary>
+/// <summary>Tests the Compose files, and the commands that deploy/README.md gives for them.</summary>
 [Interop]
 public sealed class ComposeTests : IDisposable
 {
@@ -12,16 +12,28 @@ public sealed class ComposeTests : IDisposable
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
-    [Fact]
-    public async Task The_Docker_Compose_services_form_a_cluster_that_survives_a_change_of_all_IP_addresses()
+    [Theory]
+    [InlineData("compose.yaml", "Status: false")]
+    [InlineData("compose.secure.yaml", "Status: true")]
+    public async Task The_Docker_Compose_services_form_a_cluster_that_survives_a_change_of_all_IP_addresses(string file,
+        string authentication)
     {
-        JsonObject services = await ReadServicesAsync();
-        Assert.Equal(3, services.Count);
+        JsonObject services = await ReadServicesAsync(file);
         await using Containers containers = await Containers.CreateAsync(_folder);
+        if (services["admin"] is { } admin)
+        {
+            services.Remove("admin");
+            admin["command"] = new JsonArray("cluster", "secret", "new");
+            await containers.StartAsync(SpecOf("admin", admin));
+            await containers.LogsAsync("admin", "Created");
+        }
+
+        Assert.Equal(3, services.Count);
         await UpAsync();
         await containers.ExecUntilAsync("etcd1", "", DeployFolder.Etcdctl("docker", "cluster init"));
         await HealthyAsync();
         await containers.ExecUntilAsync("etcd2", "OK", "etcdctl", "put", "greeting", "hello");
+        await containers.ExecUntilAsync("etcd2", authentication, "etcdctl", "auth", "status");
 
         foreach ((string name, _) in services)
         {
@@ -54,11 +66,11 @@ public sealed class ComposeTests : IDisposable
     }
 
     /// <summary>Runs Docker Compose to validate the file and resolve its YAML anchors, which needs no container engine.</summary>
-    private static async Task<JsonObject> ReadServicesAsync()
+    private static async Task<JsonObject> ReadServicesAsync(string file)
     {
         Needs.Require(File.Exists("/usr/bin/docker-compose"), "docker-compose is not installed");
         string yaml = await Command.OutputAsync("/usr/bin/docker-compose",
-            ["--file", DeployFolder.PathOf("compose.yaml"), "config"]);
+            ["--file", DeployFolder.PathOf(file), "--profile", "admin", "config"]);
         string json = await Command.OutputAsync("/usr/bin/python3",
             ["-c", "import json, sys, yaml; json.dump(yaml.safe_load(sys.stdin), sys.stdout)"], yaml);
         return JsonNode.Parse(json)!["services"]!.AsObject();
