@@ -6,6 +6,7 @@ namespace Quorate.EndToEnd.Tests.Secrets;
 
 /// <summary>The life of a cluster with a secret, under load and with certificates that last three seconds.</summary>
 [Long]
+[Collection(typeof(RunsAlone))]
 public sealed class SecretLifeCycleTests : IAsyncDisposable
 {
     private const int Renewals = 20;
