@@ -14,6 +14,9 @@ internal sealed class AlertStream(Stream connection, Action<string> refused) : S
 
     private volatile bool _hasAnswered;
 
+    /// <summary>Disposed together with the stream.</summary>
+    public IDisposable? Registration { get; set; }
+
     /// <summary>
     /// Closes a connection whose server this client has refused. The server may have refused the client too, which nothing would
     /// read otherwise; so this first waits briefly for the server to close.
@@ -47,6 +50,22 @@ internal sealed class AlertStream(Stream connection, Action<string> refused) : S
 
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
         _hasAnswered ? base.WriteAsync(buffer, cancellationToken) : WriteUnansweredAsync(buffer, cancellationToken);
+
+    public override ValueTask DisposeAsync()
+    {
+        Registration?.Dispose();
+        return base.DisposeAsync();
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+        if (disposing)
+        {
+            Registration?.Dispose();
+        }
+
+        base.Dispose(disposing);
+    }
 
     /// <summary>A write can fail before a read has seen the refusal, and would only report a broken pipe.</summary>
     private async ValueTask WriteUnansweredAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellation)

@@ -40,6 +40,9 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
     /// <summary>Called with the host and the reason when a server refuses this client.</summary>
     public Action<string, string>? Refused { get; init; }
 
+    /// <summary>Gets an accepted server's certificates and its connection. The result is disposed when that closes.</summary>
+    public Func<IReadOnlyList<X509Certificate2>, Stream, IDisposable?>? Register { get; init; }
+
     /// <summary>Performs a TLS handshake on a connection.</summary>
     /// <param name="connection">The connection. It is closed if the handshake fails.</param>
     /// <param name="host">The host that is connected to.</param>
@@ -49,12 +52,13 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
     public async Task<SslStream> ConnectAsync(Stream connection, string host, CancellationToken cancellation,
         params SslApplicationProtocol[] protocols)
     {
-        SslStream stream = Refused is null ? new SslStream(connection)
-            : new AlertStream(connection, alert => Refused(host, alert));
+        SslStream stream = Refused is null && Register is null ? new SslStream(connection)
+            : new AlertStream(connection, alert => Refused?.Invoke(host, alert));
         string? certificateError = null;
         try
         {
-            SslClientAuthenticationOptions options = CreateOptions(host, found => certificateError = found);
+            SslClientAuthenticationOptions options = CreateOptions(host, found => certificateError = found,
+                Register is null ? null : sent => ((AlertStream)stream).Registration ??= Register(sent, connection));
             options.ApplicationProtocols = protocols.Length > 0 ? [.. protocols] : null;
             await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
             return stream;
@@ -81,7 +85,8 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
 
     /// <summary>Creates options for clients that perform the handshake themselves, for example behind a web proxy.</summary>
     /// <param name="host">The host that is connected to; null to use the one that the stream was given.</param>
-    public SslClientAuthenticationOptions CreateOptions(string? host = null, Action<string>? refused = null) => new()
+    public SslClientAuthenticationOptions CreateOptions(string? host = null, Action<string>? refused = null,
+        Action<IReadOnlyList<X509Certificate2>>? accepted = null) => new()
     {
         TargetHost = host,
         EnabledSslProtocols = TlsVersions.Available(Protocols),
@@ -100,6 +105,10 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
             if (error is not null)
             {
                 refused?.Invoke(error);
+            }
+            else if (certificate is X509Certificate2 leaf && chain is not null)
+            {
+                accepted?.Invoke(CertificateTrust.Sent(leaf, chain));
             }
 
             return error is null;

@@ -27,7 +27,7 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
         lock (_lock)
         {
             _open.Add(entry);
-            if (!caller.HoldsSecret)
+            if (caller.IsListed)
             {
                 _closed.Remove($"{caller}");
             }
@@ -35,6 +35,13 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
 
         return entry;
     }
+
+    /// <summary>
+    /// Registers a connection that this member has opened to a peer without the secret. Such connections alone would keep that
+    /// peer in the cluster after its CA was retired.
+    /// </summary>
+    public IDisposable? AddDialed(IReadOnlyList<X509Certificate2> sent, Stream connection) => Identity.IsOfHolder(sent[0]) ? null
+        : Add(Caller.Of(sent[0], null) with { IsDialed = true }, [.. sent.Select(each => each.RawData)], connection.Dispose);
 
     /// <summary>Returns the open and the recent callers whose certificates an operator has to renew.</summary>
     public IReadOnlyList<Caller> List()
@@ -47,7 +54,7 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
             }
 
             return [.. _open.Select(each => each.Caller).Concat(_closed.Values.Select(each => each.Caller))
-                .Where(each => !each.HoldsSecret)];
+                .Where(each => each.IsListed)];
         }
     }
 
@@ -76,7 +83,7 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
         Caller caller = entry.Caller;
         lock (_lock)
         {
-            if (_open.Remove(entry) && !caller.HoldsSecret && _closed.Count < MaxRemembered)
+            if (_open.Remove(entry) && caller.IsListed && _closed.Count < MaxRemembered)
             {
                 _closed[$"{caller}"] = (caller, time.GetTimestamp());
             }
@@ -88,6 +95,10 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
     public sealed record Caller(string Owner, IPAddress? Address, string Issuer, Expiry Expiry, bool HoldsSecret,
         DateTime Accepted)
     {
+        public bool IsDialed { get; init; }
+
+        public bool IsListed => !HoldsSecret && !IsDialed;
+
         public static Caller Of(X509Certificate2 certificate, EndPoint? source) =>
             new(Identity.OwnerOf(certificate), (source as IPEndPoint)?.Address, certificate.Issuer,
                 Expiry.Of(certificate, backdating: CertificateAuthority.ClockTolerance), Identity.IsOfHolder(certificate),
@@ -107,7 +118,8 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
             if (_trusting != anchors)
             {
                 X509Certificate2[] sent = [.. chain.Select(X509CertificateLoader.LoadCertificate)];
-                _trusting = anchors.GetError(sent, CertificateTrust.ClientUsage, caller.Accepted) is null ? anchors : null;
+                string usage = caller.IsDialed ? CertificateTrust.ServerUsage : CertificateTrust.ClientUsage;
+                _trusting = anchors.GetError(sent, usage, caller.Accepted) is null ? anchors : null;
                 Array.ForEach(sent, each => each.Dispose());
             }
 

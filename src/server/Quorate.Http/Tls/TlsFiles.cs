@@ -116,6 +116,7 @@ public sealed class TlsFiles
             Check = GetNameValidationError,
             Checked = @checked,
             Refused = refused,
+            Register = Callers is null ? null : Callers.AddDialed,
         };
 
     /// <summary>

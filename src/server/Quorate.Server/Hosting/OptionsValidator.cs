@@ -225,7 +225,7 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
         if (!secret.IsUsed)
         {
             // An unset shell variable must not start an open member.
-            Require(!secret.File.IsSet || options.IsFromFile, "--cluster-secret is empty; give it the path of the file");
+            Require(!secret.File.IsSet, "--cluster-secret is empty; give it the path of the file");
             foreach (Flag flag in (Flag[])[secret.Hosts, secret.CertLifetime, secret.AllowsHttp])
             {
                 Require(flag.Text == flag.Definition.Default, $"--{flag.Name} needs --cluster-secret");

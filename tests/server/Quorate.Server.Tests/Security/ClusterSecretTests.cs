@@ -1,6 +1,8 @@
+using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Client;
 using Quorate.Server.Hosting;
+using Quorate.Server.Security;
 using Quorate.Transport.Issuing;
 
 namespace Quorate.Server.Tests.Security;
@@ -83,6 +85,26 @@ public sealed class ClusterSecretTests : IDisposable
     }
 
     [Fact]
+    public async Task A_retirement_closes_the_connections_that_a_member_has_dialed_to_a_peer_with_issued_files()
+    {
+        Credential issued =
+            _secret.Peers.Issue(new Identity("go", User: null) { Hosts = ["go"] }, DateTimeOffset.UtcNow, s_year);
+        string path = Path.Combine(_directory, "peer.pem");
+        File.WriteAllText(path, Credential.ToPem(issued.Chain) + issued.Key);
+        await using RunningServer peer = await RunningServer.StartAsync(_directory, _place, $"--cert-file={path}",
+            $"--key-file={path}", "--peer-auto-tls");
+        var options = new EtcdOptions(new Dictionary<string, string> { ["cluster-secret"] = SecretFile });
+        TlsFiles tls = new TlsSettings(options, peer.Log.Log).Peers;
+        using var socket = new TcpClient($"{_place.Address}", _place.ClientPort);
+        await using Stream dialed = await tls.CreateClient().ConnectAsync(socket.GetStream(), "go", Token);
+        ClusterSecret next = _secret.Rotate(DateTimeOffset.UtcNow, s_year);
+
+        Assert.Empty(tls.Callers!.CloseUntrusted(next.Peers.Anchors));
+        Assert.Equal("go", Assert.Single(tls.Callers.CloseUntrusted(next.Retire().Peers.Anchors)).Owner);
+        Assert.False(socket.Connected);
+    }
+
+    [Fact]
     public async Task A_cluster_with_keys_keeps_authentication_disabled_and_reports_that()
     {
         await using (await StartAsync())
@@ -120,6 +142,20 @@ public sealed class ClusterSecretTests : IDisposable
 
         Assert.Contains(message, Assert.Throws<OptionsException>(() =>
             EtcdOptions.FromCommandLine(hasFile ? [$"--config-file={path}"] : [], environment)).Message);
+    }
+
+    [Theory]
+    [InlineData("cluster-secret:")]
+    [InlineData("cluster-secret: ''")]
+    [InlineData("cluster_secret: s")]
+    [InlineData("peer-transport-security:\n  cluster-secret: s")]
+    public void A_configuration_file_cannot_lose_its_secret_silently(string text)
+    {
+        string path = Path.Combine(_directory, "etcd.yml");
+        File.WriteAllText(path, text);
+
+        Assert.Contains("is empty or unknown", Assert.Throws<OptionsException>(() =>
+            EtcdOptions.FromCommandLine([$"--config-file={path}"], new Dictionary<string, string>())).Message);
     }
 
     [Fact]

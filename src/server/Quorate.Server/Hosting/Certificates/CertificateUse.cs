@@ -62,12 +62,17 @@ internal sealed class CertificateUse(string name, ICertificateSource? own, strin
     }
 
     /// <summary>A CA renewed with the same key counts once. Chains often end with a needless cross certificate.</summary>
-    private IEnumerable<UsedCertificate> DescribeCas(X509Certificate2[] chain, TrustAnchors? anchors, bool hasValidPath) =>
-        chain.Skip(1).Select(ca => (Ca: ca, File: certFile, IsEssential: ca.Subject == chain[0].Issuer))
-            .Concat(FindAnchors(chain, anchors, hasValidPath).Select(ca => (Ca: ca, File: caFile, IsEssential: true)))
+    private IEnumerable<UsedCertificate> DescribeCas(X509Certificate2[] chain, TrustAnchors? anchors, bool hasValidPath)
+    {
+        // Clients may have moved from one CA of a bundle to a later one.
+        X509Certificate2[] used = [.. FindAnchors(chain, anchors, hasValidPath)];
+        return chain.Skip(1).Select(ca => (Ca: ca, File: certFile, IsEssential: ca.Subject == chain[0].Issuer))
+            .Concat(used.Select(ca => (Ca: ca, File: caFile,
+                IsEssential: chain.Any(link => link.Issuer == ca.Subject) || used.All(other => other.NotAfter <= ca.NotAfter))))
             .OrderByDescending(each => each.Ca.NotAfter).DistinctBy(each => each.Ca.GetPublicKeyString())
             .Select(each => new UsedCertificate($"{name}_ca", each.Ca.Subject, each.File, Expiry.Of(each.Ca, isCa: true),
                 each.IsEssential && !hasValidPath, Remedy));
+    }
 
     /// <summary>A bundle may have a hundred CAs, of which some have always expired. Only those in use matter.</summary>
     private IEnumerable<X509Certificate2> FindAnchors(X509Certificate2[] chain, TrustAnchors? anchors, bool hasValidPath)

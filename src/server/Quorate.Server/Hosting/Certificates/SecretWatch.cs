@@ -29,7 +29,7 @@ internal sealed class SecretWatch(Member member, SecretFlags flags, ReloadingFil
         }
 
         foreach (CallerRegistry.Caller caller in peers.CloseUntrusted(secret.Peers.Anchors)
-            .Concat(clients.CloseUntrusted(secret.Clients.Anchors)).Where(each => !each.HoldsSecret))
+            .Concat(clients.CloseUntrusted(secret.Clients.Anchors)).Where(each => each.IsListed))
         {
             log.Warn("closing a connection whose CA has been retired", ("owner", $"{caller}"), ("issuer", caller.Issuer));
         }

@@ -88,6 +88,7 @@ internal sealed class ConfigFile
         foreach ((string name, YamlValue value, int line) in mapping.Entries)
         {
             string key = prefix + name.ToLowerInvariant();
+            CheckSecret(key, value, line);
             if (FileKeys.IsSection(key))
             {
                 if (value is YamlValue.Mapping section)
@@ -116,6 +117,17 @@ internal sealed class ConfigFile
                     _result.Values[flag.Name] = text;
                 }
             }
+        }
+    }
+
+    /// <summary>Ignoring a cluster secret that is empty, misspelt or in a section would start an open member.</summary>
+    private void CheckSecret(string key, YamlValue value, int line)
+    {
+        string expected = s_flags.Security.Secret.File.Name;
+        if (key == expected ? value is YamlValue.Scalar { IsNull: true } or YamlValue.Scalar { Text: "" }
+            : FileKeys.FlagOf(key) is null && string.Concat(key.Where(char.IsLetter)).Contains("clustersecret"))
+        {
+            throw ErrorAt(line, $"{key} is empty or unknown; write \"{expected}: PATH\" without indentation, or remove the line");
         }
     }
 
