@@ -148,13 +148,14 @@ public sealed class ClusterSecretTests : IDisposable
     [InlineData("cluster-secret:")]
     [InlineData("cluster-secret: ''")]
     [InlineData("cluster_secret: s")]
-    [InlineData("peer-transport-security:\n  cluster-secret: s")]
+    [InlineData("name: a\n---\ncluster-secret: s")]
+    [InlineData("security:\n  cluster-secret: s")]
     public void A_configuration_file_cannot_lose_its_secret_silently(string text)
     {
         string path = Path.Combine(_directory, "etcd.yml");
         File.WriteAllText(path, text);
 
-        Assert.Contains("is empty or unknown", Assert.Throws<OptionsException>(() =>
+        Assert.Contains("would be ignored", Assert.Throws<OptionsException>(() =>
             EtcdOptions.FromCommandLine([$"--config-file={path}"], new Dictionary<string, string>())).Message);
     }
 

@@ -16,6 +16,7 @@ internal sealed class ConfigFile
     private readonly ConfiguredValues _result = new();
     private readonly Dictionary<string, int> _lines = [];
     private readonly List<(OldFlag Flag, string Value)> _renamed = [];
+    private int? _secretLine;
 
     private ConfigFile(string path) => _path = path;
 
@@ -43,6 +44,7 @@ internal sealed class ConfigFile
             switch (YamlFile.Read(text, WarnOfLaterDocument))
             {
                 case YamlValue.Mapping { Entries.Count: > 0 } top:
+                    _secretLine ??= FindSecretLine(top);
                     ReadSection(top, "");
                     OldFlag.Apply(_renamed, _result.Values);
                     break;
@@ -62,7 +64,11 @@ internal sealed class ConfigFile
                 : ErrorAt((int)Math.Max(error.Start.Line, error.End.Line), $"this is no YAML: {error.Message}");
         }
 
-        return _result;
+        // Ignoring a cluster secret that is empty, misspelt or misplaced would start an open member.
+        string secret = s_flags.Security.Secret.File.Name;
+        return _secretLine is { } mention && _result.Values.GetValueOrDefault(secret, "").Length == 0
+            ? throw ErrorAt(mention, $"this secret would be ignored; write \"{secret}: PATH\" at the top of the file")
+            : _result;
     }
 
     private OptionsException ErrorAt(int line, string text) => new($"{_path} line {line}: {text}");
@@ -70,6 +76,7 @@ internal sealed class ConfigFile
     private void WarnOfLaterDocument(YamlValue document)
     {
         const string Hint = "only the first YAML document is read: remove the --- line above";
+        _secretLine ??= FindSecretLine(document);
         if (document is YamlValue.Mapping mapping)
         {
             foreach ((string key, _, int line) in mapping.Entries)
@@ -88,7 +95,6 @@ internal sealed class ConfigFile
         foreach ((string name, YamlValue value, int line) in mapping.Entries)
         {
             string key = prefix + name.ToLowerInvariant();
-            CheckSecret(key, value, line);
             if (FileKeys.IsSection(key))
             {
                 if (value is YamlValue.Mapping section)
@@ -120,15 +126,23 @@ internal sealed class ConfigFile
         }
     }
 
-    /// <summary>Ignoring a cluster secret that is empty, misspelt or in a section would start an open member.</summary>
-    private void CheckSecret(string key, YamlValue value, int line)
+    /// <summary>Finds a key that is meant to set the cluster secret, at the top level or in a section.</summary>
+    private static int? FindSecretLine(YamlValue section, bool isTop = true)
     {
-        string expected = s_flags.Security.Secret.File.Name;
-        if (key == expected ? value is YamlValue.Scalar { IsNull: true } or YamlValue.Scalar { Text: "" }
-            : FileKeys.FlagOf(key) is null && string.Concat(key.Where(char.IsLetter)).Contains("clustersecret"))
+        foreach ((string name, YamlValue value, int line) in (section as YamlValue.Mapping)?.Entries ?? [])
         {
-            throw ErrorAt(line, $"{key} is empty or unknown; write \"{expected}: PATH\" without indentation, or remove the line");
+            if (string.Concat(name.ToLowerInvariant().Where(char.IsLetter)) is "clustersecret" or "clustersecretfile")
+            {
+                return line;
+            }
+
+            if (isTop && FindSecretLine(value, isTop: false) is { } nested)
+            {
+                return nested;
+            }
         }
+
+        return null;
     }
 
     /// <summary>Warns of a key that has no effect. If it should have protected the server, that may leave it open.</summary>
