@@ -441,7 +441,15 @@ public sealed class FlagTests : IDisposable
         EtcdOptions With(string value, params string[] arguments) =>
             EtcdOptions.FromCommandLine(arguments, new Dictionary<string, string> { [flag.Variable] = value });
         Assert.Equal(valid, With(valid).Text(flag.Name));
-        Assert.False(With("").IsSet(flag.Name));
+        if (flag.Name == "cluster-secret")
+        {
+            Assert.Throws<OptionsException>(() => With(""));
+        }
+        else
+        {
+            Assert.False(With("").IsSet(flag.Name));
+        }
+
         Assert.Equal(flag.Variable, Assert.Throws<ShadowedVariableException>(() => With("", $"--{flag.Name}={valid}")).Variable);
         if (invalid is not null)
         {
