@@ -87,33 +87,33 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
     /// <param name="host">The host that is connected to; null to use the one that the stream was given.</param>
     public SslClientAuthenticationOptions CreateOptions(string? host = null, Action<string>? refused = null,
         Action<IReadOnlyList<X509Certificate2>>? accepted = null) => new()
-    {
-        TargetHost = host,
-        EnabledSslProtocols = TlsVersions.Available(Protocols),
-
-        // Do not resume sessions: a resumed session lacks the intermediate certificates, and it would continue to use an outdated
-        // client certificate.
-        AllowTlsResume = false,
-        ClientCertificateContext = own?.Read(),
-        CertificateChainPolicy = (trust ?? CertificateTrust.Of([])).CreatePolicy(),
-        RemoteCertificateValidationCallback = (sender, certificate, chain, _) =>
         {
-            string called = host ?? (sender as SslStream)?.TargetHostName ?? "";
-            string name = ServerName.Length > 0 ? ServerName : called;
-            string? error = GetValidationError(certificate as X509Certificate2, chain, name);
-            Checked?.Invoke(called, certificate as X509Certificate2, error);
-            if (error is not null)
-            {
-                refused?.Invoke(error);
-            }
-            else if (certificate is X509Certificate2 leaf && chain is not null)
-            {
-                accepted?.Invoke(CertificateTrust.Sent(leaf, chain));
-            }
+            TargetHost = host,
+            EnabledSslProtocols = TlsVersions.Available(Protocols),
 
-            return error is null;
-        },
-    };
+            // Do not resume sessions: a resumed session lacks the intermediate certificates, and it would continue to use an
+            // outdated client certificate.
+            AllowTlsResume = false,
+            ClientCertificateContext = own?.Read(),
+            CertificateChainPolicy = (trust ?? CertificateTrust.Of([])).CreatePolicy(),
+            RemoteCertificateValidationCallback = (sender, certificate, chain, _) =>
+            {
+                string called = host ?? (sender as SslStream)?.TargetHostName ?? "";
+                string name = ServerName.Length > 0 ? ServerName : called;
+                string? error = GetValidationError(certificate as X509Certificate2, chain, name);
+                Checked?.Invoke(called, certificate as X509Certificate2, error);
+                if (error is not null)
+                {
+                    refused?.Invoke(error);
+                }
+                else if (certificate is X509Certificate2 leaf && chain is not null)
+                {
+                    accepted?.Invoke(CertificateTrust.Sent(leaf, chain));
+                }
+
+                return error is null;
+            },
+        };
 
     /// <summary>Returns why the server's certificate is refused; null if it is accepted.</summary>
     private string? GetValidationError(X509Certificate2? certificate, X509Chain? chain, string name)

@@ -27,10 +27,14 @@ export async function watch() {
   await page.getByLabel('From revision').fill(String(first));
   await button(page, 'Show').click();
   await events.filter({ hasText: '/services/mail10.0.0.4:25' }).waitFor();
+  await events.nth(3).waitFor();
   assert.equal(await events.count(), 4);
   await picture(page, 'watch');
   await page.getByLabel('Filter').fill('MAIL');
   await button(page, 'Show').click();
+
+  // The unfiltered list has that key too, so wait until it is gone.
+  await events.nth(1).waitFor({ state: 'detached' });
   await events.filter({ hasText: '/services/mail' }).waitFor();
   assert.equal(await events.count(), 1);
 }
