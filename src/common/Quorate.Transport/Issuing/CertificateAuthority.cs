@@ -24,7 +24,7 @@ internal sealed class CertificateAuthority(Credential own, X509Certificate2Colle
     /// <summary>This CA and the previous ones.</summary>
     public TrustAnchors Anchors { get; } = new([own.Certificate, .. previous]);
 
-    /// <param name="signer">The CA that certifies the new one for those who know only the former; null for none.</param>
+    /// <param name="signer">The previous CA, which cross-signs the new one; null for none.</param>
     public static CertificateAuthority Create(string name, DateTimeOffset now, TimeSpan lifetime,
         X509Certificate2Collection previous, CertificateAuthority? signer = null)
     {

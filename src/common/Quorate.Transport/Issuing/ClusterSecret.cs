@@ -11,6 +11,8 @@ namespace Quorate.Transport.Issuing;
 internal sealed class ClusterSecret(string family, int generation, CertificateAuthority peers, CertificateAuthority clients)
 {
     private const string Kind = "cluster secret";
+    private const string FamilySection = "family";
+    private const string GenerationSection = "generation";
     private const string PeerSection = "peer-ca";
     private const string ClientSection = "client-ca";
     private const int NameLength = 12;
@@ -62,14 +64,14 @@ internal sealed class ClusterSecret(string family, int generation, CertificateAu
     /// <summary>Returns the content of the file, with the private keys.</summary>
     public string Export() => SectionFile.Write(Kind, "Whoever can read this file controls the cluster.",
     [
-        (nameof(family), family), (nameof(generation), generation.ToString(CultureInfo.InvariantCulture)),
+        (FamilySection, family), (GenerationSection, generation.ToString(CultureInfo.InvariantCulture)),
         .. peers.ToSections(PeerSection), .. clients.ToSections(ClientSection),
     ]);
 
     private static ClusterSecret Parse(SectionFile file) => new(
-        file.Text(nameof(family)) is { Length: NameLength } name ? name : throw file.Damaged(nameof(family)),
-        int.TryParse(file.Text(nameof(generation)), CultureInfo.InvariantCulture, out int number) && number > 0 ? number
-            : throw file.Damaged(nameof(generation)),
+        file.Text(FamilySection) is { Length: NameLength } name ? name : throw file.Damaged(FamilySection),
+        int.TryParse(file.Text(GenerationSection), CultureInfo.InvariantCulture, out int number) && number > 0 ? number
+            : throw file.Damaged(GenerationSection),
         CertificateAuthority.Read(file, PeerSection), CertificateAuthority.Read(file, ClientSection));
 
     private static string CreateName() => RandomNumberGenerator.GetHexString(NameLength, lowercase: true);

@@ -30,9 +30,11 @@ internal static class PrivateFile
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         }
 
+        bool isCreated = false;
         try
         {
             using var file = new FileStream(path, options);
+            isCreated = mode == FileMode.CreateNew;
             if (!OperatingSystem.IsWindows() && File.GetUnixFileMode(file.SafeFileHandle).HasFlag(UnixFileMode.OtherRead))
             {
                 Console.Error.WriteLine($"Warning: other users can read {path}, unless its directory is private.");
@@ -45,6 +47,12 @@ internal static class PrivateFile
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException)
         {
+            // A partial file would block the retry.
+            if (isCreated)
+            {
+                File.Delete(path);
+            }
+
             throw new CommandException(ExitCodes.Error, $"cannot write {path}: {error.Message.TrimEnd('.')}{advice}");
         }
     }

@@ -34,7 +34,7 @@ internal sealed class EmptyDirectory
     /// <summary>Any new file counts, and so does a directory that cannot be inspected. Any thread may read it.</summary>
     public bool HasData => List() is not { } entries || entries.Any(each => each.IsLog) || entries.Except(_leftovers).Any();
 
-    /// <summary>Whether a member may start from the files that have appeared. If not, the watch has to go on.</summary>
+    /// <summary>Whether the member may start from the files. If not, its next attempt must reuse this instance.</summary>
     public bool IsComplete { get; private set; }
 
     private string SnapshotDirectory => $"{_dataDirectory}/member/snap";
