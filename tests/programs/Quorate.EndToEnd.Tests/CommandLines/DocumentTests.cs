@@ -22,7 +22,7 @@ public sealed partial class DocumentTests : IAsyncDisposable
 
     [Theory]
     [Interop]
-    [InlineData("docs/configuring.md", 3)]
+    [InlineData("docs/operations/configuring.md", 3)]
     public async Task The_commands_in_the_documentation_work_as_written(string page, int count)
     {
         Needs.Require(File.Exists("/usr/bin/openssl"), "openssl is not at hand");

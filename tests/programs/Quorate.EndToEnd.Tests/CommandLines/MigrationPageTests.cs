@@ -5,7 +5,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// Runs the commands of docs/migrating-from-etcd.md as written, with the IP addresses used there, to migrate from Go etcd to
+/// Runs the commands of docs/start/migrating-from-etcd.md as written, with the IP addresses used there, to migrate from Go etcd to
 /// Quorate and back. The test changes only the file paths.
 /// </summary>
 public sealed partial class MigrationPageTests : IDisposable
@@ -90,7 +90,7 @@ public sealed partial class MigrationPageTests : IDisposable
     {
         File.CreateSymbolicLink(Path.Combine(_certified.Folder, "etcd"), etcd);
         File.CreateSymbolicLink(Path.Combine(_certified.Folder, "etcdctl"), etcdctl);
-        string page = await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/migrating-from-etcd.md"));
+        string page = await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/start/migrating-from-etcd.md"));
         string[] blocks = [.. DocumentTests.BlocksOf(page).Select(block => block
             .Replace("/etc/etcd/pki", _certified.Folder, StringComparison.Ordinal)
             .Replace("/var/lib/etcd", Path.Combine(_certified.Folder, "data"), StringComparison.Ordinal)

@@ -7,7 +7,7 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// Runs the commands of each section of docs/operating.md against a cluster that has the problem described in that section. The
+/// Runs the commands of each section of docs/operations/operating.md against a cluster that has the problem described in that section. The
 /// test changes only the addresses. The commands for the Debian package are tested by .ci/installed instead.
 /// </summary>
 [Long]
@@ -121,7 +121,7 @@ public sealed partial class OperatingPageTests : IDisposable
     }
 
     private static async Task<string[]> SectionsAsync() =>
-        (await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operating.md"))).Split("\n## ");
+        (await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operations/operating.md"))).Split("\n## ");
 
     private static async Task<string[]> BlocksOfAsync(string heading) =>
         [.. DocumentTests.BlocksOf((await SectionsAsync())

@@ -54,12 +54,12 @@ public sealed partial class OperatorFilesTests
             ["test", "rules", InRepository("deploy/prometheus/alerts.test.yml")]), StringComparison.Ordinal);
     }
 
-    /// <summary>To update the docs, run "etcdctl help --markdown > docs/etcdctl.md", or the same for etcdutl.</summary>
+    /// <summary>To update the docs, run "etcdctl help --markdown > docs/reference/etcdctl.md", or the same for etcdutl.</summary>
     [Theory]
     [InlineData("etcdctl")]
     [InlineData("etcdutl")]
     public async Task The_reference_docs_of_etcdctl_and_etcdutl_match_the_Markdown_help_output(string name) =>
-        Assert.Equal(await File.ReadAllTextAsync(InRepository($"docs/{name}.md")),
+        Assert.Equal(await File.ReadAllTextAsync(InRepository($"docs/reference/{name}.md")),
             await Command.OutputAsync(name == "etcdctl" ? Programs.Etcdctl : Programs.Etcdutl, ["help", "--markdown"]));
 
     internal static string InRepository(string path)

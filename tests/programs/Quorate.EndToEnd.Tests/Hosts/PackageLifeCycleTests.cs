@@ -67,7 +67,7 @@ public sealed class PackageLifeCycleTests : IAsyncLifetime
 
     private static string[] ManualSteps(string heading) =>
     [
-        .. File.ReadAllText($"{Programs.Root}/docs/operating.md").Split($"\n## {heading}\n")[1].Split("\n## ")[0]
+        .. File.ReadAllText($"{Programs.Root}/docs/operations/operating.md").Split($"\n## {heading}\n")[1].Split("\n## ")[0]
             .Split("```sh package\n")[1..].Select(block => block.Split("```")[0]),
     ];
 

@@ -19,7 +19,7 @@ internal sealed class ManualShell(TestCluster cluster, string folder)
     /// <summary>Returns the shell blocks of a section.</summary>
     public static string[] Blocks(string page, string heading)
     {
-        string section = File.ReadAllText(OperatorFilesTests.InRepository($"docs/{page}")).Split("\n## ")
+        string section = File.ReadAllText(OperatorFilesTests.InRepository($"docs/operations/{page}")).Split("\n## ")
             .Single(each => each.StartsWith($"{heading}\n", StringComparison.Ordinal));
         return [.. Regex.Matches(section, @"(?s)```sh \w+\n(.*?)\n```").Select(each => each.Groups[1].Value)];
     }

@@ -4,7 +4,7 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Secrets;
 
-/// <summary>The ways to a cluster secret in docs/securing.md other than "cluster init".</summary>
+/// <summary>The ways to a cluster secret in docs/operations/securing.md other than "cluster init".</summary>
 [Long]
 public sealed class SecretMigrationTests
 {

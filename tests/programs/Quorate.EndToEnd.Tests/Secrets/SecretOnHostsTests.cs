@@ -4,7 +4,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Secrets;
 
-/// <summary>Runs the commands of docs/securing.md on hosts with names, and gives issued files to other programs.</summary>
+/// <summary>Runs the commands of docs/operations/securing.md on hosts with names, and gives issued files to other programs.</summary>
 [Interop]
 public sealed class SecretOnHostsTests
 {
@@ -47,7 +47,7 @@ public sealed class SecretOnHostsTests
 
     /// <summary>Returns the first line of the manual that begins with a text.</summary>
     private static string Documented(string start) =>
-        File.ReadLines($"{Programs.Root}/docs/securing.md").First(line => line.StartsWith(start, StringComparison.Ordinal));
+        File.ReadLines($"{Programs.Root}/docs/operations/securing.md").First(line => line.StartsWith(start, StringComparison.Ordinal));
 
     /// <summary>The cluster has to stay at version 3.5 for the Go member. A variable leaves the commands as they are.</summary>
     private static string[] Shell(string line) =>

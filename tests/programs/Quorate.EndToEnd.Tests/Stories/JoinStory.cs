@@ -4,7 +4,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Stories;
 
-/// <summary>Runs the commands of "Start and add members" in docs/operating.md, with different addresses.</summary>
+/// <summary>Runs the commands of "Start and add members" in docs/operations/operating.md, with different addresses.</summary>
 public sealed partial class JoinStory : IAsyncDisposable
 {
     private const string Voter = "this member is a voter of its cluster";
@@ -26,7 +26,7 @@ public sealed partial class JoinStory : IAsyncDisposable
     public async Task Etcdctl_cluster_init_waits_until_every_member_has_confirmed_an_empty_data_directory()
     {
         Host[] hosts = Host.Loopbacks(3);
-        string page = await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operating.md"));
+        string page = await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operations/operating.md"));
         string[][] commands = [.. Block().Matches(page).Select(block =>
             Address().Replace(block.Groups[1].Value, address => hosts[address.Value[^1] - '1'].Address).Split(' ')[1..])];
         Assert.Equal(2, commands.Length);

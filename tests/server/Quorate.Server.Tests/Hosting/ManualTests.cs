@@ -5,7 +5,7 @@ using Quorate.Server.Hosting.Flags;
 
 namespace Quorate.Server.Tests.Hosting;
 
-/// <summary>Checks that the flag tables in docs/etcd.md match the flag definitions in the code.</summary>
+/// <summary>Checks that the flag tables in docs/reference/etcd.md match the flag definitions in the code.</summary>
 public sealed class ManualTests
 {
     [Fact]
@@ -17,13 +17,13 @@ public sealed class ManualTests
             folder = folder.Parent ?? throw new InvalidOperationException("The tests do not run inside the repository.");
         }
 
-        string page = File.ReadAllText(Path.Combine(folder.FullName, "docs", "etcd.md"));
+        string page = File.ReadAllText(Path.Combine(folder.FullName, "docs", "reference", "etcd.md"));
         string expected = page[..page.IndexOf("\n## Member\n", StringComparison.Ordinal)] + Flags();
         if (page != expected)
         {
             string path = Path.Combine(Path.GetTempPath(), "etcd.md");
             File.WriteAllText(path, expected);
-            Assert.Fail($"docs/etcd.md is out of date. Replace it with {path}.");
+            Assert.Fail($"docs/reference/etcd.md is out of date. Replace it with {path}.");
         }
     }
 
