@@ -8,4 +8,13 @@ internal interface ICall
 
     /// <summary>Whether the client has cancelled the call, or its deadline has passed.</summary>
     bool IsCancelled { get; }
+
+    /// <summary>
+    /// Notes the progress of a write, before its outcome is delivered. It runs on the member's loops, so it must not block. A
+    /// write that is retried after a change of leader reaches <see cref="WritePhase.Proposed"/> again.
+    /// </summary>
+    /// <param name="timestamp">From <see cref="System.Diagnostics.Stopwatch.GetTimestamp"/>.</param>
+    void Reached(WritePhase phase, long timestamp)
+    {
+    }
 }

@@ -1,4 +1,6 @@
+using System.Diagnostics;
 using Quorate.Auth;
+using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
@@ -244,7 +246,7 @@ internal sealed class Applier : Worker
         cost = Math.Max(cost, EntryCost.Of(_time.GetElapsedTime(start, end)));
         _batches.PublishBatchRoom();
         _waiters.SetApplied(_applied);
-        _completions.Release(_finished);
+        ReleaseApplied(_finished);
         Inbox.PostApplied(_applied, new AppliedBatch(cost, _newestProposal, end), isUrgent: mattersToCore);
         _snapshots.SaveIfDue(_applied, bytes);
     }
@@ -330,7 +332,7 @@ internal sealed class Applier : Worker
         Version? version = _cluster.View.Version;
         object? response = null;
         Exception? error = null;
-        long start = System.Diagnostics.Stopwatch.GetTimestamp();
+        long start = Stopwatch.GetTimestamp();
         try
         {
             response = _requests.Apply(request, isLocal: proposal is not null);
@@ -409,9 +411,20 @@ internal sealed class Applier : Worker
         {
             if (proposal.TryFinish(compaction.Response, null))
             {
-                _completions.Release([proposal]);
+                ReleaseApplied([proposal]);
             }
         });
+
+    private void ReleaseApplied(List<PendingCall> finished)
+    {
+        long now = Stopwatch.GetTimestamp();
+        foreach (PendingCall each in finished)
+        {
+            (each as PendingProposal)?.Call?.Reached(WritePhase.Applied, now);
+        }
+
+        _completions.Release(finished);
+    }
 
     private void Finish(PendingProposal? proposal, object? response, Exception? error)
     {

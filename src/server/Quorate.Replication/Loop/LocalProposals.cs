@@ -1,5 +1,8 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
+using Quorate.Fairness;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Loop;
@@ -19,6 +22,7 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOw
     private readonly ProposalTable _table = local.Queues.Proposals;
     private readonly ProposalQueue _waiting = new(local.Options, calls.MayPropose);
     private readonly List<Entry> _batch = [];
+    private ulong _committed = node.LogEntries.Committed;
 
     public ProposalQueue Queue => _waiting;
 
@@ -46,13 +50,14 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOw
         while (!_waiting.IsEmpty && TakesProposals)
         {
             long bytes = 0, most = node.Role == RaftRole.Leader ? MaxProposedBytes : MaxForwardedBytes;
-            long now = _time.GetTimestamp();
+            long now = _time.GetTimestamp(), proposed = Stopwatch.GetTimestamp();
             bool isBoundToTerm = CanBindToTerm;
             while (_batch.Count < MaxEntriesInProposal && bytes < most && _waiting.Take(now) is { } next)
             {
                 next.WasProposed = true;
                 next.ProposedInTerm = node.Term;
                 next.IsBoundToTerm = isBoundToTerm;
+                next.Call?.Reached(WritePhase.Proposed, proposed);
                 bytes += next.Data.Length;
                 _batch.Add(new Entry(0, 0, EntryType.Normal, next.Data));
             }
@@ -63,6 +68,31 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOw
             if (!isProposed)
             {
                 return;
+            }
+        }
+    }
+
+    /// <summary>
+    /// Tells the calls whose entries are newly committed. The core hands an entry out only later if this member's disk or its
+    /// applier is behind.
+    /// </summary>
+    public void NoteCommitted()
+    {
+        RaftLog log = node.LogEntries;
+        ulong first = Math.Max(_committed + 1, log.FirstIndex);
+        _committed = log.Committed;
+        if (first > _committed || _table.Count == 0)
+        {
+            return;
+        }
+
+        long now = Stopwatch.GetTimestamp();
+        for (ulong index = first; index <= _committed; index++)
+        {
+            if (log[index] is { Type: EntryType.Normal, Data: var data }
+                && EntryPayload.TryReadId(data.Span, out ulong id, out _))
+            {
+                _table.FindMatching(id, data.Span)?.Call?.Reached(WritePhase.Committed, now);
             }
         }
     }

@@ -229,6 +229,7 @@ internal sealed class MemberLoop : Worker
                 _writer.Enqueue(append);
             }
 
+            _proposals.NoteCommitted();
             if (ready.Committed.Count > 0)
             {
                 _applier.Enqueue(ready.Committed);

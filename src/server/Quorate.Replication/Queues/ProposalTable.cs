@@ -24,13 +24,14 @@ internal sealed class ProposalTable
     public PendingProposal? Find(ulong id) => _proposals.GetValueOrDefault(id);
 
     /// <summary>
-    /// Removes and returns the proposal that belongs to a log entry. The id alone does not identify it, because it contains only
-    /// 16 bits of the member's id, which two members may share.
+    /// Returns the proposal that belongs to a log entry. The id alone does not identify it, because it contains only 16 bits
+    /// of the member's id, which two members may share.
     /// </summary>
+    public PendingProposal? FindMatching(ulong id, ReadOnlySpan<byte> data) =>
+        _proposals.TryGetValue(id, out PendingProposal? proposal) && data.SequenceEqual(proposal.Data.Span) ? proposal : null;
+
     public PendingProposal? RemoveMatching(ulong id, ReadOnlySpan<byte> data) =>
-        _proposals.TryGetValue(id, out PendingProposal? proposal) && data.SequenceEqual(proposal.Data.Span) && Remove(proposal)
-            ? proposal
-            : null;
+        FindMatching(id, data) is { } proposal && Remove(proposal) ? proposal : null;
 
     public bool Remove(PendingProposal proposal)
     {

@@ -19,6 +19,8 @@ internal abstract class WriteCallback(ServiceContext services, ClientCall call) 
 
     public bool IsCancelled => call.IsCancelled;
 
+    public void Reached(WritePhase phase, long timestamp) => ((ICall)call).Reached(phase, timestamp);
+
     public void Propose(InternalRaftRequest proposal)
     {
         _proposal = proposal;

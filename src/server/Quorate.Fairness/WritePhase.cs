@@ -1,0 +1,14 @@
+namespace Quorate.Fairness;
+
+/// <summary>The points that a write passes on the member that received it.</summary>
+internal enum WritePhase
+{
+    /// <summary>It has left the member's queues for the log, or for the leader.</summary>
+    Proposed,
+
+    /// <summary>The member has learned that a majority has it on disk. Its own copy may not be synced yet.</summary>
+    Committed,
+
+    /// <summary>The member has applied the batch of entries that contains it.</summary>
+    Applied,
+}
