@@ -21,10 +21,11 @@ public sealed partial class ReferenceTests
     }
 
     [Fact]
-    public void Every_class_mentioned_in_the_architecture_document_exists()
+    public void Every_class_mentioned_in_the_architecture_pages_exists()
     {
-        string page = File.ReadAllText(Path.Combine(Checkout.Root, "docs/architecture.md"));
-        string[] places = [.. Place().Matches(page).Select(place => place.Groups[1].Value).Distinct()];
+        string pages = string.Concat(Directory.GetFiles(Path.Combine(Checkout.Root, "docs/internals"), "*.md")
+            .Append(Path.Combine(Checkout.Root, "docs/architecture.md")).Select(File.ReadAllText));
+        string[] places = [.. Place().Matches(pages).Select(place => place.Groups[1].Value).Distinct()];
         Assert.NotEmpty(places);
         Assert.All(places, place => Assert.Contains(Checkout.Sources, file => place.EndsWith(".cs", StringComparison.Ordinal)
             ? file.Path.EndsWith("/" + place, StringComparison.Ordinal)
