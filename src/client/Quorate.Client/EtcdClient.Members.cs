@@ -123,8 +123,8 @@ public partial class EtcdClient
     /// It also reports each endpoint of this client that leads to another cluster, or to none.
     /// </summary>
     /// <exception cref="EtcdException">No member answers, or the user may not ask.</exception>
-    public virtual Task<ClusterVerdict> GetVerdictAsync(CancellationToken cancellation = default) =>
-        EndpointAudit.JudgeAsync(Connection, cancellation);
+    public virtual async Task<ClusterVerdict> GetVerdictAsync(CancellationToken cancellation = default) =>
+        (await EndpointAudit.LookAsync(Connection, cancellation).ConfigureAwait(false)).Verdict;
 
     /// <summary>
     /// Replaces a voter, and returns the new one. A dead voter is removed first. One that runs is removed after the new member

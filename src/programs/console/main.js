@@ -1,6 +1,6 @@
-import { ApiError, call, observer, session } from './parts/api.js';
+import { ApiError, call, observer, refreshSession, session } from './parts/api.js';
 import { fill, h } from './parts/dom.js';
-import { faultView } from './parts/fault.js';
+import { faultView, outageView } from './parts/fault.js';
 import { notify, ask } from './parts/notice.js';
 import { here, link } from './parts/route.js';
 
@@ -44,8 +44,8 @@ async function draw() {
       .map(([name, each]) => h('a', { href: link(name), 'aria-current': name === current && 'page' }, each.title)),
   );
   document.querySelector('#nav [aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+  const [{ view }] = await Promise.all([known.load(), refreshSession()]);
   drawAccount();
-  const { view } = await known.load();
   if (signal.aborted) {
     return;
   }
@@ -66,7 +66,7 @@ function drawAccount() {
   fill(
     /** @type {HTMLElement} */ (document.getElementById('account')),
     session.user
-      ? [h('span', {}, session.user), h('button', { onclick: logOut }, 'Log out')]
+      ? [h('span', {}, session.user), session.canLogIn && h('button', { onclick: logOut }, 'Log out')]
       : hasUsers && h('button', { class: 'plain', onclick: logIn }, 'Log in'),
   );
 }
@@ -116,8 +116,10 @@ async function logIn() {
       h(
         'form',
         { onsubmit: submit },
+        outageView(),
         h('label', {}, 'User', name),
         h('label', {}, 'Password', password),
+        location.protocol === 'https:' && h('p', { class: 'about' }, 'To be the user of a certificate, run etcdctl console.'),
         fault,
         h(
           'div',
@@ -136,7 +138,7 @@ async function logIn() {
   }
 }
 
-observer.onLoginWanted = () => wasDeclined || logIn();
+observer.onLoginWanted = () => wasDeclined || !session.canLogIn || logIn();
 addEventListener('hashchange', draw);
 document.querySelector('.skip')?.addEventListener('click', (event) => {
   // Its target is no view.

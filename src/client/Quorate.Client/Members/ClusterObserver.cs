@@ -64,7 +64,10 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         ulong leader = isConfirmed && _list.Members.Any(each => each.ID == named) ? named : 0;
         var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, leader))], leader != 0, alarms);
         return new ClusterLook(_list.Header.ClusterId, source.Report?.History ?? 0, verdict,
-            answers.ToDictionary(each => each.Id, each => each.Url));
+            answers.ToDictionary(each => each.Id, each => each.Url))
+        {
+            Statuses = answers.ToDictionary(each => each.Id, each => each.Status),
+        };
     }
 
     public ValueTask DisposeAsync() => Calls.DisposeAsync();

@@ -37,6 +37,19 @@ internal sealed class DirectCalls(ClusterConnection client) : IAsyncDisposable
         }
     }
 
+    /// <summary>Returns the options for a connection to one URL, without a user or a token.</summary>
+    public static EtcdClientOptions OptionsFor(EtcdClientOptions options, string url) => options with
+    {
+        Endpoints = [EffectiveOptions.WithoutUser(url)],
+        DiscoveryDomain = null,
+        MemberRefresh = null,
+        WaitsForMember = false,
+        User = null,
+        Password = null,
+        Token = null,
+        LoggerFactory = NullLoggerFactory.Instance,
+    };
+
     public async ValueTask DisposeAsync()
     {
         foreach (ClusterConnection connection in _connections.Values)
@@ -58,17 +71,9 @@ internal sealed class DirectCalls(ClusterConnection client) : IAsyncDisposable
                 return known;
             }
 
-            return _connections[(url, address)] = new ClusterConnection(client.Options with
+            return _connections[(url, address)] = new ClusterConnection(OptionsFor(client.Options, url) with
             {
-                Endpoints = [EffectiveOptions.WithoutUser(url)],
                 Lookup = address is null ? client.Options.Lookup : (_, _) => Task.FromResult<IPAddress[]>([address]),
-                DiscoveryDomain = null,
-                MemberRefresh = null,
-                WaitsForMember = false,
-                User = null,
-                Password = null,
-                Token = null,
-                LoggerFactory = NullLoggerFactory.Instance,
             });
         }
     }

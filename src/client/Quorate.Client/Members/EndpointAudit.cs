@@ -14,8 +14,8 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
 {
     private readonly EndpointResolver _resolver = new(client.Options);
 
-    /// <summary>Returns the verdict on the cluster, with a concern for each endpoint that does not lead to it.</summary>
-    public static async Task<ClusterVerdict> JudgeAsync(ClusterConnection client, CancellationToken cancellation)
+    /// <summary>Looks at the cluster. The verdict has a concern for each endpoint that does not lead to it.</summary>
+    public static async Task<ClusterLook> LookAsync(ClusterConnection client, CancellationToken cancellation)
     {
         await using var observer = new ClusterObserver(client);
         var audit = new EndpointAudit(client, observer.Calls, cancellation);
@@ -28,7 +28,7 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
         await Task.WhenAll(looking, asking).ConfigureAwait(false);
         ClusterLook look = await looking.ConfigureAwait(false);
         Response[][] endpoints = await (client.Token == token ? asking : audit.AskAllAsync()).ConfigureAwait(false);
-        return look.Verdict.With(endpoints.SelectMany(addresses => FindConcerns(look, addresses)));
+        return look with { Verdict = look.Verdict.With(endpoints.SelectMany(addresses => FindConcerns(look, addresses))) };
     }
 
     private static IEnumerable<Concern> FindConcerns(ClusterLook look, Response[] addresses)

@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
-using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Client.Members;
 
@@ -135,7 +134,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
             (null, { IsLearner: false, ClientUrls.Count: > 0 } voter) => Finish(voter),
             ({ } old, { IsLearner: false, IsUp: true } voter) => RetireAsync(old, voter),
             ({ IsUp: false } old, null) => RemoveIfDeadAsync(old),
-            ({ Condition: MemberCondition.Down } old, _) when HasLastingSilence(old) && SpareWithout(old) >= 0 =>
+            ({ Condition: MemberCondition.Down } old, _) when HasLastingSilence(old) && Verdict.SpareWithout(old) >= 0 =>
                 RemoveAsync(old),
             ({ } old, null) when !goal.FitsBeside(old) => throw Runs(old, "is running"),
             (_, null) when goal.PeerUrls.Count > 0 => AddAsync(),
@@ -153,7 +152,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     /// <summary>Removes a member before its successor exists, unless it is only this client that cannot reach it.</summary>
     private async Task RemoveIfDeadAsync(MemberObservation old)
     {
-        int spare = SpareWithout(old);
+        int spare = Verdict.SpareWithout(old);
         bool canAdd = goal.PeerUrls.Count > 0 && goal.FitsBeside(old);
         if (spare < 0)
         {
@@ -265,7 +264,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         // While another voter is down, a member that works is worth more than the end of this change.
         MemberObservation? down = Verdict.Members
             .FirstOrDefault(each => each is { IsLearner: false, IsUp: false } && each != old);
-        if (down is not null && (old.IsUp || SpareWithout(old) < 0))
+        if (down is not null && (old.IsUp || Verdict.SpareWithout(old) < 0))
         {
             Wait($"voter {down.Label} is not up; {old.Label} stays until that one is back or removed");
             return;
@@ -298,10 +297,6 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
 
     private bool HasLastingSilence(MemberObservation member) =>
         IsLasting || (member.Condition == MemberCondition.Down && member.LastContact >= s_patience);
-
-    /// <summary>How many voters are known to be up beyond the quorum, once a voter is removed.</summary>
-    private int SpareWithout(MemberObservation voter) =>
-        Verdict.VotersUp - (voter.IsUp ? 1 : 0) - Majority.Of(Verdict.Voters - 1);
 
     /// <summary>Calls the leader if it has answered, or else another voter.</summary>
     /// <param name="avoided">A member that is called only if no other voter has answered.</param>

@@ -49,6 +49,9 @@ public sealed class ClusterVerdict
 
     public override string ToString() => Summary;
 
+    /// <summary>How many voters are known to be up beyond the quorum, once a voter is removed.</summary>
+    internal int SpareWithout(MemberObservation voter) => VotersUp - (voter.IsUp ? 1 : 0) - Majority.Of(Voters - 1);
+
     /// <summary>Returns a copy with further concerns, which only its observer has.</summary>
     internal ClusterVerdict With(IEnumerable<Concern> concerns)
     {

@@ -32,8 +32,28 @@ export class ApiError extends Error {
   }
 }
 
-/** Whoever is logged in; the token is nowhere but here, and gone with the page. */
-export const session = { user: '', token: '' };
+/** The host of the pages: a member, or `etcdctl console` with its token in the path. The pages talk to nothing else. */
+export const host = new URL('..', location.href).href.replace(/\/$/, '');
+
+/** Whoever is logged in; the token is nowhere but here, and gone with the page. The host tells the rest. */
+export const session = {
+  user: '',
+  token: '',
+  isRoot: false,
+  lacksLeader: false,
+  /** False if the host has the credentials. */
+  canLogIn: true,
+  /** For the commands that the pages show. */
+  endpoints: host,
+  flags: /** @type {string[]} */ ([]),
+};
+
+/** Asks the host about the session. If that fails, the calls of the view say why. */
+export async function refreshSession() {
+  const { token } = session;
+  const found = await backend('session').catch(() => ({}));
+  Object.assign(session, token === session.token ? found : {});
+}
 
 /** What is told of each call that has an equivalent on the command line; set by the page. */
 export const observer = {
@@ -41,12 +61,7 @@ export const observer = {
   onLoginWanted: () => {},
 };
 
-/** The member that the console talks to. Another one can be given where its own server allows that: `?member=http://host:2379`. */
-export const member = new URL(
-  new URLSearchParams(location.search).get('member') ?? new URL('..', location.href).href,
-).href.replace(/\/$/, '');
-
-/** @typedef {{ signal?: AbortSignal, base?: string, fetch?: typeof fetch }} CallOptions */
+/** @typedef {{ signal?: AbortSignal, member?: string }} CallOptions With a decimal id, a call reaches that member or fails. */
 
 /**
  * @param {string} path
@@ -55,6 +70,10 @@ export const member = new URL(
  * @returns {Promise<any>}
  */
 export async function call(path, body = {}, options = {}) {
+  if (options.member) {
+    return backend('relay', { member: options.member, path, request: body }, options);
+  }
+
   const text = await (await post(path, body, options)).text();
   return text ? JSON.parse(text) : {};
 }
@@ -65,7 +84,7 @@ export async function call(path, body = {}, options = {}) {
  * @param {CallOptions} options
  * @returns {Promise<Response>} A successful one, whose body is not read yet.
  */
-export async function post(path, body, { signal, base = member, fetch: send = fetch }) {
+export async function post(path, body, { signal }) {
   /** @type {Record<string, string>} */
   const headers = { 'content-type': 'application/json' };
   if (session.token) {
@@ -75,13 +94,13 @@ export async function post(path, body, { signal, base = member, fetch: send = fe
   /** @type {Response} */
   let response;
   try {
-    response = await send(base + path, { method: 'POST', headers, body: JSON.stringify(body), signal });
+    response = await fetch(host + path, { method: 'POST', headers, body: JSON.stringify(body), signal });
   } catch (error) {
     if (signal?.aborted) {
       throw error;
     }
 
-    throw new ApiError(`${base} does not answer`, 14);
+    throw new ApiError(`${location.origin} does not answer`, 14);
   }
 
   if (response.ok) {
@@ -89,11 +108,51 @@ export async function post(path, body, { signal, base = member, fetch: send = fe
   }
 
   const error = errorOf(await response.text(), response.status);
-  if (error.wantsLogin && path !== '/v3/auth/authenticate') {
+  throw path === '/v3/auth/authenticate' ? error : noticed(error);
+}
+
+/** @param {ApiError} error */
+function noticed(error) {
+  if (error.wantsLogin) {
     observer.onLoginWanted();
   }
 
-  throw error;
+  return error;
+}
+
+/**
+ * Calls one of the host's ConsoleRoutes, which run the code of the commands. The signal also ends their work.
+ *
+ * @param {string} name
+ * @param {object} [body]
+ * @param {{ signal?: AbortSignal, onProgress?: (progress: any) => void }} [options]
+ * @returns {Promise<any>}
+ */
+export async function backend(name, body = {}, { signal, onProgress } = {}) {
+  const response = await post(`/quorate/console/${name}`, body, { signal });
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = '';
+  for (;;) {
+    const piece = await reader?.read().catch(() => signal?.throwIfAborted());
+    if (!piece?.value) {
+      throw new ApiError(`the connection to ${location.origin} has ended`, 14);
+    }
+
+    const lines = (rest + piece.value).split('\n');
+    rest = lines.pop() ?? '';
+    for (const line of lines.filter(Boolean)) {
+      const { result, error, progress } = JSON.parse(line);
+      if (error) {
+        throw noticed(new ApiError(error.message, error.code));
+      }
+
+      if (result) {
+        return result;
+      }
+
+      onProgress?.(progress);
+    }
+  }
 }
 
 /**
@@ -118,7 +177,7 @@ function errorOf(text, status) {
  */
 export async function extra(path, signal) {
   try {
-    const response = await fetch(member + path, { headers: session.token ? { authorization: session.token } : {}, signal });
+    const response = await fetch(host + path, { headers: session.token ? { authorization: session.token } : {}, signal });
     if (response.status === 401) {
       observer.onLoginWanted();
     }
@@ -139,7 +198,7 @@ export async function extra(path, signal) {
  */
 export function stream(path, request, { onMessage, onEnd }) {
   // Scripts cannot set headers of a WebSocket: the token travels as a protocol.
-  const socket = new WebSocket(member.replace(/^http/, 'ws') + path, session.token ? ['Bearer', session.token] : []);
+  const socket = new WebSocket(host.replace(/^http/, 'ws') + path, session.token ? ['Bearer', session.token] : []);
   let isClosed = false;
   let reason = 'the connection ended';
   socket.onopen = () => socket.send(JSON.stringify(request));

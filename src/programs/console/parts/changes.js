@@ -1,15 +1,14 @@
-import { ApiError, call, member as base, session } from './api.js';
-import { judgedMembers, leaderOf, members, reach, whyNotRemove } from './cluster.js';
-import { copyable, tell, told } from './command.js';
-import { fill, h, repeat } from './dom.js';
+import { ApiError, backend, call, session } from './api.js';
+import { judgedMembers } from './cluster.js';
+import { copyable, quote, tell, told } from './command.js';
+import { fill, h } from './dom.js';
 import { ask, confirm, notify } from './notice.js';
-import { joinCommand, startCommand } from './start.js';
 
 /**
  * What the page of members can change, with the dialogs for it.
  *
  * @typedef {import('./cluster.js').Member} Member
- * @typedef {import('./start.js').Newcomer} Newcomer
+ * @typedef {{ name: string, peerUrl: string, clientUrl: string, isLearner: boolean }} Newcomer
  */
 
 /** @param {Member} member */
@@ -23,147 +22,92 @@ export async function promote(member) {
  * Only the leader can hand leadership over.
  *
  * @param {Member} member
- * @param {Member[]} all
  */
-export async function moveLeader(member, all) {
-  const url = leaderOf(all)?.status?.url;
-  if (!url) {
-    throw new ApiError('the leader does not answer this browser', 14);
+export async function moveLeader(member) {
+  const leader = (await judgedMembers()).list.find((each) => each.isLeader);
+  if (!leader) {
+    throw new ApiError('the cluster has no leader', 14);
   }
 
-  await call('/v3/maintenance/transfer-leadership', { targetID: member.decimal }, { base: url, fetch: reach() });
-  tell(['move-leader', member.id], { endpoint: url });
+  await call('/v3/maintenance/transfer-leadership', { targetID: member.decimal }, { member: leader.decimal });
+  tell(['move-leader', member.id], { endpoint: leader.clientUrls[0] });
   notify(`${member.name} leads now.`);
 }
 
-/**
- * @param {Member} member
- * @param {Member[]} all
- */
-export async function remove(member, all) {
+/** @param {Member} member */
+export async function remove(member) {
+  const label = member.name || member.peerUrls.join(', ');
   const effect = `Member ${member.id} leaves the cluster, and its process ends.`;
-  if ((await mayRemove(member, all)) && (await confirm(`Remove ${labelOf(member)}?`, 'Remove', h('p', {}, effect)))) {
-    await removeNow(member);
+  if (member.obstacle) {
+    await inform(`${label} cannot be removed`, h('p', {}, member.obstacle));
+  } else if (await confirm(`Remove ${label}?`, 'Remove', h('p', {}, effect))) {
+    await call('/v3/cluster/member/remove', { ID: member.decimal });
+    told('member', 'remove', member.id);
+    notify(`${label} was removed.`);
   }
 }
 
-/** @param {Member[]} all */
-export async function add(all) {
+export async function add() {
   const effect = 'A new member adds itself, gets all data, and then votes.';
-  const start = await askForNewcomer('Add a member', effect, all, '', {
-    'Show the command': async (newcomer) => joinCommand(all, newcomer),
+  const start = await askForNewcomer('Add a member', effect, '', {
+    'Show the command': (newcomer) => backend('members/join', newcomer),
     'Add it for Go’s etcd': async (newcomer) => {
-      const { name, peerUrl, isLearner } = newcomer;
-      if (!peerUrl) {
-        throw new Error('Without --join, the cluster needs the peer URL first.');
-      }
-
-      await call('/v3/cluster/member/add', { peerURLs: [peerUrl], isLearner });
-      told('member', 'add', name, `--peer-urls=${peerUrl}`, ...(isLearner ? ['--learner'] : []));
-      return startCommand(await members(), newcomer);
+      const added = await backend('members/add', newcomer);
+      told('member', 'add', newcomer.name, `--peer-urls=${newcomer.peerUrl}`, ...(newcomer.isLearner ? ['--learner'] : []));
+      return added;
     },
   });
   if (start) {
-    await showStart(start, 'Its row says "started" when it has joined.');
+    await inform(
+      `Start ${start.name} on its host`,
+      ...startView(start.command),
+      h('p', {}, 'Its row turns green when it has joined.'),
+    );
   }
 }
 
 /**
- * A member that is down is removed first, because it counts against every majority. One that is up stays until its successor votes.
+ * The host runs `etcdctl member replace` while a dialog is open.
  *
  * @param {Member} old
- * @param {Member[]} all
  */
-export async function replace(old, all) {
-  if (!old.isUp && !(await mayRemove(old, all))) {
-    return;
-  }
-
-  const others = all.filter((each) => each.id !== old.id);
+export async function replace(old) {
   const effect = old.isUp
     ? `${old.name} stays until the new member votes. Then it is removed, and its process ends.`
-    : `${old.name} is down. It is removed now, and cannot come back with its data.`;
-  const remaining = old.isUp ? all : others;
-  const start = await askForNewcomer(`Replace ${old.name}?`, effect, remaining, old.isUp ? '' : old.name, {
-    Replace: async (newcomer) => {
-      if (!old.isUp) {
-        if ((await judgedMembers()).list.some((each) => each.id === old.id && each.isUp)) {
-          throw new Error(`${old.name} is up again, and was not removed.`);
-        }
-
-        await removeNow(old);
-      }
-
-      return joinCommand(remaining, newcomer, old);
-    },
-  });
-  if (!start) {
-    return;
-  }
-
+    : `If ${old.name} stays down, it is removed first, and cannot come back with its data.`;
   const ended = new AbortController();
+  const commands = h('div');
   const progress = h('p', { role: 'status' });
   const fault = h('p', { class: 'fault', role: 'alert' });
-  const step = async () => {
-    const { list } = await judgedMembers();
-    const successor = list.find((each) => each.name === start.name && !all.some(({ id }) => id === each.id));
-    const leaving = list.find((each) => each.id === old.id);
-    if (!successor?.isUp || successor.isLearner) {
-      fill(progress, successor ? `${start.name} has started, and catches up.` : `Waiting for ${start.name} to start.`);
-      return;
-    }
 
-    if (leaving && !ended.signal.aborted) {
-      fill(progress, `${start.name} votes. Removing ${old.name}.`);
-      const reason = whyNotRemove(list, leaving);
-      if (reason) {
-        throw new Error(reason.slice(0, -1));
-      }
-
-      if (leaderOf(list) === leaving && leaving.status) {
-        await moveLeader(successor, list);
-      }
-
-      await removeNow(leaving);
-    }
-
-    ended.abort();
-    const url = leaving?.status?.url === base && successor.clientUrls[0];
-    fill(progress, `${start.name} has replaced ${old.name}.`, url && ` This page came from it: continue at ${url}/console/.`);
-  };
-  void repeat(step, 1000, ended.signal, fault);
-  await showStart(
-    start,
-    old.isUp && `Keep this dialog open. If you close it, ${old.name} stays until you remove it.`,
-    progress,
-    fault,
-  );
-  ended.abort();
-}
-
-/** @param {Member} member */
-const labelOf = (member) => member.name || member.peerUrls.join(', ');
-
-/** @param {Member} member */
-async function removeNow(member) {
-  await call('/v3/cluster/member/remove', { ID: member.decimal });
-  told('member', 'remove', member.id);
-  notify(`${labelOf(member)} was removed.`);
-}
-
-/**
- * Tells the user if it would cost the quorum.
- *
- * @param {Member} member
- * @param {Member[]} all
- */
-async function mayRemove(member, all) {
-  const reason = whyNotRemove(all, member);
-  if (reason) {
-    await inform(`${labelOf(member)} cannot be removed`, h('p', {}, reason));
+  /** @type {(newcomer: Newcomer) => Promise<object>} The form stays until the first step, so that it can show a refusal. */
+  const begin = (newcomer) =>
+    new Promise((resolve, reject) => {
+      const { name, peerUrl } = newcomer;
+      const onProgress = (/** @type {{ text: string, command?: string[], goCommand?: string[] }} */ step) => {
+        resolve({});
+        fill(progress, `${step.text}.`);
+        if (step.command) {
+          const forGo = step.goCommand && h('details', {}, h('summary', {}, 'For Go etcd'), commandView(step.goCommand));
+          fill(commands, h('p', {}, `Start ${name} on its host:`), startView(step.command), forGo);
+        }
+      };
+      fill(fault);
+      told('member', 'replace', old.id, `--name=${name}`, ...(peerUrl ? [`--peer-urls=${peerUrl}`] : []));
+      backend('members/replace', { ...newcomer, member: old.decimal }, { signal: ended.signal, onProgress }).then(
+        () => onProgress({ text: `${name} has replaced ${old.name}` }),
+        (error) => {
+          fill(fault, error.message);
+          reject(error);
+        },
+      );
+    });
+  if (await askForNewcomer(`Replace ${old.name}?`, effect, old.isUp ? '' : old.name, { Replace: begin })) {
+    const hint = 'Closing this dialog stops the replacement. The command at the bottom of the page continues it.';
+    await inform(`Replacing ${old.name}`, commands, h('p', {}, hint), progress, fault);
   }
 
-  return !reason;
+  ended.abort();
 }
 
 /**
@@ -176,33 +120,28 @@ const inform = (title, ...content) =>
     h('div', { class: 'buttons' }, h('button', { autofocus: true, onclick: () => close(null) }, 'Close')),
   ]);
 
-/**
- * @param {{ name: string, command: string }} start
- * @param {string | false | undefined} hint
- * @param {...HTMLElement} more
- */
-const showStart = ({ name, command }, hint, ...more) =>
-  inform(
-    `Start ${name} on its host`,
-    copyable(command),
-    command.includes('https:') &&
-      h('p', {}, 'Add the flags for certificates that the other members have: this page does not know their files.'),
-    session.user &&
-      command.includes(' --join ') &&
-      h('p', {}, 'Add --join-user and --join-password-file for a user with the role root.'),
-    hint && h('p', {}, hint),
-    ...more,
-  );
+/** @param {string[]} words Each flag after the first gets a line. */
+const commandView = (words) =>
+  copyable(words.map((word, index) => (index > 1 && word.startsWith('--') ? '\\\n  ' : '') + quote(word)).join(' '));
+
+/** @param {string[]} words */
+const startView = (words) => [
+  commandView(words),
+  h('p', {}, 'Add the flags that the other members have, such as those for TLS and compaction.'),
+  session.user &&
+    words.includes('--join') &&
+    h('p', {}, 'Add --join-user and --join-password-file for a user with the role root.'),
+];
 
 /**
+ * @template {object} T
  * @param {string} title
  * @param {string} effect
- * @param {Member[]} all Those whose names and URLs are taken.
  * @param {string} proposedName
- * @param {Record<string, (newcomer: Newcomer) => Promise<string>>} actions By their buttons; each returns the new host's command.
- * @returns {Promise<{ name: string, command: string } | null>}
+ * @param {Record<string, (newcomer: Newcomer) => Promise<T>>} actions By their buttons.
+ * @returns {Promise<(T & { name: string }) | null>}
  */
-function askForNewcomer(title, effect, all, proposedName, actions) {
+function askForNewcomer(title, effect, proposedName, actions) {
   const name = h('input', {
     required: true,
     pattern: '(?!-)[^=,\\s]+',
@@ -220,13 +159,8 @@ function askForNewcomer(title, effect, all, proposedName, actions) {
     const submit = async (/** @type {SubmitEvent} */ event) => {
       event.preventDefault();
       try {
-        const owner = all.find((each) => each.name === name.value || (each.name && each.peerUrls.includes(peer.value)));
-        if (owner) {
-          throw new Error(`The member ${owner.name} has this ${owner.name === name.value ? 'name' : 'peer URL'}.`);
-        }
-
         const newcomer = { name: name.value, peerUrl: peer.value, clientUrl: client.value, isLearner: learner.checked };
-        close({ name: name.value, command: await actions[event.submitter?.textContent ?? ''](newcomer) });
+        close({ name: name.value, ...(await actions[event.submitter?.textContent ?? ''](newcomer)) });
       } catch (error) {
         fill(fault, /** @type {Error} */ (error).message);
       }

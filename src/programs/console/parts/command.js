@@ -1,4 +1,4 @@
-import { member, session } from './api.js';
+import { session } from './api.js';
 import { showText, toBytes, toText } from './bytes.js';
 import { fill, h } from './dom.js';
 
@@ -61,7 +61,10 @@ export function toldPut(key, value, keepsLease) {
  * @param {{ endpoint?: string, before?: string, after?: string, program?: string, isMinor?: boolean }} [options] With text
  *   for the shell around the command. A minor command is listed behind the latest one.
  */
-export function tell(words, { endpoint = member, before = '', after = '', program = 'etcdctl', isMinor = false } = {}) {
+export function tell(
+  words,
+  { endpoint = session.endpoints, before = '', after = '', program = 'etcdctl', isMinor = false } = {},
+) {
   const data = words.filter((word) => typeof word !== 'string');
   if (data.some((bytes) => bytes[0] === DASH)) {
     // They would be read as flags. For watch, what follows -- is a program to run, so its key takes another way.
@@ -76,7 +79,8 @@ export function tell(words, { endpoint = member, before = '', after = '', progra
   // A shell would cut the key at the zero, and the command would affect other keys.
   const warning = data.some((bytes) => bytes.includes(0)) ? '# No argument can contain a zero byte: ' : '';
   const user = session.user ? [`--user=${session.user}`] : [];
-  const text = warning + before + [program, `--endpoints=${endpoint}`, ...user, ...words].map(quote).join(' ') + after;
+  const text =
+    warning + before + [program, `--endpoints=${endpoint}`, ...session.flags, ...user, ...words].map(quote).join(' ') + after;
   const place = isMinor ? 1 : 0;
   if (recent[place] !== text) {
     recent.splice(place, 0, text);

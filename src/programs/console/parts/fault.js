@@ -16,3 +16,13 @@ export function faultView(error) {
 
   return h('div', { role: 'alert' }, h('p', { class: 'fault' }, error.message), hint);
 }
+
+/** What is known of an outage without a login. */
+export const outageView = () =>
+  session.lacksLeader &&
+  h(
+    'p',
+    { class: 'fault', role: 'alert' },
+    'The cluster has no leader, as seen from this member, and may have lost its quorum. Nobody can log in until it has one. ',
+    'The log of the member names the missing voters, and the way back.',
+  );

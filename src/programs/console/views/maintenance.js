@@ -1,9 +1,9 @@
-import { call } from '../parts/api.js';
+import { call, session } from '../parts/api.js';
 import { size } from '../parts/bytes.js';
-import { membersWithStatus, metrics, ownStatus, reach, series, toHexId } from '../parts/cluster.js';
+import { judgedMembers, latestStatus, metrics, series, toHexId } from '../parts/cluster.js';
 import { tell, told } from '../parts/command.js';
 import { fill, h, repeat } from '../parts/dom.js';
-import { isReadOnly } from '../parts/mode.js';
+import { mayAdminister } from '../parts/mode.js';
 import { confirm, notify } from '../parts/notice.js';
 import { receiveSnapshot } from '../parts/snapshot.js';
 import { LiveTable } from '../parts/table.js';
@@ -38,7 +38,7 @@ export async function view(page, _, signal) {
     'Databases',
     [
       { title: 'Member', cell: (/** @type {Member} */ { name }) => name, isHeading: true },
-      { title: 'Size', cell: ({ status, fault }) => (status ? size(status.size) : fault), isNumber: true },
+      { title: 'Size', cell: ({ status }) => (status ? size(status.size) : 'unknown'), isNumber: true },
       { title: 'Free inside', cell: ({ status }) => status && size(status.size - status.used), isNumber: true },
       {
         title: 'Quota',
@@ -47,8 +47,8 @@ export async function view(page, _, signal) {
       },
       {
         title: 'Actions',
-        cell: ({ name, status, isLearner }) => status && !isLearner && action('Defragment', () => defragment(name, status.url)),
-        state: ({ status, isLearner }) => `${status?.url} ${isLearner}`,
+        cell: (member) => member.condition !== 'down' && !member.isLearner && action('Defragment', () => defragment(member)),
+        state: ({ condition, isLearner }) => `${condition === 'down'} ${isLearner}`,
       },
     ],
     ({ id }) => id,
@@ -65,7 +65,7 @@ export async function view(page, _, signal) {
     databases.element,
     h('h2', {}, 'History'),
     revisions,
-    !isReadOnly &&
+    mayAdminister() &&
       h(
         'form',
         { class: 'controls', onsubmit: submit },
@@ -74,17 +74,15 @@ export async function view(page, _, signal) {
       ),
     h('h2', {}, 'Snapshot'),
     h('p', { class: 'hint' }, 'A backup of all keys, leases and users, for etcdutl snapshot restore.'),
-    downloadControls(signal),
+    session.isRoot ? downloadControls(signal) : h('p', {}, 'It needs the role root.'),
   );
   told('endpoint', 'status', '--cluster', '--write-out=table');
   const refresh = async () => {
-    const [all, text] = await Promise.all([membersWithStatus(), metrics()]);
-    const own = ownStatus(all);
+    const [{ list: all }, text] = await Promise.all([judgedMembers(), metrics()]);
+    const own = latestStatus(all);
     const nameOf = (/** @type {string} */ id) => all.find((each) => each.decimal === id)?.name || toHexId(id);
     alarms.update((own?.alarms ?? []).map((each) => ({ ...each, name: nameOf(each.memberID) })));
     databases.update(all.filter((each) => each.name));
-    // The field follows the latest revision until the user types in it.
-    revision.defaultValue = String(own?.revision ?? '');
     const compacted = series(text, 'etcd_debugging_mvcc_compact_revision')[0]?.value ?? 0;
     fill(revisions, own && `The latest revision is ${own.revision}.`, compacted > 0 && ` The history begins at ${compacted}.`);
   };
@@ -103,12 +101,13 @@ function action(title, work) {
     return work().finally(() => (button.disabled = false));
   };
   const button = h('button', { onclick: run }, title);
-  return !isReadOnly && button;
+  return mayAdminister() && button;
 }
 
 /** @param {string} revision */
 async function compact(revision) {
-  const effect = 'No member can show or restore older values afterwards, and watches that are further behind are cancelled.';
+  const effect =
+    'Older values cannot be shown, restored or undone afterwards, and watches that are further behind are cancelled.';
   if (await confirm(`Discard the history before revision ${revision}?`, 'Compact', h('p', {}, effect))) {
     await call('/v3/kv/compaction', { revision, physical: true });
     told('compaction', '--physical', revision);
@@ -116,15 +115,12 @@ async function compact(revision) {
   }
 }
 
-/**
- * @param {string} name
- * @param {string} url
- */
-async function defragment(name, url) {
+/** @param {Member} member */
+async function defragment({ name, decimal, clientUrls }) {
   const effect = 'It writes its database anew, without the free space. Its clients may have to wait meanwhile.';
   if (await confirm(`Defragment ${name}?`, 'Defragment', h('p', {}, effect))) {
-    await call('/v3/maintenance/defragment', {}, { base: url, fetch: reach() });
-    tell(['defrag'], { endpoint: url });
+    await call('/v3/maintenance/defragment', {}, { member: decimal });
+    tell(['defrag'], { endpoint: clientUrls[0] });
     notify(`${name} was defragmented.`);
   }
 }

@@ -1,8 +1,10 @@
+import { refreshSession } from '../parts/api.js';
 import { size } from '../parts/bytes.js';
-import { judgedMembers, leaderOf, metrics, ownStatus, series } from '../parts/cluster.js';
+import { judgedMembers, latestStatus, metrics, series } from '../parts/cluster.js';
 import { copyable, told } from '../parts/command.js';
 import { fill, h, repeat } from '../parts/dom.js';
-import { isReadOnly } from '../parts/mode.js';
+import { outageView } from '../parts/fault.js';
+import { mayAdminister } from '../parts/mode.js';
 import { LiveTable } from '../parts/table.js';
 
 /**
@@ -10,8 +12,6 @@ import { LiveTable } from '../parts/table.js';
  *
  * @typedef {object} Row What is known of a member now.
  * @property {Member} member
- * @property {boolean} leads
- * @property {number} lag Entries of the log that the member has not applied yet.
  * @property {string} latency
  * @property {string[]} alarms
  * @property {boolean} limitsOthers Whether its quota is the lowest, and another member has a higher one.
@@ -19,8 +19,13 @@ import { LiveTable } from '../parts/table.js';
 
 const INTERVAL = 1000;
 
-/** A learner that has applied this share of the leader's log may vote. */
-const READY = 0.9;
+/** @type {Record<string, [text: string, kind: string, explanation?: string]>} By the condition of a member. */
+const STATES = {
+  running: ['started', 'good'],
+  connected: ['connected', 'good', 'It cannot be asked from here, but the other members are in contact with it.'],
+  silent: ['no answer', 'about', 'It cannot be asked from here, and Go etcd does not tell whether its peers reach it.'],
+  down: ['started, no answer', 'bad'],
+};
 
 /** @type {import('../main.js').View} */
 export async function view(page, _, signal) {
@@ -40,17 +45,17 @@ export async function view(page, _, signal) {
         state: ({ member }) => `${member.id} ${member.name}`,
         isHeading: true,
       },
-      { title: 'Status', cell: statusCell, state: (row) => `${statusOf(row)} ${row.member.status?.notices}` },
+      { title: 'Status', cell: statusCell, state: (row) => `${row.member.condition} ${row.member.status?.notices}` },
       {
         title: 'Role',
-        cell: ({ member, leads }) => (leads ? 'leader' : member.isLearner ? 'learner' : member.name && 'follower'),
+        cell: ({ member }) => (member.isLeader ? 'leader' : member.isLearner ? 'learner' : member.name && 'follower'),
       },
       { title: 'Version', cell: ({ member }) => member.status?.version ?? '' },
       { title: 'Raft index', cell: ({ member }) => member.status?.index ?? '', isNumber: true },
       {
         title: 'Lag',
         cell: lagCell,
-        state: ({ lag, member: { status, isLearner } }) => `${lag} ${status === null} ${isLearner && status?.applied}`,
+        state: ({ member: { lag, status, isLearner } }) => `${lag} ${status === null} ${isLearner && status?.applied}`,
         isNumber: true,
       },
       {
@@ -72,25 +77,30 @@ export async function view(page, _, signal) {
       },
       {
         title: 'Actions',
-        state: (row) => `${statusOf(row)} ${row.leads} ${row.member.isLearner} ${isReady(row)}`,
-        cell: (row) => !isReadOnly && actions(row, all, refresh),
+        state: ({ member }) => `${member.condition} ${member.name} ${member.isLeader} ${member.isLearner}`,
+        cell: (row) => mayAdminister() && actions(row, all, refresh),
       },
     ],
     ({ member }) => member.id,
   );
   const refresh = async () => {
-    const [{ list, verdict }, text] = await Promise.all([judgedMembers(), metrics()]);
-    const state = JSON.stringify([verdict?.summary, verdict?.concerns]);
+    const [{ list, verdict }, text] = await Promise.all([judgedMembers(), metrics()]).catch(async (error) => {
+      await refreshSession();
+      shownVerdict = '';
+      fill(verdictPlace, outageView());
+      throw error;
+    });
+    const state = JSON.stringify([verdict.summary, verdict.concerns]);
     if (state !== shownVerdict) {
       // Only after a change, so that what the user has selected stays.
       shownVerdict = state;
-      fill(verdictPlace, verdict && verdictView(verdict));
+      fill(verdictPlace, verdictView(verdict));
     }
 
     rows = toRows(list, text);
     table.update(rows);
-    const leader = rows.find((row) => row.leads);
-    const silent = rows.filter((row) => !row.member.status).length;
+    const leader = rows.find((row) => row.member.isLeader);
+    const silent = rows.filter((row) => !row.member.status && !row.member.isUp).length;
     fill(
       summary,
       `${rows.length} ${rows.length === 1 ? 'member' : 'members'}, `,
@@ -105,7 +115,7 @@ export async function view(page, _, signal) {
       { class: 'head' },
       h('h1', {}, 'Members'),
       summary,
-      !isReadOnly && h('button', { class: 'main', onclick: change(({ add }) => add(all()), refresh) }, 'Add a member'),
+      mayAdminister() && h('button', { class: 'main', onclick: change(({ add }) => add(), refresh) }, 'Add a member'),
     ),
     fault,
     verdictPlace,
@@ -121,17 +131,12 @@ export async function view(page, _, signal) {
  * @returns {Row[]}
  */
 function toRows(list, text) {
-  const alarms = ownStatus(list)?.alarms ?? [];
-  const leader = leaderOf(list);
-  // The members are asked one after the other: what is behind the leader counts, not what is behind the last answer.
-  const last = leader?.status?.index ?? Math.max(0, ...list.map((each) => each.status?.index ?? 0));
+  const alarms = latestStatus(list)?.alarms ?? [];
   const quotas = list.map((each) => each.status?.quota ?? 0).filter((quota) => quota > 0);
   return list.map((member) => {
     return {
       member,
-      leads: member === leader,
-      lag: member.status ? Math.max(0, last - member.status.applied) : last,
-      latency: latencyTo(member.id, text),
+      latency: member.isUp ? latencyTo(member.id, text) : '',
       limitsOthers: member.status?.quota === Math.min(...quotas) && new Set(quotas).size > 1,
       alarms: alarms.filter(({ memberID }) => memberID === member.decimal).map(({ alarm }) => alarm),
     };
@@ -163,19 +168,16 @@ function latencyTo(id, text) {
 }
 
 /** @param {Row} row */
-const statusOf = ({ member }) => (!member.name ? 'unstarted' : member.status ? 'started' : 'started, no answer');
-
-/** @param {Row} row */
 function statusCell(row) {
-  const status = statusOf(row);
+  const [text, kind, title] = STATES[row.member.condition] ?? [row.member.condition, 'bad'];
   return [
-    h('span', { class: `state ${status === 'started' ? 'good' : 'bad'}`, title: row.member.fault }, status),
+    h('span', { class: `state ${kind}`, title }, text),
     ...(row.member.status?.notices ?? []).map((notice) => h('div', { class: 'about' }, notice)),
   ];
 }
 
 /** @param {Row} row */
-function lagCell({ member, lag }) {
+function lagCell({ member, member: { lag } }) {
   if (!member.status) {
     return '';
   }
@@ -203,9 +205,6 @@ const databaseCell = (status, limitsOthers) =>
       h('div', { class: 'bad', title: 'The lowest quota limits all members.' }, `lowest quota: ${size(status.quota)}`),
   );
 
-/** @param {Row} row */
-const isReady = ({ member, lag }) => member.status !== null && member.status.applied >= READY * (member.status.applied + lag);
-
 /**
  * Runs one of the changes, whose code the first view does not need, and shows its effect at once.
  *
@@ -220,17 +219,17 @@ const change = (work, refresh) => () => import('../parts/changes.js').then(work)
  * @param {() => Promise<void>} refresh
  */
 function actions(row, all, refresh) {
-  const { member, leads } = row;
+  const { member } = row;
   /** @type {(title: string, name: 'promote' | 'moveLeader' | 'replace' | 'remove', disabled?: boolean) => HTMLElement} */
   const button = (title, name, disabled = false) =>
-    h('button', { disabled, onclick: change((changes) => changes[name](latest(), all()), refresh) }, title);
+    h('button', { disabled, onclick: change((changes) => changes[name](latest()), refresh) }, title);
   const latest = () => all().find((each) => each.id === member.id) ?? member;
   const isVoter = member.name !== '' && !member.isLearner;
   return h(
     'div',
     { class: 'buttons' },
-    member.isLearner && member.name !== '' && button('Promote', 'promote', !isReady(row)),
-    isVoter && !leads && member.status && button('Make leader', 'moveLeader'),
+    member.isLearner && member.name !== '' && button('Promote', 'promote', !member.isUp),
+    isVoter && !member.isLeader && member.isUp && button('Make leader', 'moveLeader'),
     isVoter && button('Replace', 'replace'),
     button('Remove', 'remove'),
   );

@@ -108,6 +108,10 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         return client;
     }
 
+    /// <summary>Creates a client that outlives outages: it logs in when it needs to, and does not wait for members.</summary>
+    public async Task<EtcdClient> CreateLastingClientAsync() =>
+        new(Connection.ToOptions(await TargetsAsync().ConfigureAwait(false)) with { CallTimeout = CommandTimeout });
+
     private EtcdClient CreateClient(ConnectionFlags connection, IReadOnlyList<string> targets)
     {
         EtcdClientOptions options = connection.ToOptions(targets);

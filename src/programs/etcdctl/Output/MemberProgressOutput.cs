@@ -28,11 +28,9 @@ internal sealed class MemberProgressOutput(Printer printer) : IProgress<MemberCh
     {
         string name = report.Name ?? "NAME";
         string peers = string.Join(',', report.Addition?.Member.PeerUrls ?? []);
-        string advertised = peers.Length > 0 ? $" --initial-advertise-peer-urls {ShellCommand.Quote(peers)}" : "";
         string join =
             "\nStart the new member with an empty data directory. Add the flags of the others, such as TLS and compaction:\n\n"
-            + $"etcd --name {ShellCommand.Quote(name)}{advertised} "
-            + $"--join {ShellCommand.Quote(string.Join(',', report.JoinUrls))}\n";
+            + $"{ShellCommand.Format(new Newcomer(name, peers).JoinCommand(report.JoinUrls))}\n";
         return report.Addition is null ? join
             : $"{join}\nOr with these variables, which Go etcd also has:\n\n"
                 + $"{MemberOutput.Settings(report.Addition, name, peers, Quote)}\n";

@@ -3,8 +3,6 @@ using System.Text.Json;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
-using Quorate.Transport;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdutl.Undo;
 
@@ -16,8 +14,6 @@ namespace Quorate.Etcdutl.Undo;
 internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Revision)>[] members)
 {
     private const int SecondsBetweenMarks = 5;
-    private const int MaxAnswerBytes = 4 << 20;
-
     private readonly List<(long Seconds, long Revision)> _marks = Merge(members);
 
     /// <summary>Asks all endpoints. If none answers, no time is known.</summary>
@@ -78,14 +74,12 @@ internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Rev
     private static async Task<List<(long Seconds, long Revision)>> AskAsync(EtcdClient client, string endpoint,
         CancellationToken cancellation)
     {
-        EtcdClientOptions options = client.Options;
-        var connector = new HttpConnector((options.Tls as FileTlsOptions)?.Client ?? TlsClient.Default, options.Proxies);
         try
         {
-            foreach (EndpointAddress address in await new EndpointResolver(options).ResolveAsync(endpoint, cancellation)
+            foreach (EndpointAddress address in await new EndpointResolver(client.Options).ResolveAsync(endpoint, cancellation)
                 .ConfigureAwait(false))
             {
-                if (await AskAsync(client, connector, address, cancellation).ConfigureAwait(false) is { } marks)
+                if (await AskAsync(client, address, cancellation).ConfigureAwait(false) is { } marks)
                 {
                     return marks;
                 }
@@ -99,22 +93,12 @@ internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Rev
         return [];
     }
 
-    private static async Task<List<(long Seconds, long Revision)>?> AskAsync(EtcdClient client, HttpConnector connector,
-        EndpointAddress address, CancellationToken cancellation)
+    private static async Task<List<(long Seconds, long Revision)>?> AskAsync(EtcdClient client, EndpointAddress address,
+        CancellationToken cancellation)
     {
-        using var http = new HttpClient(connector.CreateHandler(address.Address, address.ServerName))
-        {
-            MaxResponseContentBufferSize = MaxAnswerBytes,
-            Timeout = 2 * client.Options.ConnectTimeout,
-        };
-        if (client.Connection.Token is { Length: > 0 } token)
-        {
-            http.DefaultRequestHeaders.TryAddWithoutValidation("Authorization", token);
-        }
-
         try
         {
-            using var answer = JsonDocument.Parse(await http.GetByteArrayAsync(new Uri(address.Uri, "/quorate/revisions"),
+            using var answer = JsonDocument.Parse(await MemberHttp.GetAsync(client.Connection, address, "/quorate/revisions",
                 cancellation).ConfigureAwait(false));
             return [.. answer.RootElement.GetProperty("revisions").EnumerateArray()
                 .Select(mark => (mark[0].GetInt64(), mark[1].GetInt64()))];

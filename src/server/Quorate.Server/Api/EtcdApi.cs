@@ -41,7 +41,7 @@ public sealed class EtcdApi
         _dispatcher = new GrpcDispatcher(GrpcRoutes.Make(_services, context, metrics).Methods);
         _http = new HttpEndpoints(context.Member, metrics);
         LimitMetrics.Register(metrics.Registry, context.Limits);
-        _browser = BrowserApi.Create(context);
+        _browser = BrowserApi.Create(context, _dispatcher);
         context.HotPrefixes = _browser?.HotPrefixes;
         _gateway = context.Options.EnableGateway
             ? new Lazy<JsonGateway>(() => new JsonGateway(_services, context, metrics))

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Net.Http.Headers;
-using Quorate.Server.Replication;
+using Quorate.WebConsole;
 
 namespace Quorate.Server.Browser;
 
@@ -9,7 +9,7 @@ namespace Quorate.Server.Browser;
 /// Serves the console: pages, scripts and styles from the executable. What the pages show and do, they get from the public API
 /// with the rights of whoever is logged in.
 /// </summary>
-internal sealed class ConsolePages(IMember member, ConsoleMode mode)
+internal sealed class ConsolePages(ConsoleMode mode)
 {
     private const string Root = "/console/";
 
@@ -34,9 +34,12 @@ internal sealed class ConsolePages(IMember member, ConsoleMode mode)
         headers.ETag = file.Tag;
         headers.CacheControl = "no-cache";
         headers.Vary = "Accept-Encoding";
-        headers.XContentTypeOptions = "nosniff";
-        headers["Referrer-Policy"] = "no-referrer";
-        headers.ContentSecurityPolicy = Policy(context.Request);
+        string host = context.Request.Host.Value ?? "";
+        foreach ((string name, string value) in ConsoleFile.SecurityHeaders(host, context.Request.IsHttps))
+        {
+            headers[name] = value;
+        }
+
         if (!HttpMethods.IsGet(context.Request.Method) && !HttpMethods.IsHead(context.Request.Method))
         {
             headers.Allow = "GET, HEAD";
@@ -69,35 +72,13 @@ internal sealed class ConsolePages(IMember member, ConsoleMode mode)
 
     private ConsoleFile? Find(string path)
     {
-        path = path.Length == 0 ? "index.html" : path;
         if (_files.TryGetValue(path, out ConsoleFile? known))
         {
             return known;
         }
 
         // Paths that do not exist are not kept: anybody may ask for any number of them.
-        ConsoleFile? file = ConsoleFile.Read(path, path == "index.html" && mode == ConsoleMode.ReadOnly
-            ? static page => page.Replace("content=\"full\"", "content=\"read-only\"", StringComparison.Ordinal)
-            : null);
+        ConsoleFile? file = ConsoleFile.Read(path, mode == ConsoleMode.ReadOnly);
         return file is null ? null : _files.GetOrAdd(path, file);
     }
-
-    /// <summary>
-    /// Only files from here run, and connections go to this member and to the others of the cluster alone (CSP level 3).
-    /// </summary>
-    private string Policy(HttpRequest request)
-    {
-        IEnumerable<string> members = member.Cluster.Sorted.SelectMany(each => each.ClientUrls).Select(OriginOf).OfType<string>();
-        string host = request.Host.Value ?? "", socket = request.IsHttps ? "wss" : "ws";
-        string own = host.All(each => char.IsAsciiLetterOrDigit(each) || ".:-[]".Contains(each, StringComparison.Ordinal))
-            ? $" {socket}://{host}" : "";
-        return "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; frame-src 'self'; "
-            + "frame-ancestors 'self'; base-uri 'none'; form-action 'none'; "
-            + $"connect-src 'self'{own} {string.Join(' ', members.Distinct())}";
-    }
-
-    /// <summary>Scheme, host and port of a URL over HTTP; null for others.</summary>
-    private static string? OriginOf(string url) =>
-        Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed) && parsed.Scheme is "http" or "https"
-            ? parsed.GetComponents(UriComponents.SchemeAndServer, UriFormat.UriEscaped) : null;
 }

@@ -5,7 +5,7 @@ using Grpc.Net.Client;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
-using Quorate.Server.Api.Gateway;
+using Quorate.Protocol.Json;
 
 namespace Quorate.EndToEnd.Tests.Api;
 

@@ -20,7 +20,7 @@ public sealed class ConsoleTests
 
         // The scenario "add m-voter" starts a member on port 2381 of the first member's IP address. The port is free, because no
         // other test uses that address.
-        await RunAsync(cluster, "otherSite", "startCommands", "joinLine",
+        await RunAsync(cluster, "otherSite", "joinLine",
             $"add m-voter http://{cluster.Members[0].Host.Address}:2381 voter {NoOtherSite}", "remove m-voter",
             $"add m-learner {Host.Loopback().PeerUrl} learner --quota-backend-bytes=104857600", "lowestQuota m-learner",
             "promote m-learner", "remove m-learner",
@@ -47,7 +47,8 @@ public sealed class ConsoleTests
     public async Task The_web_console_is_subject_to_the_permissions_of_the_logged_in_user()
     {
         await NeedBrowserAsync();
-        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4");
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4", "--snapshot-count=1",
+            "--snapshot-catchup-entries=1");
         using (var connection = new Connection(cluster.Members[0]))
         {
             await PutAsync(connection, "/app/mine", "1"u8.ToArray());
@@ -70,7 +71,7 @@ public sealed class ConsoleTests
         }
 
         await RunAsync(cluster, "quietLog secret", "login ann secret", "refusedWrite ann secret", "token ann secret",
-            "permissions secret", "snapshot secret");
+            "ordinaryUser ann secret", "permissions secret", "snapshot secret", $"joinAndOutage secret {Host.Loopback().Address}");
     }
 
     [Fact]
@@ -120,21 +121,36 @@ public sealed class ConsoleTests
         string[] options = [$"--cacert={authority.CaFile}", $"--cert={client}.crt", $"--key={client}.key"];
         Ctl ctl = Ctl.To(member) with { Options = options };
         await ctl.UntilAsync(output => output.Contains("OK", StringComparison.Ordinal), "put", "seen", "1");
-        await RunAsync(cluster, $"readOnly {client}");
+        foreach (string command in (string[])
+            ["user add root:secret", "user add client --no-password", "user grant-role client root", "auth enable"])
+        {
+            await ctl.RunAsync(command.Split(' '));
+        }
+
+        await RunAsync(cluster, $"readOnly {client} secret", $"certificateUser {string.Join(' ', options)}");
         Directory.Delete(directory, recursive: true);
     }
 
     [Fact]
     [Interop]
-    public async Task The_web_console_works_against_Go_etcd_if_the_cors_flag_allows_the_origin_of_the_console()
+    public async Task The_web_console_works_against_Go_etcd_through_etcdctl()
     {
         await NeedBrowserAsync();
-        string program = Programs.Go("3.5", "etcd"), address = Host.Loopback().Address;
-        await using TestCluster cluster = await TestCluster.StartAsync([program], $"--cors=http://{address}:8000");
-        await RunAsync(cluster, $"elsewhere {address} {Folder}");
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Go("3.5", "etcd")]);
+        await RunAsync(cluster, "goEtcd");
     }
 
-    private static string Folder => Path.Combine(Programs.Root, "src", "programs", "console");
+    /// <summary>The members advertise one URL, at which the scenarios first have nothing and then a load balancer.</summary>
+    [Fact]
+    [Interop]
+    public async Task The_web_console_works_through_a_tunnel_and_behind_a_load_balancer()
+    {
+        await NeedBrowserAsync();
+        string shared = Host.Loopback().ClientUrl;
+        await using TestCluster cluster =
+            await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd], $"--advertise-client-urls={shared}");
+        await RunAsync(cluster, "tunnel", $"sharedUrl {shared} {cluster.Members[1].Host.ClientUrl}");
+    }
 
     private static async Task PutAsync(Connection connection, string key, byte[] value) => await connection.Kv.PutAsync(
         new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFrom(value) });

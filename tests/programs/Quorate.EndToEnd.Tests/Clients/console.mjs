@@ -6,9 +6,10 @@ import * as keys from './consoleKeys.mjs';
 import * as maintenance from './consoleMaintenance.mjs';
 import * as members from './consoleMembers.mjs';
 import * as pages from './consolePages.mjs';
+import * as reach from './consoleReach.mjs';
 import * as undo from './consoleUndo.mjs';
 
-const scenarios = { ...access, ...keys, ...maintenance, ...members, ...pages, ...undo };
+const scenarios = { ...access, ...keys, ...maintenance, ...members, ...pages, ...reach, ...undo };
 for (const [name, ...rest] of process.argv.slice(6).map((words) => words.split(' '))) {
   await finish(name, () => scenarios[name](...rest));
 }

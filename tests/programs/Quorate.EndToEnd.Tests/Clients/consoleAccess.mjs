@@ -18,7 +18,7 @@ export async function delivery() {
     assert.equal((await get({ 'if-none-match': '"older"' })).status, 200);
     const policy = plain.headers.get('content-security-policy');
     assert.match(policy, /^default-src 'none'; script-src 'self';.* frame-ancestors 'self';/);
-    assert.ok(policy.endsWith(`connect-src 'self' ${base.replace('http', 'ws')} ${base}`), policy);
+    assert.ok(policy.endsWith(`connect-src 'self' ${base.replace('http', 'ws')}`), policy);
     assert.doesNotMatch(policy, /unsafe|\*/);
   }
 

@@ -1,5 +1,6 @@
 // Shared by the scenarios: a browser, and a JSON gateway client that acts as another user.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
@@ -67,6 +68,13 @@ export async function open(place, { from = `${base}/console/`, ...options } = {}
   page.on('websocket', (socket) => checkAddress(socket.url()));
   await page.goto(`${from}#/${place}`);
   return page;
+}
+
+/** Runs etcdctl console until this script exits, and returns its URL. */
+export async function serve(...flags) {
+  const child = spawn('etcdctl', ['console', ...flags], { env, stdio: ['ignore', 'pipe', 'inherit'] });
+  process.on('exit', () => child.kill());
+  return String(await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])).trim();
 }
 
 /** Saves a screenshot for the manual if QUORATE_PICTURES names a folder, and compresses it with ImageMagick. */

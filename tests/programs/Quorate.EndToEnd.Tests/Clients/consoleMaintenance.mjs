@@ -31,6 +31,8 @@ export async function fullDatabase() {
   const page = await open('maintenance');
   await page.getByText(`The latest revision is ${last}.`).waitFor();
   await picture(page, 'maintenance', 720);
+  assert.equal(await page.getByLabel('before revision').inputValue(), '');
+  await page.getByLabel('before revision').fill(String(last));
   for (const action of ['Compact', 'End']) {
     await button(page, action).click();
     await button(page.getByRole('dialog'), 'Cancel').click();
@@ -100,9 +102,9 @@ export async function quietLog(password) {
   const page = await openAs('members', password);
   await page.clock.install();
   for (const [place, content, polled] of [
-    ['members', 'tbody tr', '/v3/maintenance/status'],
+    ['members', 'tbody tr', '/quorate/console/members'],
     ['users', 'h1:text("Users and roles")'],
-    ['maintenance', 'p:text("The latest revision")', '/v3/maintenance/status'],
+    ['maintenance', 'p:text("The latest revision")', '/quorate/console/members'],
     ['keys', 'form'],
     ['key?key=/none', 'p:text("Nothing is known")'],
     ['watch', 'form'],

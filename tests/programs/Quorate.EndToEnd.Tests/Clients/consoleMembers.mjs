@@ -7,13 +7,14 @@ import { kill } from 'node:process';
 import { button, call, env, open, picture, row } from './consoleBrowser.mjs';
 
 /** Starts a command in an empty directory, and kills it when this script exits. */
-function start(command) {
+export function start(command) {
   const cwd = mkdtempSync(join(tmpdir(), 'quorate-console-'));
   const child = spawn('bash', ['-c', `exec ${command}`], { cwd, env, stdio: 'inherit' });
   process.on('exit', () => {
     child.kill('SIGKILL');
     rmSync(cwd, { recursive: true, maxRetries: 5 });
   });
+  return child;
 }
 
 /**
@@ -64,7 +65,7 @@ export async function joinLine() {
   const text = await page.locator('dialog pre').textContent();
   const { members } = await call('/v3/cluster/member/list', {});
   const urls = ['m1', 'm2', 'm3'].map((name) => members.find((each) => each.name === name).clientURLs);
-  assert.equal(text, `etcd --name 'new;' --join ${urls.join()} \\\n  --join-as-learner`);
+  assert.equal(text, `etcd --name 'new;' \\\n  --join ${urls.join()} \\\n  --join-as-learner`);
   assert.equal(members.length, 3);
 }
 
@@ -73,7 +74,11 @@ export async function joinLine() {
  * is down, and afterwards if it is up.
  */
 export async function replace(old, name, url, state, flag) {
-  const names = async () => (await call('/v3/cluster/member/list', {})).members.map((each) => each.name).sort();
+  const names = async () =>
+    (await call('/v3/cluster/member/list', {})).members
+      .map((each) => each.name)
+      .filter(Boolean)
+      .sort();
   const others = (await names()).filter((each) => each !== old);
   const page = await open('members');
   if (state === 'down') {
@@ -92,7 +97,7 @@ export async function replace(old, name, url, state, flag) {
   await button(page.getByRole('dialog'), 'Replace').click();
   await page.getByText(`Waiting for ${name} to start.`).waitFor();
   assert.deepEqual(await names(), state === 'down' ? others : [...others, old].sort());
-  start(`${await page.locator('dialog pre').textContent()} ${flag} --log-level=error`);
+  start(`${await page.locator('dialog pre').first().textContent()} ${flag} --log-level=error`);
   await page.getByText(`${name} has replaced ${old}.`).waitFor();
   await button(page, 'Close').click();
   await page.getByRole('heading', { name: 'The cluster can lose 1 more member' }).waitFor();
@@ -107,31 +112,6 @@ export async function lowestQuota(name) {
   const page = await open('members');
   await row(page, name).getByText('lowest quota: 100').waitFor();
   assert.equal(await page.getByText('lowest quota').count(), 1);
-}
-
-/**
- * Checks the generated commands that start a new member. They are not run, because they would resolve host names or listen on
- * non-loopback addresses.
- */
-export async function startCommands() {
-  const page = await open('members');
-  const all = [
-    { id: 'a1', name: 'one', peerUrls: ['http://localhost:2380'], clientUrls: ['http://localhost:2379'] },
-    { id: 'b2', name: '', peerUrls: ['http://two.example:2380'], clientUrls: [] },
-  ];
-  for (const [peer, client, ...expected] of [
-    ['http://new.example:2380', '', 'http://0.0.0.0:2380', 'http://new.example:2379', 'http://0.0.0.0:2379'],
-    ['http://127.0.0.1:2381', '', 'http://127.0.0.1:2381', 'http://127.0.0.1:2378', 'http://127.0.0.1:2378'],
-    ['http://[::1]:22380', '', "'http://[::1]:22380'", "'http://[::1]:22379'", "'http://[::1]:22379'"],
-    ['http://localhost:80', 'https://new.example:443', 'http://localhost:80', 'https://new.example:443', 'https://0.0.0.0:443'],
-  ]) {
-    const text = await page.evaluate(
-      async (given) => (await import('/console/parts/start.js')).startCommand(...given),
-      [all, { name: 'new', peerUrl: peer, clientUrl: client }],
-    );
-    assert.deepEqual(text.match(/(?<=--(listen|advertise)-\w+-urls )\S+/g), expected);
-    assert.ok(text.includes(`one=http://localhost:2380,b2=http://two.example:2380,new=${peer}`), text);
-  }
 }
 
 /** The member table shows the version, database size, peer latency and current alarms. */
@@ -195,9 +175,18 @@ export async function promote(name) {
 export async function killed(process) {
   const page = await open('members');
   await row(page, 'm3').getByText('started', { exact: true }).waitFor();
+  await row(page, 'm3')
+    .getByText(/\d ms$/)
+    .waitFor();
   kill(Number(process), 'SIGKILL');
   await row(page, 'm3').getByText('started, no answer').waitFor();
   await page.getByRole('heading', { name: 'The cluster cannot lose a member' }).waitFor();
+  assert.equal(
+    await row(page, 'm3')
+      .getByText(/\d ms$/)
+      .count(),
+    0,
+  );
   await button(row(page, 'm2'), 'Remove').click();
   await page.getByRole('dialog').getByText('would lose its quorum').waitFor();
   assert.equal(await button(page.getByRole('dialog'), 'Remove').count(), 0);

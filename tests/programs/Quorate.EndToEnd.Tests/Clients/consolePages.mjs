@@ -1,8 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import { extname, join } from 'node:path';
-import { base, base64, button, call, logIn, open, picture, put, row } from './consoleBrowser.mjs';
+import { base, base64, button, call, logIn, open, picture, put, row, serve } from './consoleBrowser.mjs';
 
 /** Watches a prefix: live, paused, from a past revision, and with a filter. */
 export async function watch() {
@@ -113,7 +110,7 @@ export async function login(name, password) {
   await page.keyboard.press('Escape');
   await page.getByText('The page shows what was known last').waitFor();
   for (let times = 0; times < 2; times++) {
-    await page.waitForResponse('**/v3/cluster/member/list');
+    await page.waitForResponse('**/quorate/console/members');
   }
 
   assert.equal(await page.getByRole('dialog').count(), 0);
@@ -183,9 +180,10 @@ export async function load() {
 }
 
 /** With --console=read-only, the console has no buttons that write. The browser connects over TLS with a client certificate. */
-export async function readOnly(certificate) {
+export async function readOnly(certificate, password) {
   const clientCertificates = [{ origin: base, certPath: `${certificate}.crt`, keyPath: `${certificate}.key` }];
   const page = await open('members', { clientCertificates, ignoreHTTPSErrors: true });
+  await logIn(page, 'root', password);
   await row(page, 'm1').getByText('started', { exact: true }).waitFor();
   const buttons = () => page.locator('main button').allTextContents();
   assert.deepEqual(await buttons(), []);
@@ -201,23 +199,13 @@ export async function readOnly(certificate) {
   );
 }
 
-/**
- * Serves the console from a separate web server and connects it to Go etcd, which provides neither revision timestamps nor past
- * load metrics.
- */
-export async function elsewhere(address, folder) {
-  const types = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css', '.svg': 'image/svg+xml' };
-  const server = createServer(async (request, response) => {
-    const path = new URL(request.url, 'http://any').pathname;
-    response.setHeader('content-type', types[extname(path)] ?? 'text/plain');
-    response.end(await readFile(join(folder, path)).catch(() => ''));
-  });
-  await new Promise((resolve) => server.listen(8000, address, resolve));
+/** Uses etcdctl console with Go etcd, which provides neither revision timestamps nor past load metrics. */
+export async function goEtcd() {
   for (const text of ['one', 'two']) {
     await put('/key', text);
   }
 
-  const page = await open('members', { from: `http://${address}:8000/index.html?member=${base}` });
+  const page = await open('members', { from: await serve(`--endpoints=${base}`) });
   await row(page, 'm1').filter({ hasText: 'leader' }).waitFor();
   await page.getByRole('link', { name: 'Watch' }).click();
   await page.getByRole('link', { name: 'The last 1,000 revisions' }).click();
@@ -226,7 +214,6 @@ export async function elsewhere(address, folder) {
   await page.getByRole('link', { name: 'Load' }).click();
   await page.getByText('the plots begin with this page').waitFor();
   await page.locator('figure', { hasText: 'Memory' }).locator('path[d^=M]').waitFor({ state: 'attached' });
-  server.close();
 }
 
 /** Prints the time from navigation to the first table row, measured on a reload so that the browser is warm. */

@@ -2,7 +2,7 @@ using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Grpc.Core;
-using Quorate.Server.Api.Gateway;
+using Quorate.Protocol.Json;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 

@@ -4,7 +4,7 @@ using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Quorate.Fuzzing.Engine;
 using Quorate.Protocol;
-using Quorate.Server.Api.Gateway;
+using Quorate.Protocol.Json;
 
 namespace Quorate.Fuzzing.Targets;
 

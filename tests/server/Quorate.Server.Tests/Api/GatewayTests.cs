@@ -5,6 +5,7 @@ using System.Text.Json;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Quorate.Protocol;
+using Quorate.Protocol.Json;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Gateway;
 using Quorate.Server.Api.Services;

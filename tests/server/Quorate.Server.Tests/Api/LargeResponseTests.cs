@@ -9,6 +9,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
+using Quorate.Protocol.Json;
 using Quorate.Server.Api.Gateway;
 using Quorate.Server.Api.Rpc;
 using Quorate.Simulation.Disks;

@@ -5,7 +5,7 @@ using Google.Protobuf.Reflection;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
-using Quorate.Server.Api.Gateway;
+using Quorate.Protocol.Json;
 
 namespace Quorate.Server.Tests.Api;
 

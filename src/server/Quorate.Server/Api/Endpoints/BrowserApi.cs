@@ -1,9 +1,12 @@
+using System.Text;
 using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
+using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
 using Quorate.Replication;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Browser;
+using Quorate.WebConsole;
 
 namespace Quorate.Server.Api.Endpoints;
 
@@ -14,24 +17,32 @@ internal sealed class BrowserApi
 {
     private readonly ServiceContext _services;
     private readonly ConsolePages _pages;
+    private readonly ConsoleBackend _backend;
     private readonly MemberHistory _history;
 
-    private BrowserApi(ServiceContext services)
+    private BrowserApi(ServiceContext services, GrpcDispatcher dispatcher)
     {
         _services = services;
-        _pages = new ConsolePages(services.Member, services.Options.Console);
+        _pages = new ConsolePages(services.Options.Console);
+        _backend = new ConsoleBackend(services, dispatcher);
         _history = new MemberHistory(services.Member);
     }
 
     public HotPrefixes HotPrefixes => _history.Prefixes;
 
     /// <summary>Null if the server was started with --console=false.</summary>
-    public static BrowserApi? Create(ServiceContext services) =>
-        services.Options.Console == ConsoleMode.Off ? null : new BrowserApi(services);
+    public static BrowserApi? Create(ServiceContext services, GrpcDispatcher dispatcher) =>
+        services.Options.Console == ConsoleMode.Off ? null : new BrowserApi(services, dispatcher);
 
     /// <summary>Handles a request if its path is one of these; otherwise returns false.</summary>
     public async Task<bool> TryHandleAsync(HttpContext context, string path)
     {
+        if (path.StartsWith(ConsoleRoutes.Prefix, StringComparison.Ordinal))
+        {
+            await _backend.HandleAsync(context, path, await CallerAsync(context).ConfigureAwait(false)).ConfigureAwait(false);
+            return true;
+        }
+
         if (path is not ("/quorate/revisions" or "/quorate/load" or "/quorate/verdict"))
         {
             return await _pages.TryHandleAsync(context, path).ConfigureAwait(false);
@@ -46,7 +57,7 @@ internal sealed class BrowserApi
         }
 
         AuthInfo? caller = await CallerAsync(context).ConfigureAwait(false);
-        if (_services.Member.Auth.IsEnabled && caller is null && !(path == "/quorate/revisions" && IsCertified(context)))
+        if (_services.Member.Auth.IsEnabled && caller is null && !(path != "/quorate/verdict" && IsCertified(context)))
         {
             await HttpEndpoints.TextAsync(context, StatusCodes.Status401Unauthorized, "a user's token is needed\n")
                 .ConfigureAwait(false);
@@ -58,14 +69,14 @@ internal sealed class BrowserApi
         ReadOnlyMemory<byte> json = path switch
         {
             "/quorate/load" => _history.LoadJson(caller),
-            "/quorate/verdict" => VerdictJson.Of(_services.Member.Verdict),
+            "/quorate/verdict" => Encoding.UTF8.GetBytes(VerdictJson.Of(_services.Member.Verdict).ToJsonString()),
             _ => _history.RevisionsJson(),
         };
         await context.Response.BodyWriter.WriteAsync(json, context.RequestAborted).ConfigureAwait(false);
         return true;
     }
 
-    /// <summary>Whether a certificate names the user, as it may for "etcdutl undo --time".</summary>
+    /// <summary>Whether a certificate names the user, as it may for "etcdutl undo --time" and "etcdctl console".</summary>
     private bool IsCertified(HttpContext context) => _services.Options.ClientCertAuth
         && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate) is [_, ..] user
         && (!_services.Options.RequiresKnownUser || _services.Member.Auth.View.Users.ContainsKey(user));

@@ -30,8 +30,11 @@ internal static class HttpGuard
             return false;
         }
 
+        // The gateway takes no user from a certificate. The console knows that and asks for a login, so it needs no warning.
+        string origin = BrowserOrigin.Of(context.Request);
+        bool isConsole = origin.Length > 0 && BrowserOrigin.IsOwn(origin, context.Request);
         if (isTls && services.Options.ClientCertAuth && services.Options.EnableGateway && services.Member.Auth.IsEnabled
-            && path.StartsWith("/v3/", StringComparison.Ordinal)
+            && !isConsole && path.StartsWith("/v3/", StringComparison.Ordinal)
             && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate).Length > 0)
         {
             await HttpEndpoints.TextAsync(context, StatusCodes.Status400BadRequest,
@@ -40,17 +43,15 @@ internal static class HttpGuard
         }
 
         IReadOnlyList<string> origins = services.Options.CorsOrigins;
-        string origin = BrowserOrigin.Of(context.Request);
 
         // A browser presents its client certificate for pages of every origin, so the wildcard must not cover such requests.
         bool isOpen = (origins.Count == 0 || origins.Contains("*"))
             && (origin.Length == 0 || context.Connection.ClientCertificate is null);
 
-        // The members' own URLs are allowed too, because the console of one member requests the status of the others.
+        // The members' own URLs are allowed too, because the console of Quorate 0.3.0 requests the status of the others.
         bool isListed = !isOpen && origin.Length > 0 && BrowserOrigin.IsListed(
             origin, [.. origins, .. services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls)]);
-        if (!isOpen && origin.Length > 0 && !isListed && !BrowserOrigin.IsOwn(origin, context.Request)
-            && context.Request.Method != "OPTIONS")
+        if (!isOpen && origin.Length > 0 && !isListed && !isConsole && context.Request.Method != "OPTIONS")
         {
             // Refuse every kind of request: browsers send a simple POST or open a WebSocket without a CORS preflight.
             services.Log(LogLevel.Warn, "rejecting a browser's request from another origin", ("origin", origin), ("path", path));

@@ -8,6 +8,7 @@ using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
+using Quorate.Protocol.Json;
 using Quorate.Protocol.Wire;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Operations;

@@ -9,6 +9,7 @@ using Microsoft.AspNetCore.WebUtilities;
 using Quorate.Fairness;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
+using Quorate.Protocol.Json;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Operations;

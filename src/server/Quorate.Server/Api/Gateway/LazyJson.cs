@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
+using Quorate.Protocol.Json;
 
 namespace Quorate.Server.Api.Gateway;
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using Quorate.Mvcc.Backing;
+using Quorate.Protocol.Json;
 
 namespace Quorate.Server.Api.Gateway;
 

@@ -2,6 +2,7 @@ using System.Text.Json;
 using Quorate.Http.Http2;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
+using Quorate.Protocol.Json;
 using Quorate.Server.Api.Services;
 
 namespace Quorate.Server.Api.Gateway;

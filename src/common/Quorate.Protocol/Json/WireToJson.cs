@@ -2,7 +2,7 @@ using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 
-namespace Quorate.Server.Api.Gateway;
+namespace Quorate.Protocol.Json;
 
 /// <summary>
 /// Writes a message as JSON in the gateway's form (spec 01 §5.1): field names as in the .proto files, 64-bit numbers as strings,
@@ -65,7 +65,7 @@ internal static class WireToJson
         }
     }
 
-    private static void Write(Utf8JsonWriter writer, byte[] bytes, MessageDescriptor type)
+    public static void Write(Utf8JsonWriter writer, byte[] bytes, MessageDescriptor type)
     {
         writer.WriteStartObject();
         WriteFields(writer, bytes, type);

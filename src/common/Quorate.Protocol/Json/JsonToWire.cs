@@ -5,7 +5,7 @@ using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Quorate.Protocol.Wire;
 
-namespace Quorate.Server.Api.Gateway;
+namespace Quorate.Protocol.Json;
 
 /// <summary>
 /// Converts the JSON of a message to protobuf's format (spec 01 §5.2). It uses only the message's descriptor, because protobuf's
@@ -21,7 +21,7 @@ internal static class JsonToWire
     public static byte[] Convert(ReadOnlySpan<byte> json, MessageDescriptor type)
     {
         var output = new ArrayBufferWriter<byte>(json.Length + 16);
-        var reader = new Utf8JsonReader(json, new JsonReaderOptions { AllowMultipleValues = true, MaxDepth = MaxDepth });
+        var reader = new Utf8JsonReader(json, new JsonReaderOptions { MaxDepth = MaxDepth });
         if (json.TrimStart(" \t\r\n"u8).IsEmpty)
         {
             return [];

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Gateway;
+namespace Quorate.Protocol.Json;
 
 /// <summary>The HTTP paths of the methods (spec 01 §2).</summary>
 internal static class GatewayRoutes

@@ -1,0 +1,162 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Text;
+using Quorate.Client;
+using Quorate.CommandLine;
+using Quorate.Protocol;
+using Quorate.WebConsole;
+
+namespace Quorate.Etcdctl.Browser;
+
+/// <summary>
+/// Serves the console on the loopback address. Every path begins with a random token. A cookie would not do, because browsers
+/// send it to all ports of a host. The pages send no Referer, and can load nothing from other origins.
+/// </summary>
+internal sealed class ConsoleServer : IDisposable
+{
+    private const string Pages = "/console/";
+
+    private readonly string _root = "/" + RandomNumberGenerator.GetHexString(32, lowercase: true);
+    private readonly HttpListener _listener = new();
+    private readonly ConsoleCaller _caller;
+    private readonly GrpcBridge _bridge;
+    private readonly MemberDocuments _documents;
+    private bool? _isRoot;
+
+    /// <param name="port">0 for a free one.</param>
+    /// <param name="flags">Those that the commands on the pages need to connect.</param>
+    public ConsoleServer(EtcdClient client, int port, bool isReadOnly, IReadOnlyList<string> flags)
+    {
+        _caller = new ConsoleCaller(client, isReadOnly, IsRootAsync) { Flags = flags };
+        _bridge = new GrpcBridge(client.Connection, isReadOnly);
+        _documents = new MemberDocuments(client.Connection);
+        string origin = $"http://127.0.0.1:{(port == 0 ? FindFreePort() : port)}";
+        Url = origin + _root + Pages;
+        try
+        {
+            _listener.Prefixes.Add(origin + "/");
+            _listener.Start();
+        }
+        catch (HttpListenerException error)
+        {
+            throw new CommandException(ExitCodes.Error, $"cannot listen on {origin}: {error.Message}");
+        }
+    }
+
+    public string Url { get; }
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        try
+        {
+            while (true)
+            {
+                HttpListenerContext http = await _listener.GetContextAsync().WaitAsync(stop);
+                _ = Task.Run(() => HandleAsync(http, stop), stop);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The user has ended the command.
+        }
+    }
+
+    public void Dispose() => _listener.Close();
+
+    /// <summary>HttpListener cannot choose a port itself.</summary>
+    private static int FindFreePort()
+    {
+        using var probe = new TcpListener(IPAddress.Loopback, 0);
+        probe.Start();
+        return ((IPEndPoint)probe.LocalEndpoint).Port;
+    }
+
+    private async Task HandleAsync(HttpListenerContext http, CancellationToken stop)
+    {
+        Task responding = RespondAsync(http, stop);
+        await responding.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (responding.IsCompletedSuccessfully)
+        {
+            http.Response.Close();
+        }
+        else
+        {
+            http.Response.Abort();
+        }
+    }
+
+    private async Task RespondAsync(HttpListenerContext http, CancellationToken stop)
+    {
+        (HttpListenerRequest request, HttpListenerResponse response) = (http.Request, http.Response);
+        response.Headers["Cache-Control"] = "no-store";
+        foreach ((string name, string value) in ConsoleFile.SecurityHeaders(request.UserHostName ?? "", isHttps: false))
+        {
+            response.Headers[name] = value;
+        }
+
+        string path = request.Url!.AbsolutePath;
+        if (!IsAllowed(request, path))
+        {
+            await SendAsync(response, HttpStatusCode.Forbidden, "Open the URL that etcdctl console has printed"u8.ToArray());
+            return;
+        }
+
+        path = path[_root.Length..];
+        response.ContentType = "application/json";
+        if (request.IsWebSocketRequest)
+        {
+            await _bridge.StreamAsync(http, path, stop);
+        }
+        else if (request.HttpMethod == "POST")
+        {
+            await (path.StartsWith(ConsoleRoutes.Prefix, StringComparison.Ordinal)
+                ? ConsoleRoutes.RespondAsync(_caller, path, request.InputStream, response.OutputStream, stop)
+                : _bridge.CallAsync(http, path, stop));
+        }
+        else if (path.StartsWith(Pages, StringComparison.Ordinal)
+            && ConsoleFile.Read(path[Pages.Length..], _caller.IsReadOnly) is { } file)
+        {
+            await SendAsync(response, HttpStatusCode.OK, file.Plain, file.ContentType);
+        }
+        else
+        {
+            byte[]? document = await _documents.GetAsync(path, stop);
+            await SendAsync(response, document is null ? HttpStatusCode.NotFound : HttpStatusCode.OK, document ?? []);
+        }
+    }
+
+    private static ValueTask SendAsync(HttpListenerResponse response, HttpStatusCode status, byte[] body,
+        string type = "text/plain")
+    {
+        (response.StatusCode, response.ContentType, response.ContentLength64) = ((int)status, type, body.Length);
+        return response.OutputStream.WriteAsync(body);
+    }
+
+    /// <summary>Even with the token, other origins are refused, and so are names that DNS rebinding has pointed here.</summary>
+    private bool IsAllowed(HttpListenerRequest request, string path) =>
+        request.UserHostName?.Split(':')[0] == "127.0.0.1"
+        && (request.Headers["Origin"] is not { } origin || origin == $"http://{request.UserHostName}")
+        && path.Length > _root.Length
+        && CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(path[.._root.Length]), Encoding.UTF8.GetBytes(_root));
+
+    /// <summary>Only root may list the users. That call goes through the log, so its outcome is kept.</summary>
+    private async Task<bool> IsRootAsync()
+    {
+        try
+        {
+            if (_isRoot is null && !await SessionRoute.LacksLeaderAsync(_caller.Client, CancellationToken.None))
+            {
+                await _caller.Client.CallAsync((calls, options) =>
+                    new Auth.AuthClient(calls).UserListAsync(new AuthUserListRequest(), options), isRead: true);
+                _isRoot = true;
+            }
+        }
+        catch (EtcdException error)
+        {
+            _isRoot = error.IsTransient ? null : false;
+        }
+
+        return _isRoot ?? true;
+    }
+}

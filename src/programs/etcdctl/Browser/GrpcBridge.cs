@@ -1,0 +1,101 @@
+using System.Net;
+using System.Net.WebSockets;
+using Grpc.Core;
+using Quorate.Client.Connections;
+using Quorate.WebConsole;
+
+namespace Quorate.Etcdctl.Browser;
+
+/// <summary>
+/// Turns the pages' calls of the JSON gateway into gRPC calls. The members' own gateway may be off, and refuses users who are
+/// identified by a certificate.
+/// </summary>
+internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
+{
+    private const int MaxRequestBytes = 64 * 1024 * 1024;
+
+    public async Task CallAsync(HttpListenerContext http, string path, CancellationToken stop)
+    {
+        Stream output = http.Response.OutputStream;
+        try
+        {
+            var method = JsonMethod.Find(path, isReadOnly);
+            byte[] request = method.ToRequest(await ConsoleRoutes.ReadAsync(http.Request.InputStream, MaxRequestBytes, stop));
+            if (method.Grpc.Type != MethodType.Unary)
+            {
+                await ReceiveAsync(method, request, output, stop);
+                return;
+            }
+
+            // A compaction or a scan takes as long as the database needs.
+            ReadOnlyMemory<byte> json = method.ToJson(await client.CallAsync(request, (calls, options, message) =>
+                calls.AsyncUnaryCall(method.Grpc, null, options, message), method.IsRead, timeout: null, stop));
+            http.Response.ContentLength64 = json.Length;
+            await output.WriteAsync(json, stop);
+        }
+        catch (Exception error) when (ConsoleErrors.IsForPage(error))
+        {
+            // The pages go by the code in the body. A stream that has begun keeps its status.
+            http.Response.StatusCode = (int)HttpStatusCode.BadRequest;
+            await output.WriteAsync(ConsoleErrors.ToLine(error), stop);
+        }
+    }
+
+    /// <summary>Connects a WebSocket to a stream, until either ends.</summary>
+    public async Task StreamAsync(HttpListenerContext http, string path, CancellationToken stop)
+    {
+        using WebSocket socket = (await http.AcceptWebSocketAsync(null)).WebSocket;
+        try
+        {
+            var method = JsonMethod.Find(path, isReadOnly);
+            using AsyncDuplexStreamingCall<byte[], byte[]> call = (await client.OpenAsync((calls, options) =>
+                calls.AsyncDuplexStreamingCall(method.Grpc, null, options), stop)).Stream;
+            _ = ForwardRequestsAsync(socket, method, call, stop);
+            while (await call.ResponseStream.MoveNext(stop))
+            {
+                await socket.SendAsync(method.ToJson(call.ResponseStream.Current), WebSocketMessageType.Text, true, stop);
+            }
+        }
+        catch (Exception error) when (ConsoleErrors.IsForPage(error))
+        {
+            await socket.SendAsync(ConsoleErrors.ToLine(error), WebSocketMessageType.Text, true, stop);
+        }
+
+        await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, stop);
+    }
+
+    private static async Task ForwardRequestsAsync(WebSocket socket, JsonMethod method,
+        AsyncDuplexStreamingCall<byte[], byte[]> call, CancellationToken stop)
+    {
+        using (call)
+        {
+            while (await ConsoleRoutes.ReadAsync(WebSocketStream.CreateReadableMessageStream(socket), MaxRequestBytes, stop)
+                is { Length: > 0 } json)
+            {
+                await call.SendAsync(method.ToRequest(json), stop);
+            }
+        }
+    }
+
+    private async Task ReceiveAsync(JsonMethod method, byte[] request, Stream output, CancellationToken stop)
+    {
+        for (bool mayRetry = true; ; mayRetry = false)
+        {
+            using AsyncServerStreamingCall<byte[]> call = (await client.OpenAsync((calls, options) =>
+                calls.AsyncServerStreamingCall(method.Grpc, null, options, request), stop)).Stream;
+            try
+            {
+                for (; await call.ResponseStream.MoveNext(stop); mayRetry = false)
+                {
+                    await output.WriteAsync(method.ToJson(call.ResponseStream.Current), stop);
+                }
+
+                return;
+            }
+            catch (RpcException error) when (mayRetry && client.TryReauthenticate(error.Status.Detail))
+            {
+                // The token has expired.
+            }
+        }
+    }
+}

@@ -1,0 +1,80 @@
+using System.Net;
+using Microsoft.AspNetCore.Http;
+using Quorate.Auth;
+using Quorate.Client;
+using Quorate.Fairness;
+using Quorate.Http.Rpc;
+using Quorate.Server.Api.Calls;
+using Quorate.Server.Browser;
+using Quorate.WebConsole;
+
+namespace Quorate.Server.Api.Endpoints;
+
+/// <summary>Serves the <see cref="ConsoleRoutes"/> on a member, with the rights of the caller's token.</summary>
+internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dispatcher)
+{
+    /// <summary>Limits each of three groups, so that neither strangers nor ordinary users can lock root out.</summary>
+    private const int MaxInFlight = 32;
+
+    private readonly CallerClients _clients = new();
+    private readonly int[] _inFlight = new int[3];
+
+    public async Task HandleAsync(HttpContext http, string path, AuthInfo? user)
+    {
+        if (!HttpMethods.IsPost(http.Request.Method))
+        {
+            http.Response.Headers.Allow = "POST";
+            await HttpEndpoints.TextAsync(http, StatusCodes.Status405MethodNotAllowed, "Method Not Allowed\n");
+            return;
+        }
+
+        if (!services.Options.EnableGateway)
+        {
+            await HttpEndpoints.TextAsync(http, StatusCodes.Status404NotFound, "the JSON gateway is off; use etcdctl console\n");
+            return;
+        }
+
+        bool isRoot = IsRoot(user);
+        int group = (user is null ? 0 : 1) + (isRoot ? 1 : 0);
+        try
+        {
+            await (Interlocked.Increment(ref _inFlight[group]) <= MaxInFlight ? RespondAsync(http, path, isRoot)
+                : HttpEndpoints.TextAsync(http, StatusCodes.Status429TooManyRequests, "too many requests of consoles\n"));
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _inFlight[group]);
+        }
+    }
+
+    private async Task RespondAsync(HttpContext http, string path, bool isRoot)
+    {
+        Charges charges = services.AccountFinder.ChargesOf(http);
+        (IPAddress? address, int port) = (http.Connection.RemoteIpAddress, http.Connection.RemotePort);
+        string token = CallMetadata.WithoutScheme(http.Request.Headers.Authorization.ToString());
+        await using EtcdClient client = _clients.Create(http, token, call =>
+        {
+            (call.Connection.RemoteIpAddress, call.Connection.RemotePort) = (address, port);
+            return AspNetGrpcStream.RunAsync(call, charges, dispatcher.Find);
+        });
+        http.Response.ContentType = "application/json";
+
+        // nginx would hold the progress back.
+        http.Response.Headers["X-Accel-Buffering"] = "no";
+        var caller = new ConsoleCaller(client, services.Options.Console == ConsoleMode.ReadOnly, () => Task.FromResult(isRoot));
+        await ConsoleRoutes.RespondAsync(caller, path, http.Request.Body, http.Response.Body, http.RequestAborted);
+    }
+
+    private bool IsRoot(AuthInfo? user)
+    {
+        try
+        {
+            services.Member.Auth.CheckAdmin(user);
+            return true;
+        }
+        catch (Exception refusal) when (refusal is EtcdException or AuthException)
+        {
+            return !services.Member.Auth.IsEnabled;
+        }
+    }
+}

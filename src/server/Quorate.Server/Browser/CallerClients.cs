@@ -1,0 +1,76 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using Microsoft.AspNetCore.Http;
+using Quorate.Client;
+using Quorate.Client.Connections;
+
+namespace Quorate.Server.Browser;
+
+/// <summary>
+/// Creates the clients with which a member acts for the users of its console. They reach this member within the process, and the
+/// others at their client URLs. They have the user's token, and never a certificate of the member.
+/// </summary>
+internal sealed class CallerClients
+{
+    /// <summary>Stands for this member, and is never dialled.</summary>
+    private const string Self = "0.0.0.0:1";
+
+    private const int MaxResponseBytes = 32 * 1024 * 1024;
+
+    /// <summary>Pages ask every second, and each failed handshake is a line in the other member's log.</summary>
+    private static readonly TimeSpan s_distrust = TimeSpan.FromMinutes(1);
+
+    private readonly ConcurrentDictionary<string, long> _untrustedAt = new();
+
+    /// <param name="token">Empty for none.</param>
+    /// <param name="serve">Handles a gRPC call at this member.</param>
+    public EtcdClient Create(HttpContext caller, string token, RequestDelegate serve)
+    {
+        bool isCertified = caller.Connection.ClientCertificate is not null;
+        bool hasSecret = caller.Request.IsHttps && token.Length > 0;
+        return new EtcdClient(new EtcdClientOptions
+        {
+            Endpoints = [$"http://{Self}"],
+            Token = token.Length > 0 ? token : null,
+            MaxReceiveBytes = MaxResponseBytes,
+            WrapHandler = network => new Router(this, serve, FindObstacle) { InnerHandler = network },
+        });
+
+        string? FindObstacle(Uri url) => url.Scheme switch
+        {
+            "http" => hasSecret ? "the login would be sent without TLS" : null,
+            _ when isCertified => "a member cannot present the browser's certificate",
+            _ when _untrustedAt.TryGetValue(url.Authority, out long time) && Stopwatch.GetElapsedTime(time) < s_distrust =>
+                "its certificate is not from a CA of this member's system",
+            _ => null,
+        };
+    }
+
+    private sealed class Router(CallerClients owner, RequestDelegate serve, Func<Uri, string?> findObstacle) : DelegatingHandler
+    {
+        protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request,
+            CancellationToken cancellationToken)
+        {
+            Uri url = request.RequestUri!;
+            if (url.Authority == Self)
+            {
+                return LocalGrpcCall.Start(request, serve, cancellationToken);
+            }
+
+            if (findObstacle(url) is { } obstacle)
+            {
+                throw new HttpRequestException(HttpRequestError.ConnectionError, obstacle, new IOException(obstacle));
+            }
+
+            try
+            {
+                return await base.SendAsync(request, cancellationToken);
+            }
+            catch (HttpRequestException error) when (CallFailure.IsUntrusted(error))
+            {
+                owner._untrustedAt[url.Authority] = Stopwatch.GetTimestamp();
+                throw;
+            }
+        }
+    }
+}

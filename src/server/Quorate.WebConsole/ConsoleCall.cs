@@ -1,0 +1,24 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Quorate.Client;
+
+namespace Quorate.WebConsole;
+
+/// <summary>A page's request to one of the <see cref="ConsoleRoutes"/>.</summary>
+/// <param name="Body">A JSON object.</param>
+/// <param name="Report">Sends progress to the page. It does not block; a page that is far behind misses reports.</param>
+/// <param name="Cancellation">Ends when the page has gone.</param>
+internal sealed record ConsoleCall(ConsoleCaller Caller, JsonElement Body, Action<JsonObject> Report,
+    CancellationToken Cancellation)
+{
+    public EtcdClient Client => Caller.Client;
+
+    /// <summary>Returns a field as text; empty if it is missing.</summary>
+    public string Text(string name) => Body.TryGetProperty(name, out JsonElement value) ? value.ToString() : "";
+
+    public bool Flag(string name) => Body.TryGetProperty(name, out JsonElement value) && value.ValueKind == JsonValueKind.True;
+
+    /// <summary>The field "member", which is a decimal id.</summary>
+    public ulong MemberId() =>
+        ulong.TryParse(Text("member"), out ulong id) ? id : throw new ArgumentException("the request has no valid member ID");
+}

@@ -1,0 +1,12 @@
+using Quorate.Client;
+
+namespace Quorate.WebConsole;
+
+/// <summary>The user of the pages, as a host of the console knows them.</summary>
+/// <param name="Client">Has the rights of that user, and no others.</param>
+/// <param name="IsRootAsync">Whether the user may administer the cluster. The members still check each call.</param>
+internal sealed record ConsoleCaller(EtcdClient Client, bool IsReadOnly, Func<Task<bool>> IsRootAsync)
+{
+    /// <summary>The flags with which etcdctl finds its credentials; null on a member, where the page logs in.</summary>
+    public IReadOnlyList<string>? Flags { get; init; }
+}

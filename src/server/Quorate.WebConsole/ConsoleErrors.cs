@@ -1,0 +1,32 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Grpc.Core;
+using Quorate.Client.Connections;
+
+namespace Quorate.WebConsole;
+
+/// <summary>The errors that the pages get, in the form of the JSON gateway's streams.</summary>
+internal static class ConsoleErrors
+{
+    public static EtcdException NotFound() => new(StatusCode.NotFound, "Not Found");
+
+    public static EtcdException ReadOnly() => new(StatusCode.PermissionDenied, "this console is read-only");
+
+    /// <summary>Whether the cluster or the request is the cause.</summary>
+    public static bool IsForPage(Exception error) =>
+        error is EtcdException or RpcException or ArgumentException or FormatException or JsonException;
+
+    public static byte[] ToLine(Exception error)
+    {
+        EtcdException known = error switch
+        {
+            EtcdException etcd => etcd,
+            RpcException rpc => CallFailure.Translate(rpc),
+            _ => new EtcdException(StatusCode.InvalidArgument, error.Message),
+        };
+        string message = known.Advice is null ? known.Message : $"{known.Message} ({known.Advice})";
+        var json = new JsonObject { ["error"] = new JsonObject { ["code"] = (int)known.Code, ["message"] = message } };
+        return Encoding.UTF8.GetBytes(json.ToJsonString() + "\n");
+    }
+}

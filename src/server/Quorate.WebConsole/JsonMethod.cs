@@ -1,0 +1,64 @@
+using System.Buffers;
+using System.Text.Json;
+using Google.Protobuf.Reflection;
+using Grpc.Core;
+using Quorate.Protocol;
+using Quorate.Protocol.Json;
+
+namespace Quorate.WebConsole;
+
+/// <summary>A gRPC method that the pages call by its path in the JSON gateway. Its messages stay in protobuf's format.</summary>
+internal sealed class JsonMethod(MethodDescriptor descriptor)
+{
+    private static readonly Marshaller<byte[]> s_bytes = new(bytes => bytes, bytes => bytes);
+
+    private static readonly FileDescriptor[] s_files =
+    [
+        RpcReflection.Descriptor, Protocol.Locks.LockReflection.Descriptor, Protocol.Elections.ElectionReflection.Descriptor,
+        Protocol.Tenants.LimitsReflection.Descriptor, Protocol.Observing.CallsReflection.Descriptor,
+    ];
+
+    private static readonly string[] s_reads =
+    [
+        "Range", "Watch", "LeaseTimeToLive", "LeaseLeases", "MemberList", "Status", "Hash", "HashKV", "Snapshot", "AuthStatus",
+        "UserGet", "UserList", "RoleGet", "RoleList", "Leader", "Observe", "LimitList", "CallList", "CallLoad",
+    ];
+
+    private static readonly Dictionary<string, JsonMethod> s_byPath = s_files.SelectMany(file => file.Services)
+        .SelectMany(service => service.Methods).Select(method => new JsonMethod(method))
+        .SelectMany(method => GatewayRoutes.Paths.GetValueOrDefault(method.Grpc.FullName, []), (method, path) => (path, method))
+        .ToDictionary();
+
+    public Method<byte[], byte[]> Grpc { get; } = new(descriptor switch
+    {
+        { IsClientStreaming: true } => MethodType.DuplexStreaming,
+        { IsServerStreaming: true } => MethodType.ServerStreaming,
+        _ => MethodType.Unary,
+    }, descriptor.Service.FullName, descriptor.Name, s_bytes, s_bytes);
+
+    /// <summary>Whether it is known to change nothing, whatever its request.</summary>
+    public bool IsRead => s_reads.Contains(descriptor.Name);
+
+    /// <exception cref="EtcdException">There is no such method, or it may write although the console is read-only.</exception>
+    public static JsonMethod Find(string path, bool isReadOnly)
+    {
+        JsonMethod method = s_byPath.GetValueOrDefault(path) ?? throw ConsoleErrors.NotFound();
+        return isReadOnly && !method.IsRead ? throw ConsoleErrors.ReadOnly() : method;
+    }
+
+    public byte[] ToRequest(ReadOnlySpan<byte> json) => JsonToWire.Convert(json, descriptor.InputType);
+
+    /// <summary>Converts a response. One of a stream becomes a line that has it as its result.</summary>
+    public ReadOnlyMemory<byte> ToJson(byte[] response)
+    {
+        var json = new ArrayBufferWriter<byte>();
+        json.Write(descriptor.IsServerStreaming ? "{\"result\":"u8 : default);
+        using (var writer = new Utf8JsonWriter(json))
+        {
+            WireToJson.Write(writer, response, descriptor.OutputType);
+        }
+
+        json.Write(descriptor.IsServerStreaming ? "}\n"u8 : default);
+        return json.WrittenMemory;
+    }
+}

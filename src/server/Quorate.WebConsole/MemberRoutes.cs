@@ -1,0 +1,117 @@
+using System.Text.Json.Nodes;
+using Google.Protobuf;
+using Grpc.Core;
+using Quorate.Client;
+using Quorate.Client.Members;
+using Quorate.Protocol;
+
+namespace Quorate.WebConsole;
+
+/// <summary>Gives the pages what "etcdctl member status", "member add" and "member replace" do.</summary>
+internal static class MemberRoutes
+{
+    public static async Task<JsonObject> ListAsync(ConsoleCall call)
+    {
+        ClusterLook look = await EndpointAudit.LookAsync(call.Client.Connection, call.Cancellation);
+        var statusMethod = JsonMethod.Find("/v3/maintenance/status", isReadOnly: true);
+        return VerdictJson.Of(look.Verdict, member => new JsonObject
+        {
+            ["id"] = $"{member.Id:x}",
+            ["decimal"] = $"{member.Id}",
+            ["name"] = member.Name,
+            ["peerUrls"] = VerdictJson.Texts(member.PeerUrls),
+            ["clientUrls"] = VerdictJson.Texts(member.ClientUrls),
+            ["isLearner"] = member.IsLearner,
+            ["isLeader"] = member.IsLeader,
+            ["isUp"] = member.IsUp,
+            ["condition"] = member.Condition.ToString().ToLowerInvariant(),
+            ["lag"] = member.Lag ?? 0,
+            ["obstacle"] = FindRemovalObstacle(look.Verdict, member),
+            ["status"] = look.Statuses.TryGetValue(member.Id, out StatusResponse? status)
+                ? JsonNode.Parse(statusMethod.ToJson(status.ToByteArray()).Span) : null,
+        });
+    }
+
+    /// <summary>Returns the command line with which a new member adds itself.</summary>
+    public static async Task<JsonObject> PlanJoinAsync(ConsoleCall call)
+    {
+        MemberInfo[] members = Sort((await ReadMembersAsync(call)).Members);
+        IEnumerable<string> urls = members.Where(member => !member.IsLearner).SelectMany(member => member.ClientUrls);
+        return new JsonObject { ["command"] = VerdictJson.Texts(ReadNewcomer(call, members).JoinCommand(urls)) };
+    }
+
+    /// <summary>Adds a member, and returns a command line for it that Go etcd accepts too.</summary>
+    public static async Task<JsonObject> AddAsync(ConsoleCall call)
+    {
+        Newcomer newcomer = ReadNewcomer(call, Sort((await ReadMembersAsync(call)).Members));
+        if (newcomer.PeerUrl.Length == 0)
+        {
+            throw new ArgumentException("Without --join, the cluster needs the peer URL first.");
+        }
+
+        var request = new MemberAddRequest { PeerURLs = { newcomer.PeerUrl }, IsLearner = newcomer.IsLearner };
+        MemberAddResponse added = await call.Client.CallAsync((calls, options) =>
+            new Cluster.ClusterClient(calls).MemberAddAsync(request, options), isRead: false, call.Cancellation);
+        var addition = new MemberAddition(MemberInfo.Of(added.Member), Sort(added.Members));
+        return new JsonObject { ["command"] = VerdictJson.Texts(newcomer.StartCommand(addition)) };
+    }
+
+    public static async Task<JsonObject> ReplaceAsync(ConsoleCall call)
+    {
+        // A replacement may wait for a long time before its first change.
+        ulong id = call.MemberId();
+        MemberListResponse list = await ReadMembersAsync(call);
+        if (!await call.Caller.IsRootAsync())
+        {
+            throw EtcdErrors.PermissionDenied;
+        }
+
+        var newcomer = Newcomer.Of(call.Text("name"), call.Text("peerUrl"), call.Text("clientUrl"), Sort(list.Members));
+        var replacement = new MemberReplacement($"{id:x}")
+        {
+            NewName = newcomer.Name,
+            NewPeerUrls = newcomer.PeerUrl.Length > 0 ? [newcomer.PeerUrl] : [],
+        };
+        await call.Client.ReplaceMemberAsync(replacement, new Steps(call, newcomer), call.Cancellation);
+        return [];
+    }
+
+    public static async Task<MemberListResponse> ReadMembersAsync(ConsoleCall call)
+    {
+        MemberListResponse list = await call.Client.CallAsync((calls, options) =>
+            new Cluster.ClusterClient(calls).MemberListAsync(new MemberListRequest(), options), isRead: true, call.Cancellation);
+        return list.Header is not null ? list
+            : throw new EtcdException(StatusCode.FailedPrecondition, "a gRPC proxy does not list the members");
+    }
+
+    private static MemberInfo[] Sort(IEnumerable<Member> members) =>
+        [.. members.Select(MemberInfo.Of).OrderBy(member => member.Name, StringComparer.Ordinal)];
+
+    private static Newcomer ReadNewcomer(ConsoleCall call, MemberInfo[] members)
+    {
+        var newcomer = Newcomer.Of(call.Text("name"), call.Text("peerUrl"), call.Text("clientUrl"), members);
+        MemberInfo? owner = Array.Find(members,
+            member => member.Name == newcomer.Name || (member.IsStarted && member.PeerUrls.Contains(newcomer.PeerUrl)));
+        string taken = owner?.Name == newcomer.Name ? "name" : "peer URL";
+        return owner is null ? newcomer with { IsLearner = call.Flag("isLearner") }
+            : throw new ArgumentException($"The member {owner.Name} has this {taken}.");
+    }
+
+    private static string? FindRemovalObstacle(ClusterVerdict verdict, MemberObservation member) => verdict.Voters switch
+    {
+        _ when member.IsLearner || verdict.SpareWithout(member) >= 0 => null,
+        1 => "It is the last voter.",
+        _ => $"The cluster would lose its quorum: too few of the {verdict.Voters - 1} other voters are known to be up.",
+    };
+
+    private sealed class Steps(ConsoleCall call, Newcomer newcomer) : IProgress<MemberChangeProgress>
+    {
+        public void Report(MemberChangeProgress value) => call.Report(new JsonObject
+        {
+            ["text"] = value.Text,
+            ["command"] = value.JoinUrls.Count > 0 ? VerdictJson.Texts(newcomer.JoinCommand(value.JoinUrls)) : null,
+            ["goCommand"] = value.Addition is { } addition && newcomer.PeerUrl.Length > 0
+                ? VerdictJson.Texts(newcomer.StartCommand(addition)) : null,
+        });
+    }
+}

@@ -1,0 +1,50 @@
+using System.Text.Json.Nodes;
+using Grpc.Core;
+using Quorate.Client;
+using Quorate.Client.Connections;
+
+namespace Quorate.WebConsole;
+
+/// <summary>Tells a page who its user is, and whether the cluster has a leader. It needs no login, which needs one.</summary>
+internal static class SessionRoute
+{
+    public static async Task<JsonObject> DescribeAsync(ConsoleCall call)
+    {
+        var session = new JsonObject
+        {
+            ["lacksLeader"] = await LacksLeaderAsync(call.Client, call.Cancellation),
+            ["isRoot"] = await call.Caller.IsRootAsync(),
+        };
+        if (call.Caller.Flags is { } flags)
+        {
+            session["canLogIn"] = false;
+            session["user"] = call.Client.Options.User ?? "";
+            session["endpoints"] = string.Join(',', call.Client.Options.Endpoints);
+            session["flags"] = VerdictJson.Texts(flags);
+        }
+
+        return session;
+    }
+
+    /// <summary>Whether the best endpoint responds that it has no leader.</summary>
+    public static async Task<bool> LacksLeaderAsync(EtcdClient client, CancellationToken cancellation)
+    {
+        try
+        {
+            var deadline = new Deadline(client.Options, client.Options.CallTimeout);
+            Endpoint endpoint = await client.Connection.Endpoints.NextAsync(deadline, cancellation);
+            await endpoint.CheckAsync();
+            if (endpoint.LacksLeader)
+            {
+                await client.Connection.Endpoints.CheckOthersAsync(endpoint);
+                endpoint = await client.Connection.Endpoints.NextAsync(deadline, cancellation);
+            }
+
+            return endpoint.LacksLeader;
+        }
+        catch (RpcException)
+        {
+            return false;
+        }
+    }
+}

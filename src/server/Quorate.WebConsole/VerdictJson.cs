@@ -1,0 +1,42 @@
+using System.Text.Json.Nodes;
+
+namespace Quorate.WebConsole;
+
+/// <summary>Converts a verdict to JSON. Ids are decimal texts, as in the JSON gateway.</summary>
+internal static class VerdictJson
+{
+    /// <summary>The form of /quorate/verdict, in which a member that only lags counts as up.</summary>
+    public static JsonObject Of(ClusterVerdict verdict) => Of(verdict, member =>
+    {
+        var json = new JsonObject
+        {
+            ["id"] = $"{member.Id}",
+            ["isUp"] = member.Condition is not (MemberCondition.Down or MemberCondition.Unstarted),
+        };
+        if (member.LastContact is { } silence)
+        {
+            json["lastContactSeconds"] = Math.Round(silence.TotalSeconds, 3);
+        }
+
+        return json;
+    });
+
+    public static JsonObject Of(ClusterVerdict verdict, Func<MemberObservation, JsonObject> describe) => new()
+    {
+        ["summary"] = verdict.Summary,
+        ["failureTolerance"] = verdict.FailureTolerance,
+        ["concerns"] = new JsonArray([.. verdict.Concerns.Select(Describe)]),
+        ["members"] = new JsonArray([.. verdict.Members.Select(describe)]),
+    };
+
+    public static JsonArray Texts(IEnumerable<string> texts) => new([.. texts.Select(text => (JsonNode)text)]);
+
+    private static JsonObject Describe(Concern concern) => new()
+    {
+        ["kind"] = concern.KindName,
+        ["isFault"] = concern.IsFault,
+        ["member"] = $"{concern.MemberId}",
+        ["text"] = concern.Text,
+        ["command"] = concern.Command,
+    };
+}

@@ -1,0 +1,87 @@
+using System.Net;
+using Quorate.Client;
+using Quorate.Client.Tests;
+using Quorate.Etcdctl.Browser;
+using Quorate.Protocol.Json;
+using Quorate.WebConsole;
+
+namespace Quorate.Tools.Tests;
+
+public sealed class ConsoleServerTests
+{
+    private const string Foo = """{"key":"Zm9v"}""";
+
+    private readonly FakeEtcd _etcd = new();
+
+    [Fact]
+    public void Every_path_of_the_gateway_has_its_method() => Assert.All(GatewayRoutes.Paths, route =>
+        Assert.All(route.Value, path => Assert.Equal(route.Key, JsonMethod.Find(path, isReadOnly: false).Grpc.FullName)));
+
+    [Fact]
+    public Task Only_requests_with_the_token_from_the_own_origin_reach_the_cluster() => ServeAsync(false, async http =>
+    {
+        await PostAsync(http, "/v3/kv/put", Foo);
+        await PostAsync(http, $"/{new string('0', 32)}/v3/kv/put", Foo);
+        await PostAsync(http, "../v3/kv/put", Foo, ("Origin", "http://127.0.0.1:1"));
+        await PostAsync(http, "../v3/kv/put", Foo, ("Origin", "null"));
+        await PostAsync(http, "../v3/kv/put", "", ("Host", $"other.example:{http.BaseAddress!.Port}"));
+        Assert.Empty(_etcd.Puts);
+
+        await PostAsync(http, "../v3/kv/put", Foo, ("Origin", http.BaseAddress.GetLeftPart(UriPartial.Authority)));
+        Assert.Equal("foo", Assert.Single(_etcd.Puts).Key.ToStringUtf8());
+        using HttpResponseMessage page = await http.GetAsync("");
+        Assert.Equal((HttpStatusCode.OK, "no-referrer"), (page.StatusCode, page.Headers.GetValues("Referrer-Policy").Single()));
+    });
+
+    [Fact]
+    public Task A_read_only_console_reads_as_the_user_and_refuses_changes_on_every_route() => ServeAsync(true, async http =>
+    {
+        Assert.Contains("\"value\":\"YmFy\"", await PostAsync(http, "../v3/kv/range", Foo));
+        Assert.Equal(["token of root"], _etcd.Tokens);
+        foreach (string path in (string[])["v3/kv/put", "v3/kv/txn", "quorate/console/members/add", "quorate/console/relay"])
+        {
+            Assert.Contains("is read-only", await PostAsync(http, $"../{path}", """{"path":"/v3/maintenance/defragment"}"""));
+        }
+    });
+
+    [Theory]
+    [InlineData("v3/kv/range", "{", 3)]
+    [InlineData("v3/kv/none", "{}", 5)]
+    [InlineData("quorate/console/relay", "[]", 3)]
+    [InlineData("quorate/console/relay", """{"path":"/v3/kv/range","member":"1"}""", 3)]
+    [InlineData("quorate/console/members/replace", """{"member":"-1"}""", 3)]
+    public Task An_invalid_request_gets_an_error(string path, string body, int code) => ServeAsync(false, async http =>
+        Assert.Contains($"{{\"error\":{{\"code\":{code},", await PostAsync(http, $"../{path}", body)));
+
+    private static async Task<string> PostAsync(HttpClient http, string path, string body, params (string, string)[] headers)
+    {
+        using var request = new HttpRequestMessage(HttpMethod.Post, path) { Content = new StringContent(body) };
+        foreach ((string name, string value) in headers)
+        {
+            request.Headers.Add(name, value);
+        }
+
+        using HttpResponseMessage response = await http.SendAsync(request);
+        return await response.Content.ReadAsStringAsync();
+    }
+
+    private async Task ServeAsync(bool isReadOnly, Func<HttpClient, Task> use)
+    {
+        await using FakeServer member = await FakeServer.StartAsync(new FakeEtcd.Keys(_etcd), new FakeEtcd.Users());
+        await using var client = new EtcdClient(new EtcdClientOptions
+        {
+            Endpoints = [member.Endpoint],
+            User = "root",
+            Password = "secret",
+            CallTimeout = TimeSpan.FromMinutes(1),
+            WaitsForMember = true,
+        });
+        using var stop = new CancellationTokenSource();
+        using var server = new ConsoleServer(client, port: 0, isReadOnly, []);
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new Uri(server.Url) };
+        Task running = server.RunAsync(stop.Token);
+        await use(http);
+        await stop.CancelAsync();
+        await running;
+    }
+}
